@@ -10,6 +10,7 @@
 
 #define SIM_SHARE_GROUP "jobs"
 #define SIM_SHARE_DEAD_LETTERS "_dead" // counts as internal, so other clients leave it alone
+#define SIM_SHARE_STATE_TOPIC "__share_group_state"
 #define SIM_SHARE_LOCK_MS 2000
 #define SIM_SHARE_DELIVERY_LIMIT 4
 

@@ -10,6 +10,7 @@
 #define KRAFT_SIM_SIM_H
 
 #include "core/base/uuid.h"
+#include "tests/sim/excuses.h"
 #include "tests/sim/plan/plan.h"
 #include "tests/sim/world/world.h"
 
@@ -37,7 +38,7 @@ struct sim {
     bool calm;                          // faults are over: everything must be well soon
     bool quiet;                         // all clients have finished writing
     bool rest;                          // all clients have left
-    bool transactions_damaged;          // an election may have lost records that transactions depend on
+    struct sim_tally tally;             // of site 0, for both
     FILE *trace;                        // one line an event; NULL: the last lines are kept only
     uint64_t counts[PLAN_KINDS_COUNT];  // events that were executed, by kind
     uint64_t skipped[PLAN_KINDS_COUNT]; // that did not fit when their time came
@@ -48,6 +49,7 @@ struct sim {
 #define SIM_GROUP_SESSION_MS 3000 // session and rebalance timeout of group members
 #define SIM_GROUP_HEARTBEAT_MS 400
 #define SIM_OFFSETS_TOPIC "__consumer_offsets"
+#define SIM_TXN_STATE_TOPIC "__transaction_state"
 #define SIM_TXN_STATE_PARTITIONS 2
 #define SIM_TXN_TIMEOUT_MS 3000
 #define SIM_TXN_WRITES_MAX 4 // batches of a transaction
@@ -85,6 +87,7 @@ enum sim_note_kind {
     NOTE_NODE_UP,        // node: server created and started (or create_error in `error`)
     NOTE_NODE_DOWN,      // node; `cause`
     NOTE_DISK_CHANGED,   // node: its disk was wiped, rotted, restored (`cause`): what it held may be gone
+    NOTE_WRONG_READ,     // node: a read of the file `text` has returned wrong bytes
     NOTE_PRODUCE_SENT,   // client, topic, partition, first/count of its record numbers
     NOTE_PRODUCE_ANSWER, // the same, `error` (kafka error; -1: unknown outcome), `offset` base when 0
     NOTE_READ,        // client, topic, partition, `bytes` = one batch as fetched, at offset; `high_watermark`
@@ -144,25 +147,33 @@ enum sim_admin_kind {
     ADMIN_CONFIRM_LOSSES,
     ADMIN_CONFIRM_RESTORES,
     ADMIN_RETRY_LOG_DIRS,
+    ADMIN_ABORT_TRANSACTION,
+};
+// A transaction, as `kraft-admin txn blockers` shows it.
+struct sim_hanging {
+    int64_t producer_id;
+    int16_t producer_epoch;
+    int32_t coordinator_epoch;
 };
 struct sim_admin {
     enum sim_admin_kind kind;
-    uint64_t number;         // of this operation in the run
-    mono_us asked_us;        // when it was first sent
-    char topic[32];          // name, where it is of a topic
-    struct uuid topic_id;    // in the answer of a create
-    int32_t partitions;      // create, partitions: how many
-    uint64_t placed;         // create, partitions: their brokers are told (plan_placed_at); 0: freely
-    int32_t placed_from;     // and this is the first of them
-    bool flushed;            // create: flush.messages=1
-    int32_t partition;       // records
-    log_offset offset;       // records: new start; in the answer the low watermark
-    int32_t broker;          // unregister, config of a broker; -1
-    char key[64], value[64]; // config; value "" with `remove`
-    bool remove;             // config: deleted
-    struct uuid dir;         // voters: directory of the metadata that the node is known by
-    int8_t action;           // enum autopilot_action, or enum mirror_action of the mirror in `topic`
-    bool failback;           // mirror: created with that setting
+    uint64_t number;            // of this operation in the run
+    mono_us asked_us;           // when it was first sent
+    char topic[32];             // name, where it is of a topic
+    struct uuid topic_id;       // in the answer of a create
+    int32_t partitions;         // create, partitions: how many
+    uint64_t placed;            // create, partitions: their brokers are told (plan_placed_at); 0: freely
+    int32_t placed_from;        // and this is the first of them
+    bool flushed;               // create: flush.messages=1
+    int32_t partition;          // records
+    log_offset offset;          // records: new start; in the answer the low watermark
+    int32_t broker;             // unregister, config of a broker; -1
+    char key[64], value[64];    // config; value "" with `remove`
+    bool remove;                // config: deleted
+    struct uuid dir;            // voters: directory of the metadata that the node is known by
+    int8_t action;              // enum autopilot_action, or enum mirror_action of the mirror in `topic`
+    bool failback;              // mirror: created with that setting
+    struct sim_hanging hanging; // abort of a transaction
 };
 // What an answer to DescribeQuorum says.
 struct sim_voter {
@@ -202,10 +213,12 @@ struct sim_request {
 
 // What a client knows about a request that was refused.
 struct sim_refusal {
-    int16_t api;        // key
-    bool transactional; // it has a transactional id
-    bool fenced;        // its epoch may have ended, by a timeout or because it was replaced
-    bool replaced;      // another producer may have taken over its transactional id
+    int16_t api;          // key
+    bool transactional;   // it has a transactional id
+    bool fenced;          // its epoch may have ended, by a timeout or because it was replaced
+    bool replaced;        // another producer may have taken over its transactional id
+    bool fenced_early;    // see EXCUSE_FENCED_EARLY
+    uint32_t transaction; // the number of its last one; 0: none
 };
 
 // An OffsetCommit or OffsetFetch of a group member.
@@ -234,7 +247,12 @@ struct sim_txn {
     uint32_t write;    // index of a batch within it
     int32_t partition; // of PLAN_TXN_TOPIC
     log_offset offset, limit;
-    bool last_pass; // read after all producers had finished
+    bool last_pass;         // read after all producers had finished
+    mono_us asked_us;       // when the request left
+    int64_t producer_id;    // of a producer's events
+    int16_t producer_epoch; // the same
+    uint8_t key;            // of a record, if the topic is compacted
+    bool tombstone;         // that record has no value
 };
 
 // An answer that tells of metadata.
@@ -280,6 +298,7 @@ struct sim_note {
     struct slice bytes;
     int error;
     bool obeyed;
+    bool begins;     // waiting: it is the first note of this stall
     bool *explained; // waiting: set to whether health names a cause
     const char *text;
     const struct sim_admin *admin;
@@ -309,6 +328,7 @@ struct sim_result {
     uint64_t trace_hash; // of everything that happened
     uint64_t pause_ms;   // the longest, in a plan with a bound for it
     uint64_t counts[PLAN_KINDS_COUNT];
+    struct sim_tally tally;
 };
 // Runs a plan to its end in this process. Returns only when nothing failed.
 void sim_run(const struct plan *p, FILE *trace, struct sim_result *out);

@@ -8,6 +8,7 @@
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/records.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/check/transactions.h"
 #include "tests/sim/world/world_priv.h"
 
 #define CHECKERS_MAX 64
@@ -28,6 +29,7 @@ struct sim_checks {
     unsigned count;                                // of them
     struct sim_reference *reference;               // the committed metadata log
     struct sim_ledger *ledger;                     // what clients were told
+    struct sim_transactions *transactions;         // and what became of those
     struct sim_records records;                    // of the NOTE_READ that is handed out
     unsigned changed[CHECKERS_MAX], changed_count; // indexes of those with `changed`
     unsigned every[CHECKERS_MAX], every_count;     // with `after_event`
@@ -42,6 +44,7 @@ struct sim_checks *sim_checks_new_of(struct sim *s, const struct sim_checker *co
     struct node *was = world_enter_none(s->world);
     c->reference = sim_reference_new(s);
     c->ledger = sim_ledger_new(s);
+    c->transactions = sim_transactions_new(s);
     for (unsigned i = 0; table[i]; i++) {
         MUST(i < CHECKERS_MAX);
         c->list[i] = table[i];
@@ -67,6 +70,7 @@ void sim_checks_free(struct sim_checks *c)
     for (unsigned i = c->count; i-- > 0;)
         if (c->list[i]->drop)
             c->list[i]->drop(c->state[i]);
+    sim_transactions_free(c->transactions);
     sim_ledger_free(c->ledger);
     sim_reference_free(c->reference);
     free(c->records.list);
@@ -82,6 +86,11 @@ struct sim_reference *sim_checks_reference(struct sim_checks *c)
 struct sim_ledger *sim_checks_ledger(struct sim_checks *c)
 {
     return c->ledger;
+}
+
+struct sim_transactions *sim_checks_transactions(struct sim_checks *c)
+{
+    return c->transactions;
 }
 
 void *sim_checks_state(const struct sim_checks *c, const struct sim_checker *checker)
@@ -104,11 +113,15 @@ void sim_checks_note(struct sim_checks *c, const struct sim_note *n)
     if (n->kind == NOTE_READ && sim_records_read(&c->records, n->bytes) != 0)
         sim_fail(c->sim, "committed-prefix", "%s-%d offset %lld: a batch of which the records cannot be read",
                  n->topic, n->partition, (long long)n->offset);
+    struct sim_checks *peer = c->sim->peer ? c->sim->peer->checks : NULL;
     sim_ledger_note(c->ledger, n);
+    sim_transactions_note(c->transactions, c->sim, n);
+    if (peer)
+        sim_transactions_note(peer->transactions, c->sim, n);
     for (unsigned i = 0; i < c->count; i++)
         if (c->list[i]->note)
             c->list[i]->note(c->state[i], n);
-    struct sim_checks *peer = c->sim->peer ? c->sim->peer->checks : NULL;
+
     for (unsigned i = 0; peer && i < peer->count; i++)
         if (peer->list[i]->peer_note)
             peer->list[i]->peer_note(peer->state[i], n);
@@ -168,14 +181,14 @@ void sim_checks_after_event(struct sim_checks *c, struct sim_node *n)
     struct seen now;
     look(n, &now);
     unsigned what = differences(&c->seen[n->index], &now);
-    if (!what && !c->every_count)
-        return;
+
     c->seen[n->index] = now;
     struct node *was = world_enter_none(c->sim->world);
     if (what)
         sim_reference_look(c->reference, n, what);
     for (unsigned i = 0; what && i < c->changed_count; i++)
         c->list[c->changed[i]]->changed(c->state[c->changed[i]], n, what);
+    sim_ledger_after_event(c->ledger, n);
     for (unsigned i = 0; i < c->every_count; i++)
         c->list[c->every[i]]->after_event(c->state[c->every[i]], n);
     world_leave(c->sim->world, was);

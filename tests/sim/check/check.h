@@ -4,7 +4,7 @@
 // Each checker is one file and one row of sim_checker_table. It is told of notes and, where the event that
 // just ran changed something that checkers look at, of the node in whose context it ran; it may look into
 // that node (sim_node_image, sim_node_quorum, partitions), and keeps its own record of what was promised. It
-// calls sim_fail when a promise is broken.
+// calls sim_fail when a promise is broken, unless that lies in the scope of an excuse (excuses.h).
 //
 // Cost. The probe after an event compares a few words of one node; only a change goes on to the checkers.
 // Memory of checkers is nobody's (notes may come from inside of a node that dies later).
@@ -17,6 +17,7 @@
 
 struct sim_reference;
 struct sim_ledger;
+struct sim_transactions;
 
 // What of a node an event changed.
 enum sim_changed {
@@ -47,6 +48,8 @@ struct sim_checks *sim_checks_new_of(struct sim *s, const struct sim_checker *co
 struct sim_reference *sim_checks_reference(struct sim_checks *c);
 // What clients were told of partitions; up to date with a note before any checker gets it.
 struct sim_ledger *sim_checks_ledger(struct sim_checks *c);
+// What became of the transactions of both sites; as up to date as the ledger.
+struct sim_transactions *sim_checks_transactions(struct sim_checks *c);
 void *sim_checks_state(const struct sim_checks *c, const struct sim_checker *checker); // NULL: it has none
 void sim_checks_free(struct sim_checks *c);
 void sim_checks_note(struct sim_checks *c, const struct sim_note *n);

@@ -6,10 +6,9 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
-#include "tests/sim/check/disk_log.h"
+
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
-#include "tests/sim/cluster/format.h"
 
 #define NAME "acked-is-durable"
 
@@ -40,41 +39,28 @@ static bool deleted(const struct ledger_partition *p, size_t offset)
     return (log_offset)offset < p->deleted_to;
 }
 
-// Wrong bytes on the disk may hide a record for good. What was read wrong once may be cut off, but not in
-// silence.
-static bool rot_explains(struct sim *s, const struct ledger_partition *p)
-{
-    bool explains = p->told_ms >= p->rotted_ms;
-    for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++) {
-        const struct sim_node *n = sim_cluster_node(s->cluster, i);
-        for (unsigned k = 0; k < n->dirs_count && !explains; k++) {
-            char dir[300];
-            (void)snprintf(dir, sizeof dir, "%s/%s-%d", format_dir_path(k), p->topic, p->partition);
-            explains = disk_dir_is_rotten(world_host_disk(n->host), dir) ||
-                       disk_dir_is_rotten(world_host_disk(n->host), format_dir_path(k));
-        }
-    }
-    return explains;
-}
-
-// Only the loss of a disk, or the unclean election of a replica that was down, may bring deleted records
-// back. A power loss may take a log that was never flushed, which then starts again at offset 0 with other
-// records.
+// A power loss may take a log that was never flushed, which then starts again at offset 0 with other records.
 static bool deletion_is_undone(const struct ledger_partition *p)
 {
-    if (p->final_start < 0 || p->final_start >= p->surely_deleted || p->compared_ms >= p->deleted_ms ||
-        (p->disk_ms && p->disk_ms + LEDGER_DOUBT_MS >= p->deleted_ms))
+    if (p->final_start < 0 || p->final_start >= p->surely_deleted)
         return false;
     for (size_t i = (size_t)p->final_start; i < p->count; i++)
         if ((p->slots[i].flags & SLOT_DELETED) && (p->slots[i].flags & SLOT_FINAL))
             return true;
-    return p->machine_ms == 0;
+    return !sim_ledger_loss_since(p, p->surely_deleted, 0);
 }
 
-static void check_partition(struct sim *s, const struct ledger_partition *p)
+static bool may_undo_deletion(const struct ledger_partition *p)
 {
-    if (p->rotted && rot_explains(s, p))
-        return;
+    for (const struct ledger_loss *loss = p->losses; loss; loss = loss->next)
+        if (ledger_loss_takes_synced(loss) && loss->at_ms + LEDGER_DOUBT_MS >= p->deleted_ms)
+            return true;
+    return p->compared_ms >= p->deleted_ms;
+}
+
+static void check_partition(struct sim *s, struct ledger_partition *p)
+{
+    sim_ledger_count_records(sim_checks_ledger(s->checks), p, EXCUSE_NONE);
     for (size_t i = 0; i < p->count; i++) {
         const struct ledger_slot *slot = &p->slots[i];
         if (!slot->flags || (slot->flags & SLOT_FINAL))
@@ -83,15 +69,16 @@ static void check_partition(struct sim *s, const struct ledger_partition *p)
         bool nothing = p->final_start < 0;
         if ((below || nothing) && deleted(p, i))
             continue;
-        if (below)
+        enum excuse why = sim_ledger_excuse(p, (log_offset)i, slot);
+        if (below && why != EXCUSE_ONLY_DISK_ROTS)
             gone(s, p, i, "finds that the log begins behind it");
-        if (sim_ledger_may_be_lost(p, slot)) {
-            sim_ledger_check_told(sim_checks_ledger(s->checks), p, slot);
+        if (sim_excused(s, why)) {
+            sim_ledger_is_gone(sim_checks_ledger(s->checks), p, (log_offset)i);
             continue;
         }
         gone(s, p, i, nothing ? "finds nothing" : "does not find it");
     }
-    if (deletion_is_undone(p))
+    if (deletion_is_undone(p) && !(may_undo_deletion(p) && sim_excused(s, EXCUSE_DELETION_UNDONE)))
         sim_fail(s, NAME, "%s-%d: records below %lld were deleted, but the log begins at %lld", p->topic,
                  p->partition, (long long)p->surely_deleted, (long long)p->final_start);
 }
@@ -102,7 +89,7 @@ static void at_end(void *state)
     struct sim_ledger *l = sim_checks_ledger(d->sim->checks);
     const struct image *img = sim_reference_image(sim_checks_reference(d->sim->checks));
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
-        const struct ledger_partition *p = sim_ledger_at(l, i);
+        struct ledger_partition *p = sim_ledger_at(l, i);
         if (image_topic(img, p->topic_id)) // that no topic went without being deleted, others see to
             check_partition(d->sim, p);
     }
@@ -110,8 +97,7 @@ static void at_end(void *state)
 
 const struct sim_checker check_acked_is_durable = {
     .name = NAME,
-    .what = "what was acknowledged is read at its offset with its bytes, unless a machine crash took an "
-            "unflushed tail",
+    .what = "what was acknowledged is read at its offset with its bytes",
     .make = make,
     .at_end = at_end,
     .drop = free,

@@ -91,28 +91,34 @@ static mono_us end_of_hold(const struct in_time *t, const struct sim_node *n)
     return began < t->calm_us + VERDICT_US ? began + s->hold_ms * 1000ULL : 0;
 }
 
+// How much longer the request may take because of the last faults.
+static mono_us aftermath_us(const struct in_time *t, const struct sim_note *n, const struct bound *b)
+{
+    const struct sim_request *r = n->request;
+    if ((b == &by_controller && (t->leader_us == 0 || r->since_us < t->leader_us)) ||
+        (t->backlog && r->api == KP_API_PRODUCE))
+        return UINT64_MAX;
+    mono_us more = r->since_us < t->slow_us ? t->slow_us - r->since_us : 0;
+    // A follower that failed during the recovery may still be backing off.
+    if (plan_is_replicated(t->sim->plan) && r->since_us < t->well_us + FETCH_BACKOFF_US)
+        more += t->well_us + FETCH_BACKOFF_US - r->since_us;
+    mono_us held = r->api == KP_API_METADATA ? end_of_hold(t, n->node) : 0;
+    if (r->since_us < held)
+        more += held - r->since_us;
+    // A connection of before may have lost its other end.
+    return r->answered ? more : more + by_controller.pause_ms * 1000ull;
+}
+
 static void check(const struct in_time *t, const struct sim_note *n)
 {
     const struct plan *p = t->sim->plan;
     const struct bound *b = bound_of(p, n->request->api);
-    mono_us since = b == &by_controller ? t->leader_us : t->well_us;
-    if (since == 0 || n->request->since_us < since || (t->backlog && n->request->api == KP_API_PRODUCE))
+    if (t->well_us == 0 || n->request->since_us < t->well_us)
         return;
     mono_us slowest = (mono_us)p->net_us_max + p->disk_us_max;
     mono_us most = (b->pause_ms + n->request->wait_ms) * 1000ull + b->calls * slowest;
     mono_us took = world_now(t->sim->world) - n->request->since_us;
-    if (n->request->since_us < t->slow_us)
-        most += t->slow_us - n->request->since_us;
-    // A follower that failed during the recovery may still be backing off.
-    if (plan_is_replicated(p) && n->request->since_us < t->well_us + FETCH_BACKOFF_US)
-        most += t->well_us + FETCH_BACKOFF_US - n->request->since_us;
-    mono_us held = n->request->api == KP_API_METADATA ? end_of_hold(t, n->node) : 0;
-    if (n->request->since_us < held)
-        most += held - n->request->since_us;
-    // A connection of before may have lost its other end.
-    if (!n->request->answered)
-        most += by_controller.pause_ms * 1000ull;
-    if (took > most)
+    if (took > most && !(took - most <= aftermath_us(t, n, b) && sim_excused(t->sim, EXCUSE_AFTERMATH)))
         sim_fail(t->sim, NAME, "client %d: %s of node %d %s after %llu us; %llu are bound to be enough",
                  n->client, kp_api_find(n->request->api)->name, n->node->id,
                  n->request->answered ? "was answered" : "had no answer", (unsigned long long)took,

@@ -21,14 +21,15 @@
 
 struct disks {
     struct sim *sim;
-    size_t seen;         // committed batches that were looked at
-    uint64_t changed_ms; // when a disk of a controller was changed last; 0: never
+    size_t seen; // committed batches that were looked at
+
     struct disk_log_cursor of[SIM_NODES_MAX];
     struct disk_log_cursor partition; // of the partition that was looked at last
     struct own {
         uint64_t life;             // of the controller
         log_offset high_watermark; // that was found on its disk
-        bool rotten;               // its disk gives wrong bytes
+        bool rotten;               // its disk has given wrong bytes
+        uint64_t changed_ms;       // when it got another disk; 0: never
     } own[SIM_NODES_MAX];
 };
 
@@ -56,21 +57,29 @@ static struct sim_node *node_of(const struct disks *d, raft_id id, bool dynamic)
     return NULL;
 }
 
+static bool is_unsure(const struct disks *d, const struct sim_node *n)
+{
+    const struct own *own = &d->own[n->index];
+    return own->rotten || (own->changed_ms && now_ms(d) <= own->changed_ms + UNSURE_MS);
+}
+
 static void check_batch(struct disks *d, const struct quorum *q, const struct reference_batch *b)
 {
     const struct raft_configuration *c = &q->raft.configuration;
-    unsigned voters = 0, have = 0;
+    unsigned voters = 0, have = 0, unknown = 0;
     for (unsigned i = 0; i < c->n; i++) {
         if (c->servers[i].role != RAFT_VOTER)
             continue;
         const struct sim_node *n = node_of(d, c->servers[i].id, q->dynamic);
         voters++;
         // A disk that is gone had it, for all that we know, and one that rotted cannot be walked.
-        have += !n || d->own[n->index].rotten ||
-                disk_log_holds(world_host_disk(n->host), q->dir, b->base, slice_of(b->bytes, b->size),
-                               &d->of[n->index]);
+        if (n && disk_log_holds(world_host_disk(n->host), q->dir, b->base, slice_of(b->bytes, b->size),
+                                &d->of[n->index]))
+            have++;
+        else if (!n || is_unsure(d, n))
+            unknown++;
     }
-    if (have < voters / 2 + 1)
+    if (have <= voters / 2 && !(have + unknown > voters / 2 && sim_excused(d->sim, EXCUSE_VOTER_DISK)))
         sim_fail(d->sim, NAME,
                  "node %d applied the batch at offset %lld, which is durable on %u of %u voters", b->by,
                  (long long)b->base, have, voters);
@@ -81,14 +90,15 @@ static void check_own(struct disks *d, const struct sim_node *n, const struct qu
 {
     struct own *own = &d->own[n->index];
     if (own->life != n->life)
-        *own = (struct own){.life = n->life, .rotten = own->rotten};
-    if (q->high_watermark <= own->high_watermark || own->rotten)
+        *own = (struct own){.life = n->life, .rotten = own->rotten, .changed_ms = own->changed_ms};
+    if (q->high_watermark <= own->high_watermark)
         return;
     own->high_watermark = q->high_watermark;
     const struct vfs_faulty *disk = world_host_disk(n->host);
     if (!slice_is_null(disk_log_find(disk, q->dir, q->high_watermark - 1, true, &d->of[n->index])))
         return;
-    if (disk_log_snapshot(disk, q->dir) < q->high_watermark)
+    if (disk_log_snapshot(disk, q->dir) < q->high_watermark &&
+        !(own->rotten && sim_excused(d->sim, EXCUSE_VOTER_DISK)))
         sim_fail(d->sim, NAME,
                  "node %d gives observers what is below %lld, but a crash would take some of it "
                  "from its disk",
@@ -102,10 +112,10 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     const struct quorum *q = sim_node_quorum(n);
     if (q && q->dir)
         check_own(d, n, q);
-    bool sure = !d->changed_ms || now_ms(d) > d->changed_ms + UNSURE_MS;
+
     for (; d->seen < sim_reference_count(r); d->seen++) {
         const struct reference_batch *b = sim_reference_batch(r, d->seen);
-        if (q && sure && b->index && b->by == n->id && !q->raft.configuration_uncommitted_index)
+        if (q && b->index && b->by == n->id && !q->raft.configuration_uncommitted_index)
             check_batch(d, q, b);
     }
 }
@@ -161,8 +171,12 @@ static void check_answer(struct disks *d, const struct sim_note *n)
     const struct image *img = sim_reference_image(sim_checks_reference(d->sim->checks));
     const struct image_partition *ip = image_partition(img, n->topic_id, n->partition);
     bool replicated = plan_is_replicated(d->sim->plan);
-    if (!p || !ip || p->rotted || (p->disk_ms && p->disk_ms + UNSURE_MS > now_ms(d)) ||
-        (replicated && (!d->sim->plan->syncs || n->acks != -1)))
+    if (!p || !ip || (replicated && (!d->sim->plan->syncs || n->acks != -1)))
+        return;
+    // The answer may come from before a loss.
+    const struct ledger_loss *loss = sim_ledger_loss_since(p, n->offset, n->asked_us / 1000);
+    if ((loss && ledger_loss_takes_synced(loss) && sim_excused(d->sim, loss->why)) ||
+        (ledger_has_rotted(p) && sim_excused(d->sim, EXCUSE_ONLY_DISK_ROTS)))
         return;
     for (unsigned i = 0; i < sim_cluster_count(d->sim->cluster); i++) {
         const struct sim_node *node = sim_cluster_node(d->sim->cluster, i);
@@ -176,9 +190,9 @@ static void check_answer(struct disks *d, const struct sim_note *n)
 static void note(void *state, const struct sim_note *n)
 {
     struct disks *d = state;
-    if (n->kind == NOTE_DISK_CHANGED && (n->node->roles & SIM_CONTROLLER))
-        d->changed_ms = now_ms(d);
-    if (n->kind == NOTE_DISK_CHANGED && n->cause == CAUSE_ROTTED)
+    if (n->kind == NOTE_DISK_CHANGED && n->cause != CAUSE_ROTTED)
+        d->own[n->node->index].changed_ms = now_ms(d);
+    if (n->kind == NOTE_WRONG_READ && strstr(n->text, "__cluster_metadata"))
         d->own[n->node->index].rotten = true;
     if (n->kind == NOTE_DISK_CHANGED && n->cause == CAUSE_WIPED)
         d->own[n->node->index].rotten = false;

@@ -16,12 +16,13 @@
 
 #define NAME "elections-are-safe"
 #define PATH_BYTES 160
+#define FORWARD_MS 30000          // for which a broker goes on with a request whose client has gone
 #define RECOVERY_WAIT_US 30000000 // kraft.election.recovery.wait.ms
 
 struct elections {
     struct sim *sim;
-    size_t seen;                            // committed batches that were looked at
-    bool unclean_asked;                     // by the operator, after the faults or by mistake
+    size_t seen; // committed batches that were looked at
+
     broker_epoch diskless[REPLICA_SET_IDS]; // the registration whose disk was replaced; 0: none
 };
 
@@ -31,6 +32,12 @@ static void *make(struct sim *s)
     MUST(e != NULL);
     e->sim = s;
     return e;
+}
+
+static bool is_asked_for(struct elections *e, const struct ledger_partition *p)
+{
+    return (p->unclean_asks > 0 || world_now(e->sim->world) / 1000 < p->unclean_until_ms) &&
+           sim_excused(e->sim, EXCUSE_UNCLEAN_ASKED);
 }
 
 // The broker's replica, if it runs, has read its log, and has not yet acted on the election.
@@ -57,15 +64,15 @@ static void check_comparison(struct elections *e, const struct image *img, const
                              const struct image_partition *elected)
 {
     const struct partition *leader = replica_at_rest(e, p, elected, elected->leader);
-    if (!leader || e->unclean_asked ||
-        world_now(e->sim->world) >= p->replicas.leaderless_at + RECOVERY_WAIT_US)
+    if (!leader || world_now(e->sim->world) >= p->replicas.leaderless_at + RECOVERY_WAIT_US)
         return;
     for (unsigned i = 0; i < elected->replicas_count; i++) {
         const struct partition *other = replica_at_rest(e, p, elected, partition_replicas(elected)[i]);
         // Nobody waits for a broker that the operator has unregistered.
         if (other && image_broker(img, other->state.self) &&
             plog_last_epoch(other->log) == plog_last_epoch(leader->log) &&
-            plog_end_offset(other->log) > plog_end_offset(leader->log) && has_its_end(e, p, other))
+            plog_end_offset(other->log) > plog_end_offset(leader->log) && has_its_end(e, p, other) &&
+            !is_asked_for(e, p))
             sim_fail(e->sim, NAME,
                      "%s-%d: broker %d leads in epoch %d with a log that ends at %lld, but that of "
                      "broker %d ends at %lld",
@@ -88,8 +95,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         if (b && b->epoch == e->diskless[b->id])
             replica_set_damage(&p->replicas, img, b->id, DAMAGE_OLD_DISK);
     }
-    bool unclean_allowed =
-        e->unclean_asked && (e->sim->plan->mistakes || replica_set_lost_a_disk(&p->replicas));
+    bool lost_a_disk = replica_set_lost_a_disk(&p->replicas),
+         untraceable = replica_set_has_old_disk(&p->replicas);
     bool was_led = p->replicas.leader >= 0;
     if (was_led)
         p->replicas.leaderless_at = world_now(e->sim->world);
@@ -99,15 +106,15 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
               now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,
               now->replicas_count, v.loss ? ", may lose records" : "");
-    if (v.unsafe && !unclean_allowed)
+    if (v.unsafe && !((e->sim->plan->mistakes || lost_a_disk) && is_asked_for(e, p)))
         sim_fail(e->sim, NAME, "%s-%d: broker %d leads in epoch %d but %s", p->topic, index, now->leader,
                  now->epoch, v.unsafe);
     if (!was_led && now->leader >= 0 && (v.by_logs || v.loss == DAMAGE_UNFLUSHED))
         check_comparison(e, img, p, now);
     if (v.by_logs)
         p->compared_ms = world_now(e->sim->world) / 1000;
-    e->sim->transactions_damaged |= v.loss != DAMAGE_NONE && sim_topic_is_reserved(p->topic);
-    sim_ledger_elected(ledger, p, now->epoch, v.loss);
+    p->was_leaderless |= now->leader < 0 || v.by_logs || v.loss != DAMAGE_NONE || now->replicas_count == 1;
+    sim_ledger_elected(ledger, p, now->epoch, v.loss, untraceable);
 }
 
 static void follow_all(struct elections *e, const struct image *img)
@@ -156,10 +163,27 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     }
 }
 
+static void note_unclean(struct elections *e, const struct sim_note *n)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        struct ledger_partition *p = sim_ledger_at(ledger, i);
+        if (n->topic && (strcmp(n->topic, p->topic) != 0 || n->partition != p->partition))
+            continue;
+        if (n->kind == NOTE_ADMIN_SENT)
+            p->unclean_asks++;
+        else if (p->unclean_asks > 0)
+            p->unclean_asks--;
+        if (n->error == -1)
+            p->unclean_until_ms = world_now(e->sim->world) / 1000 + FORWARD_MS;
+    }
+}
+
 static void note(void *state, const struct sim_note *n)
 {
     struct elections *e = state;
-    e->unclean_asked |= n->kind == NOTE_ADMIN_SENT && n->admin->kind == ADMIN_ELECT_UNCLEAN;
+    if ((n->kind == NOTE_ADMIN_SENT || n->kind == NOTE_ADMIN_ANSWER) && n->admin->kind == ADMIN_ELECT_UNCLEAN)
+        note_unclean(e, n);
     if (n->kind != NOTE_DISK_CHANGED)
         return;
     const struct image_broker *b =

@@ -3,11 +3,13 @@
 //
 // An error is fatal if the library makes the client unusable, or throws from poll() or a commit what an
 // application cannot be expected to catch. One that only fails a record or calls for an abort is not.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
 #include "tests/sim/check/checkers.h"
-#include "tests/sim/check/ledger.h"
-#include "tests/sim/mirror.h"
+#include "tests/sim/check/transactions.h"
 
 #define NAME "no-fatal-error"
 #define CODES_MAX 16
@@ -113,42 +115,64 @@ static bool is_fatal(const struct rule *rule, const struct sim_note *n)
 
 // ---- excuses
 
-static bool may_have_lost_records(struct sim *s, const struct sim_note *n)
+struct refusals {
+    struct sim *sim;
+    struct hmap written_ms; // by writer_key: when a client sent its last acknowledged batch, plus one
+};
+
+static uint64_t writer_key(const struct ledger_partition *p, int client)
 {
-    const struct ledger_partition *p =
-        sim_ledger_find(sim_checks_ledger(s->checks), n->topic_id, n->partition);
-    if (!p)
-        return false;
-    return plan_is_replicated(s->plan) ? p->loss_epoch > 0 : p->machine_ms > 0 || p->disk_ms > 0;
+    return hash_u64(uuid_hash(p->topic_id) + ((uint64_t)p->partition << 8) + (uint64_t)client);
 }
 
-// A failback or a discard takes a producer's batches out of the log, and its sequences with them.
-static bool was_cut_by_a_mirror(const struct sim *s)
+static const struct ledger_partition *partition_of(struct sim *s, const struct sim_note *n)
 {
-    return s->mirror && s->mirror->cuts[s->site] > 0;
+    if (n->kind == NOTE_TXN)
+        return sim_transactions_partition(s, n->txn->partition);
+    return sim_ledger_find(sim_checks_ledger(s->checks), n->topic_id, n->partition);
 }
 
-static bool may_have_damaged_records(const struct plan *p)
+// A failback or a discard also takes a producer's batches out of the log, and its sequences with them.
+static bool has_lost_last_batch(const struct refusals *x, const struct ledger_partition *p, int client)
 {
-    return plan_has_event(p, PLAN_DAMAGE) || plan_has_event(p, PLAN_READ_ROT) ||
-           plan_has_event(p, PLAN_WRITE_ERROR) || plan_has_event(p, PLAN_SYNC_ERROR);
+    uintptr_t written_ms = (uintptr_t)hmap_get_u64(&x->written_ms, writer_key(p, client));
+    for (const struct ledger_loss *loss = p->losses; loss; loss = loss->next)
+        if (loss->until_ms + 1 >= written_ms && (loss->from < loss->to || loss->why == EXCUSE_NONE))
+            return true;
+    return false;
 }
 
-static bool is_excused(struct sim *s, const struct sim_note *n)
+static bool is_torn(struct sim *s, const struct sim_refusal *r)
 {
-    bool state_lost = n->refusal->transactional && s->transactions_damaged;
+    const struct sim_transactions *all = sim_checks_transactions(s->checks);
+    const struct transaction *t = sim_transaction_of(all, &(struct sim_txn){.number = r->transaction});
+    return t && sim_transaction_is_torn(all, t) && sim_excused(s, EXCUSE_TORN_TRANSACTION);
+}
+
+static bool is_damaged(struct sim *s, const struct ledger_partition *p)
+{
+    return ledger_has_rotted(p) ||
+           (p->damaged_ms > 0 && world_now(s->world) / 1000 <= p->damaged_ms + LEDGER_DOUBT_MS);
+}
+
+static bool is_right_or_excused(const struct refusals *x, const struct sim_note *n)
+{
+    struct sim *s = x->sim;
+    const struct ledger_partition *p = partition_of(s, n);
     switch (n->error) {
     case KE_PRODUCER_FENCED:
     case KE_INVALID_PRODUCER_EPOCH:
-        return n->refusal->fenced || state_lost;
+        return n->refusal->fenced || (n->refusal->fenced_early && sim_excused(s, EXCUSE_FENCED_EARLY)) ||
+               is_torn(s, n->refusal);
     case KE_INVALID_PRODUCER_ID_MAPPING:
-        return n->refusal->replaced || state_lost;
+        return n->refusal->replaced || is_torn(s, n->refusal);
     case KE_INVALID_TXN_STATE:
-        return state_lost;
+        return is_torn(s, n->refusal);
     case KE_OUT_OF_ORDER_SEQUENCE_NUMBER:
-        return state_lost || may_have_lost_records(s, n) || was_cut_by_a_mirror(s);
+        return (p && has_lost_last_batch(x, p, n->client) && sim_excused(s, EXCUSE_SEQUENCE_LOST)) ||
+               is_torn(s, n->refusal);
     case KE_CORRUPT_MESSAGE:
-        return may_have_damaged_records(s->plan);
+        return p && is_damaged(s, p) && sim_excused(s, EXCUSE_DAMAGE_IS_READ);
     default:
         return false;
     }
@@ -156,16 +180,39 @@ static bool is_excused(struct sim *s, const struct sim_note *n)
 
 static void *make(struct sim *s)
 {
-    return s;
+    struct refusals *x = malloc(sizeof *x);
+    MUST(x != NULL);
+    x->sim = s;
+    hmap_init(&x->written_ms, HMAP_U64);
+    return x;
+}
+
+static void drop(void *state)
+{
+    hmap_fini(&((struct refusals *)state)->written_ms);
+    free(state);
+}
+
+static void note_written(struct refusals *x, const struct sim_note *n, mono_us asked_us)
+{
+    const struct ledger_partition *p = partition_of(x->sim, n);
+    if (p)
+        (void)hmap_put_u64(&x->written_ms, writer_key(p, n->client),
+                           (void *)(uintptr_t)(asked_us / 1000 + 1));
 }
 
 static void note(void *state, const struct sim_note *n)
 {
-    if (n->kind != NOTE_REFUSED || is_excused(state, n))
+    struct refusals *x = state;
+    if (n->kind == NOTE_PRODUCE_ANSWER && n->error == 0)
+        note_written(x, n, n->asked_us);
+    if (n->kind == NOTE_TXN && n->txn->kind == TXN_WRITTEN)
+        note_written(x, n, n->txn->asked_us);
+    if (n->kind != NOTE_REFUSED)
         return;
     for (const struct rule *r = rules; r < rules + sizeof rules / sizeof *rules; r++)
-        if (r->api == n->refusal->api && is_fatal(r, n))
-            sim_fail(state, NAME, "%s of client %d got %s, which is fatal in %s", kp_api_find(r->api)->name,
+        if (r->api == n->refusal->api && is_fatal(r, n) && !is_right_or_excused(x, n))
+            sim_fail(x->sim, NAME, "%s of client %d got %s, which is fatal in %s", kp_api_find(r->api)->name,
                      n->client, kafka_error_name(n->error), r->library);
 }
 
@@ -174,4 +221,5 @@ const struct sim_checker check_fatal_errors = {
     .what = "a client that did nothing wrong gets no error that Java or librdkafka takes as fatal",
     .make = make,
     .note = note,
+    .drop = drop,
 };

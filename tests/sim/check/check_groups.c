@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // commits-are-durable and one-owner-per-partition: what the group coordinator promises.
 //
-// Both work from the history of commits. Only an election that may lose records of the offsets topic
-// (replica_set.h) excuses a violation.
+// Both work from the history of commits. Only a loss in the offsets topic excuses a violation.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/protocol/gen/errors.h"
@@ -69,22 +68,28 @@ static struct ledger_partition *offsets_partition(const struct commits *c)
     return NULL;
 }
 
-// What the coordinator stored before this time may be lost; 0: nothing may.
-static mono_us lost_before_us(const struct commits *c)
+// The loss that may have taken this acknowledged commit; NULL: none.
+static const struct ledger_loss *loss_of(const struct commits *c, const struct offset_commit *x)
 {
-    const struct ledger_partition *p = offsets_partition(c);
-    return p ? p->machine_ms * 1000 : 0;
+    return sim_ledger_loss_during(offsets_partition(c), x->request.sent_us / 1000, x->acked_us / 1000);
 }
 
-// The newest commit of the partition that was acknowledged before this fetch left; NULL: none.
-static const struct offset_commit *promised(const struct commits *c, const struct sim_note *fetch)
+// A commit without an answer may arrive at any later time and overwrite a newer one.
+static void check_fetched(const struct commits *c, const struct sim_note *fetch,
+                          const struct offset_commit *got)
 {
     for (size_t i = c->count; i-- > 0;) {
         const struct offset_commit *x = &c->list[i];
-        if (x->partition == fetch->partition && x->acked_us && x->acked_us < fetch->group->sent_us)
-            return x;
+        if (x->partition != fetch->partition || !x->acked_us || x->acked_us >= fetch->group->sent_us)
+            continue;
+        if (got && (!got->acked_us || got->acked_us >= x->request.sent_us))
+            return;
+        const struct ledger_loss *loss = loss_of(c, x);
+        if (!loss || !sim_excused(c->sim, EXCUSE_GROUP_FORGETS))
+            sim_fail(c->sim, DURABLE, "partition %d has offset %lld, but the commit of %zu was acknowledged",
+                     fetch->partition, (long long)fetch->offset, i + 1);
+        sim_ledger_must_list(offsets_partition(c), loss, x->request.sent_us / 1000);
     }
-    return NULL;
 }
 
 static void note_durable(void *state, const struct sim_note *n)
@@ -98,14 +103,16 @@ static void note_durable(void *state, const struct sim_note *n)
     if (n->offset != -1 && (!got || got->partition != n->partition || got->refused))
         sim_fail(c->sim, DURABLE, "partition %d has offset %lld, which was refused or never committed",
                  n->partition, (long long)n->offset);
-    // A commit without an answer may arrive at any later time and overwrite a newer one.
-    const struct offset_commit *want = promised(c, n);
-    bool gone = want && (!got || (got->acked_us && got->acked_us < want->request.sent_us));
-    if (gone && want->request.sent_us < lost_before_us(c))
-        sim_ledger_lost(offsets_partition(c), want->request.sent_us / 1000);
-    else if (gone)
-        sim_fail(c->sim, DURABLE, "partition %d has offset %lld, but the commit of %td was acknowledged",
-                 n->partition, (long long)n->offset, want - c->list + 1);
+    check_fetched(c, n, got);
+}
+
+static void count_commits(void *state)
+{
+    struct commits *c = state;
+    for (size_t i = 0; i < c->count; i++)
+        if (c->list[i].acked_us)
+            sim_count(c->sim, SUBJECT_COMMITS, loss_of(c, &c->list[i]) ? EXCUSE_GROUP_FORGETS : EXCUSE_NONE,
+                      1);
 }
 
 // An accepted commit proves that its sender was the owner from its assignment until it sent the commit.
@@ -120,7 +127,10 @@ static void note_owner(void *state, const struct sim_note *n)
         if (!x->acked_us || x->partition != n->partition || x->client == n->client ||
             x->request.owned_us >= n->group->sent_us)
             continue;
-        if (x->request.owned_us >= lost_before_us(c) && n->group->owned_us >= lost_before_us(c))
+        mono_us first_us =
+            x->request.owned_us < n->group->owned_us ? x->request.owned_us : n->group->owned_us;
+        if (!sim_ledger_loss_during(offsets_partition(c), first_us / 1000, UINT64_MAX) ||
+            !sim_excused(c->sim, EXCUSE_GROUP_FORGETS))
             sim_fail(c->sim, ONE_OWNER,
                      "clients %d and %d owned partition %d at once: commits %zu and %lld were accepted",
                      x->client, n->client, n->partition, i + 1, (long long)n->offset);
@@ -132,6 +142,7 @@ const struct sim_checker check_commits_are_durable = {
     .what = "a group's acknowledged offsets never go back or vanish, across failover and compaction",
     .make = make,
     .note = note_durable,
+    .at_end = count_commits,
     .drop = drop,
 };
 

@@ -123,7 +123,7 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     struct replica_seen *r = get(&seen->replicas, p->topic_id, p->index, 0, sizeof *r);
     const struct ledger_partition *l =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), p->topic_id, p->index);
-    bool rotten = (l && l->rotted) || p->resigned; // what is damaged is cut off
+
     // A follower truncates, and a replica that moves away and back starts empty. The autopilot also moves
     // single replicas.
     bool same_log = (!plan_is_replicated(m->sim->plan) && s->replicas_count == 1) ||
@@ -137,11 +137,12 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
         same_log = r->start < r->log_end && (copy.state.cut_epoch < 0 || r->log_end <= copy.state.cut_offset);
     if (m->sim->mirror && generation != r->generation && !image_topic(sim_committed(m->sim), p->topic_id))
         same_log = false; // the cut may have gone with its deleted topic
-    if (p->adoption.copy != COPY_NONE)
-        same_log = false; // an outdated `checksums` makes it a copy, which serves nothing until it is decided
-    if (r->life == n->life && !rotten && same_log &&
+    if (p->adoption.copy != COPY_NONE || p->resigned)
+        same_log = false; // it serves nothing until its copy is decided, or its damage is cut off
+    if (r->life == n->life && same_log &&
         (s->high_watermark < r->high_watermark || s->log_end < r->log_end || s->log_start < r->start ||
-         s->epoch < r->epoch))
+         s->epoch < r->epoch) &&
+        !(l && ledger_has_rotted(l) && sim_excused(m->sim, EXCUSE_ONLY_DISK_ROTS)))
         sim_fail(m->sim, NAME,
                  "partition %d of a topic at node %d went back: high watermark %lld to %lld, log end %lld to "
                  "%lld, "
@@ -205,8 +206,8 @@ static void note(void *state, const struct sim_note *n)
     // own.
     bool same_leader = !plan_is_replicated(m->sim->plan) || n->asked_epoch == r->epoch;
     r->epoch = n->asked_epoch;
-    if (same_leader && n->high_watermark < r->high_watermark &&
-        !(p && p->machine_ms && p->machine_ms >= since))
+    const struct ledger_loss *loss = sim_ledger_loss_since(p, n->high_watermark, since);
+    if (same_leader && n->high_watermark < r->high_watermark && !(loss && sim_excused(m->sim, loss->why)))
         sim_fail(m->sim, NAME, "%s-%d: client %d was told a high watermark of %lld, and of %lld before",
                  n->topic, n->partition, n->client, (long long)n->high_watermark,
                  (long long)r->high_watermark);

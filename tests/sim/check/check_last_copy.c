@@ -21,10 +21,9 @@
 
 struct last_copy {
     struct sim *sim;
-    struct hmap committed;        // record_key -> 1 + the leader epoch when it was last seen committed
-    struct hmap deleted;          // by place_key: the offset of the last DeleteRecords, plus one
-    struct sim_records records;   // of the batch that is being looked at
-    bool was_full[SIM_NODES_MAX]; // a full disk may drop what it cannot keep
+    struct hmap committed;      // record_key -> 1 + the leader epoch when it was last seen committed
+    struct hmap deleted;        // by place_key: the offset of the last DeleteRecords, plus one
+    struct sim_records records; // of the batch that is being looked at
 };
 
 static struct last_copy *of_site[2]; // the world has one hook for both clusters
@@ -153,8 +152,7 @@ static void on_discard(void *data, struct world_host *h, const char *path, uint6
         if (sim_cluster_node(c->sim->cluster, i)->host == h)
             n = sim_cluster_node(c->sim->cluster, i);
     struct slice file = vfs_faulty_peek(world_host_disk(h), path, false);
-    const struct ledger_partition *p =
-        n && file.len > from && !c->was_full[n->index] ? partition_at(c->sim, n, path) : NULL;
+    const struct ledger_partition *p = n && file.len > from ? partition_at(c->sim, n, path) : NULL;
     if (!p)
         return;
     char name[64];
@@ -165,7 +163,8 @@ static void on_discard(void *data, struct world_host *h, const char *path, uint6
         struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .doomed_from = from};
         if ((uint64_t)(it.batch - file.data) + it.size > from && !is_tiered(&remote, s.batch) &&
             must_survive(c, p, s.batch) && !has_other_copy(c->sim, s, n, path) &&
-            !is_copied_anew(c->sim, p, s))
+            !is_copied_anew(c->sim, p, s) &&
+            !(vfs_faulty_is_limited(world_host_disk(h)) && sim_excused(c->sim, EXCUSE_NO_ROOM_TO_SET_ASIDE)))
             sim_fail(c->sim, NAME,
                      "broker %d cuts %s at byte %llu, with the last copy of committed offset %lld", n->id,
                      path, (unsigned long long)from, (long long)batch_base_offset(it.batch));
@@ -222,8 +221,6 @@ static void note(void *state, const struct sim_note *n)
         note_committed(c, n, records[0].client, records[0].number);
     else if (n->kind == NOTE_LOG && strstr(n->text, "audit: records deleted"))
         note_deletion(c, n->text);
-    else if (n->kind == NOTE_FAULT && n->event->kind == PLAN_DISK_FULL)
-        c->was_full[n->node->index] = true;
 }
 
 static void peer_note(void *state, const struct sim_note *n)

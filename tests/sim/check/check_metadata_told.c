@@ -176,8 +176,7 @@ static void check(struct sim *s, const struct sim_note *n, bool (*same)(const st
 static void note(void *state, const struct sim_note *n)
 {
     struct told *t = state;
-    // Where a quorum may lose what it has committed there is more than one history.
-    if (n->kind != NOTE_TOLD || t->sim->plan->mode == PLAN_BREAK)
+    if (n->kind != NOTE_TOLD)
         return;
     switch (n->told->api) {
     case KP_API_METADATA:

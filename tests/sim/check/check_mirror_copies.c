@@ -133,16 +133,18 @@ static void compare_keys(const struct mirror_pair *p, struct leader_log *copy, s
 static void compare(const struct mirror_pair *p)
 {
     bool follows = p->state.mode == MIRROR_MODE_COPY && p->state.stop.len == 0;
-    if (mirror_pair_has_lost(p) && (!follows || sim_topic_is_compacted(p->sim, p->copy->topic)))
-        return;
+
     struct leader_log copy, source;
     open_log(&copy, p->sim, p->copy);
     open_log(&source, p->sim->peer, p->source);
     log_offset end = p->state.mode == MIRROR_MODE_COPY ? copy.replica->state.log_end : p->state.fork_offset;
     bool may_keep_tail = copy.compacted && p->state.mode == MIRROR_MODE_PROMOTED && p->state.cut_epoch >= 0 &&
                          !p->state.cut_done && p->state.cut_offset < end;
-    compare_batches(p, &copy, &source, mirror_pair_is_uncut(p) || may_keep_tail ? p->state.cut_offset : end);
-    if (follows && copy.compacted)
+    if (mirror_pair_is_uncut(p) || may_keep_tail)
+        end = p->state.cut_offset;
+    bool may_differ = (!follows || copy.compacted) && mirror_pair_may_differ(p, end);
+    compare_batches(p, &copy, &source, may_differ ? mirror_pair_lost_from(p) : end);
+    if (follows && copy.compacted && !may_differ)
         compare_keys(p, &copy, &source);
     if (follows && !p->sim->plan->keeps && copy.replica->state.log_start < source.replica->state.log_start)
         sim_fail(p->sim, EQUAL, "%s-%d starts at %lld, and its source at %lld", p->copy->topic,
@@ -204,7 +206,7 @@ static void forget_skipped(void *state, struct sim_node *n, unsigned what)
     if (!s->mirror || !(what & CHANGED_IMAGE))
         return;
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
-        if (p.state.mode != MIRROR_MODE_COPY || !p.source || p.source->machine_ms == 0)
+        if (p.state.mode != MIRROR_MODE_COPY || !p.source || sim_ledger_lost_from(p.source) == INT64_MAX)
             continue;
         log_offset end = copied_skips_of(sim_committed(s), p.copy->topic_id, p.copy->partition).end;
         while (p.copy->count > 0 && (log_offset)p.copy->count < end)
@@ -230,7 +232,7 @@ static bool says(const struct mirror_pair *p, const char *words)
 
 static bool stop_is_true(const struct mirror_pair *p)
 {
-    if (!p->source || (mirror_pair_has_lost(p) && !says(p, "created again")))
+    if (!p->source || (!says(p, "created again") && mirror_pair_may_differ(p, INT64_MAX)))
         return true;
     if (says(p, "has deleted records")) // `count` is where readers of the copy have come to
         return p->sim->plan->keeps && p->source->trimmed > (log_offset)p->copy->count;
@@ -244,11 +246,13 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     struct sim *s = state;
     if (!s->mirror || !(what & CHANGED_IMAGE) || !(n->roles & SIM_CONTROLLER))
         return;
-    s->peer->transactions_damaged |= s->transactions_damaged;
+
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
         if (p.source && p.source->trimmed > p.copy->trimmed) // before there was a copy
             p.copy->trimmed = p.source->trimmed;
-        if (p.state.mode == MIRROR_MODE_COPY && p.state.stop.len > 0 && !stop_is_true(&p))
+        if (strcmp(p.copy->topic, PLAN_TXN_TOPIC_NAME) == 0)
+            s->mirror->stopped[s->site][p.copy->partition] = mirror_pair_has_stopped(&p);
+        if (mirror_pair_has_stopped(&p) && !stop_is_true(&p))
             sim_fail(s, STOPS, "%s-%d: " SLICE_FMT, p.copy->topic, p.copy->partition,
                      SLICE_ARG(p.state.stop));
     }

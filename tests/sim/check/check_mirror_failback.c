@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // tail-is-kept: what a failback cuts from the old source is still in the files of a tail at the end.
 //
-// The ledger learns from here that the other cluster's records will take these offsets.
+// The ledger learns from here that the other cluster's records will take these offsets, and the other
+// checkers when the sites may differ (struct mirror_split).
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/record/batch.h"
@@ -20,14 +21,16 @@ struct tail {
     log_offset from;           // its offset
     struct ledger_slot *slots; // from there on; the flags of one that was found are cleared
     size_t count;
-    bool of_drill; // so it need not be kept
-    bool uploaded; // so the partition has stopped instead, and keeps it in its log
+    bool of_drill;    // so it need not be kept
+    uint32_t holders; // the brokers that have had the partition since, as bits by id
+    bool disk_lost;   // one of them has had its disk changed
+    bool uploaded;    // so the partition has stopped instead, and keeps it in its log
 };
 
 struct failbacks {
     struct sim *sim;
     struct tail *tails;
-    bool disks_lost;               // one was replaced
+
     const struct vfs_faulty *disk; // what follows is of a search
     const char *log_dir;
     char dir[300];
@@ -56,6 +59,74 @@ static void drop(void *state)
     free(f);
 }
 
+static enum excuse kind_of_promotion(const struct mirror_pair *pair)
+{
+    if (pair->origin.promotion == PROMOTION_DRILL)
+        return EXCUSE_DRILL;
+    if (pair->origin.promotion == PROMOTION_FORCED)
+        return EXCUSE_FORCED_PROMOTION;
+    return pair->sim->mirror->fenced ? EXCUSE_NONE : EXCUSE_UNFENCED_PROMOTION;
+}
+
+static struct mirror_split *open_split(const struct mirror_pair *pair)
+{
+    struct sim_mirror *m = pair->sim->mirror;
+    struct mirror_split *split = malloc(sizeof *split);
+    MUST(split != NULL);
+    *split = (struct mirror_split){.next = m->splits,
+                                   .partition = pair->copy->partition,
+                                   .why = kind_of_promotion(pair),
+                                   .forks = {INT64_MAX, INT64_MAX}};
+    memcpy(split->topic, pair->copy->topic, sizeof split->topic);
+    split->promised_until_ms = split->why == EXCUSE_UNFENCED_PROMOTION ? m->planned_ms : 0;
+    return m->splits = split;
+}
+
+static void promoted(const struct mirror_pair *pair)
+{
+    struct sim *s = pair->sim;
+    struct mirror_split *split = mirror_split_open(s, pair->copy->topic, pair->copy->partition);
+    bool is_new = pair->state.fork_epoch != pair->copy->fork_epoch;
+    pair->copy->fork_epoch = pair->state.fork_epoch;
+    if (is_new && !split && kind_of_promotion(pair) != EXCUSE_NONE)
+        split = open_split(pair);
+    if (!split)
+        return;
+    if (is_new && split->promoted_ms[s->site] == 0)
+        split->promoted_ms[s->site] = world_now(s->world) / 1000;
+    if (is_new || split->forks[s->site] < 0)
+        split->forks[s->site] = pair->state.fork_offset;
+    log_offset lowest = split->forks[0] < split->forks[1] ? split->forks[0] : split->forks[1];
+    split->from = lowest < 0 ? 0 : lowest;
+}
+
+// Returns why the cut may take acknowledged records.
+static enum excuse end_split(const struct mirror_pair *pair, const struct ledger_loss *cut)
+{
+    struct mirror_split *split = mirror_split_open(pair->sim, pair->copy->topic, pair->copy->partition);
+    if (!split)
+        return EXCUSE_NONE;
+    split->cut = cut;
+    split->cut_site = pair->sim->site;
+    split->from = cut->from;
+    for (unsigned site = 0; site < 2; site++)
+        if (split->forks[site] >= 0 && split->forks[site] < split->from)
+            split->from = split->forks[site];
+    return split->why;
+}
+
+// A drill's records are deleted on request. Those that a loss had taken before are not looked for.
+static void count_tail(struct failbacks *f, struct tail *t, enum excuse of_split)
+{
+    for (size_t i = 0; i < t->count && !t->of_drill; i++) {
+        enum excuse lost = sim_ledger_excuse(t->partition, t->from + (log_offset)i, &t->slots[i]);
+        if (t->slots[i].flags & SLOT_ACKED)
+            sim_count(f->sim, SUBJECT_RECORDS, lost != EXCUSE_NONE ? lost : of_split, 1);
+        if (lost != EXCUSE_NONE)
+            t->slots[i].flags = 0;
+    }
+}
+
 static void cut(struct failbacks *f, const struct mirror_pair *pair)
 {
     struct ledger_partition *p = pair->copy;
@@ -68,16 +139,23 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
     size_t count = p->count > (size_t)from ? p->count - (size_t)from : 0;
     struct tail *t = malloc(sizeof *t);
     MUST(t != NULL);
-    *t = (struct tail){f->tails, p, epoch, from, calloc(count + 1, sizeof *t->slots), count, of_drill, false};
+    *t = (struct tail){.next = f->tails,
+                       .partition = p,
+                       .epoch = epoch,
+                       .from = from,
+                       .slots = calloc(count + 1, sizeof *t->slots),
+                       .count = count,
+                       .of_drill = of_drill};
     MUST(t->slots != NULL);
     f->tails = t;
     for (; count > 0; count--) {
         t->slots[count - 1] = p->slots[--p->count];
         p->slots[p->count] = (struct ledger_slot){0};
     }
+    struct ledger_slot next = t->slots[0];
+    count_tail(f, t, end_split(pair, sim_ledger_cut(sim_checks_ledger(f->sim->checks), p, epoch, from)));
     // After an election that lost records on either site, a batch may span the fork. It is cut whole.
-    for (struct ledger_slot next = t->slots[0]; mirror_pair_has_lost(pair) && t->count > 0 && p->count > 0;
-         from--) {
+    for (; t->count > 0 && p->count > 0 && mirror_pair_may_differ(pair, from - 1); from--) {
         struct ledger_slot *last = &p->slots[p->count - 1];
         if (last->client != next.client || last->number + 1 != next.number)
             break;
@@ -92,11 +170,11 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
     // A log that is cut at its start, inside a batch, copies that batch again.
     while (p->trimmed >= from && p->count > 0)
         p->slots[--p->count] = (struct ledger_slot){0};
-    p->loss_epoch = epoch;
+
     p->surely_deleted = 0;
     log_offset kept = is_copied_anew || sim_topic_is_compacted(f->sim, p->topic) ? 0 : from;
     p->promised = p->promised < kept ? p->promised : kept;
-    f->sim->mirror->cuts[f->sim->site]++;
+
     sim_trace(f->sim, "failback", "%s-%d is cut at %lld in epoch %d", p->topic, p->partition, (long long)from,
               epoch);
 }
@@ -109,15 +187,23 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);) {
         if (p.state.cut_epoch >= 0)
             cut(f, &p);
-        for (struct tail *t = f->tails; t && mirror_pair_is_uncut(&p); t = t->next)
-            t->uploaded |= t->partition == p.copy && t->epoch == p.state.cut_epoch;
+        if (p.state.mode == MIRROR_MODE_PROMOTED && p.state.fork_epoch > 0)
+            promoted(&p);
+        const struct image_partition *ip = topic_partition(p.topic, p.copy->partition);
+        for (struct tail *t = f->tails; t; t = t->next) {
+            t->uploaded |=
+                t->partition == p.copy && t->epoch == p.state.cut_epoch && mirror_pair_is_uncut(&p);
+            for (int32_t i = 0; t->partition == p.copy && i < ip->replicas_count; i++)
+                t->holders |= 1U << partition_replicas(ip)[i];
+        }
     }
 }
 
 static void note(void *state, const struct sim_note *n)
 {
     struct failbacks *f = state;
-    f->disks_lost |= n->kind == NOTE_DISK_CHANGED;
+    for (struct tail *t = f->tails; t && n->kind == NOTE_DISK_CHANGED; t = t->next)
+        t->disk_lost |= (t->holders >> n->node->id & 1U) != 0;
     if (f->sim->mirror && n->kind == NOTE_LOG &&
         strstr(n->text, "because a mirror has discarded its records"))
         f->sim->mirror->aborted_ms[f->sim->site] = world_now(f->sim->world) / 1000;
@@ -154,6 +240,15 @@ static void search_folder(void *data, const char *name)
     vfs_faulty_peek_names(f->disk, f->dir, false, search_file, f);
 }
 
+// A replica that had lost the tail may have been elected before any other has set it aside.
+static bool may_be_missing(struct failbacks *f, const struct tail *t, log_offset offset)
+{
+    for (const struct ledger_loss *loss = t->partition->losses; loss; loss = loss->next)
+        if (loss->why != EXCUSE_NONE && loss->epoch >= t->epoch && loss->from <= offset)
+            return sim_excused(f->sim, loss->why);
+    return t->disk_lost && sim_excused(f->sim, EXCUSE_TAIL_LOST);
+}
+
 static void check_tail(struct failbacks *f, struct tail *t)
 {
     const struct ledger_partition *p = t->partition;
@@ -167,7 +262,8 @@ static void check_tail(struct failbacks *f, struct tail *t)
         }
     }
     for (size_t i = 0; i < t->count; i++)
-        if ((t->slots[i].flags & SLOT_ACKED) && t->from + (log_offset)i >= p->trimmed)
+        if ((t->slots[i].flags & SLOT_ACKED) && t->from + (log_offset)i >= p->trimmed &&
+            !may_be_missing(f, t, t->from + (log_offset)i))
             sim_fail(f->sim, NAME,
                      "%s-%d was cut at %lld, and no cutoff file has the acknowledged offset %lld", p->topic,
                      p->partition, (long long)t->from, (long long)t->from + (long long)i);
@@ -176,9 +272,8 @@ static void check_tail(struct failbacks *f, struct tail *t)
 static void at_end(void *state)
 {
     struct failbacks *f = state;
-    for (struct tail *t = f->tails; t && !f->disks_lost; t = t->next)
-        if (!t->of_drill && !t->uploaded && t->partition->machine_ms == 0 &&
-            image_topic(sim_committed(f->sim), t->partition->topic_id))
+    for (struct tail *t = f->tails; t; t = t->next)
+        if (!t->of_drill && !t->uploaded && image_topic(sim_committed(f->sim), t->partition->topic_id))
             check_tail(f, t);
 }
 

@@ -8,6 +8,7 @@
 #include "storage/log/log_impl.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/replica.h"
 
 #define SAFE "promotion-is-safe"
@@ -15,7 +16,7 @@
 
 struct promises {
     struct sim *sim;
-    bool deletes; // the operator has asked this site to delete a topic
+    uint64_t deleted_ms[PLAN_TXN_TOPIC + 1]; // when this site was last asked to delete each topic; 0 never
 };
 
 static void *make(struct sim *s)
@@ -41,8 +42,8 @@ static bool is_planned(const struct sim *s)
 static void check_forks(struct sim *s)
 {
     for (struct mirror_pair p = {.sim = s}; is_planned(s) && mirror_pair_next(&p);)
-        if (p.newest && !p.state.drill && p.state.fork_offset >= 0 && p.source && !mirror_pair_has_lost(&p) &&
-            p.source->promised > p.state.fork_offset)
+        if (p.newest && !p.state.drill && p.state.fork_offset >= 0 && p.source &&
+            p.source->promised > p.state.fork_offset && !mirror_pair_may_differ(&p, p.source->promised - 1))
             sim_fail(s, SAFE,
                      "%s-%d was promoted as planned at offset %lld, but its source acknowledged %lld",
                      p.copy->topic, p.copy->partition, (long long)p.state.fork_offset,
@@ -61,7 +62,7 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
     // An answer may be to a write from before the cut, or from a leader that had not heard of it.
     bool is_new = mirrored && (p.state.cut_epoch >= 0 ? n->asked_epoch >= p.state.cut_epoch
                                                       : n->partition >= p.origin.adopted);
-    if (is_new && (copies || (n->offset < p.state.fork_offset && !mirror_pair_has_lost(&p))))
+    if (is_new && (copies || (n->offset < p.state.fork_offset && !mirror_pair_may_differ(&p, n->offset))))
         sim_fail(s, SAFE, "%s-%d acknowledged a write of client %d at offset %lld, which is a copied one",
                  n->topic, n->partition, n->client, (long long)n->offset);
     struct ledger_partition *own = sim_ledger_add(sim_checks_ledger(s->checks), t, n->partition);
@@ -70,12 +71,19 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
     check_forks(s->peer);
 }
 
+// The topics of a mirror plan are t0 to t9.
+static int number_of(const char *topic)
+{
+    return topic[1] - '0';
+}
+
 static void note(void *state, const struct sim_note *n)
 {
     struct promises *x = state;
     if (!x->sim->mirror)
         return;
-    x->deletes |= n->kind == NOTE_ADMIN_SENT && n->admin->kind == ADMIN_DELETE;
+    if ((n->kind == NOTE_ADMIN_SENT || n->kind == NOTE_ADMIN_ANSWER) && n->admin->kind == ADMIN_DELETE)
+        x->deleted_ms[number_of(n->topic)] = n->error == -1 ? UINT64_MAX : world_now(x->sim->world) / 1000;
     if (n->kind == NOTE_PRODUCE_ANSWER && n->error == 0 && n->offset >= 0)
         acknowledged(x->sim, n);
     if (n->kind == NOTE_TXN && n->txn->kind == TXN_WRITTEN)
@@ -91,7 +99,7 @@ static void note(void *state, const struct sim_note *n)
 static void check_one_writer(struct sim *s)
 {
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);)
-        if (mirror_pair_is_writable_twice(&p))
+        if (mirror_pair_is_writable_twice(&p) && !mirror_pair_may_be_writable_twice(&p))
             sim_fail(s, SAFE, "%s can be written on both sites, though no operator has overruled a switch",
                      p.copy->topic);
 }
@@ -102,10 +110,8 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     if (!x->sim->mirror || !(what & CHANGED_IMAGE) || !(n->roles & SIM_CONTROLLER))
         return;
     check_forks(x->sim);
-    if (!x->sim->mirror->was_overruled) {
-        check_one_writer(x->sim);
-        check_one_writer(x->sim->peer);
-    }
+    check_one_writer(x->sim);
+    check_one_writer(x->sim->peer);
 }
 
 // A later leader that remembers a producer of the source would take its namesake's batches for retries.
@@ -115,7 +121,8 @@ static void check_producers(const struct mirror_pair *p, const struct partition 
     for (unsigned i = 0; states && !p->state.waited && i < producer_states_count(states); i++) {
         const struct producer_entry *e = producer_states_at(states, i);
         bool open = e->txn_first_offset >= 0 && e->txn_first_offset < p->state.fork_offset;
-        if (open || (e->batches_count > 0 && e->batches[0].last_offset < p->state.fork_offset))
+        bool is_known = open || (e->batches_count > 0 && e->batches[0].last_offset < p->state.fork_offset);
+        if (is_known && !mirror_pair_may_differ(p, INT64_MAX))
             sim_fail(p->sim, SAFE, "%s-%d: broker %d knows %s of producer %lld from below the fork at %lld",
                      p->copy->topic, p->copy->partition, r->state.self, open ? "a transaction" : "a batch",
                      (long long)e->producer_id, (long long)p->state.fork_offset);
@@ -129,7 +136,8 @@ static void check_none_is_missing(const struct promises *x)
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_topic *t = image_topic_named(sim_committed(x->sim), slice_str(p->topic));
         if (p->promised > 0 && image_topic(sim_committed(x->sim->peer), p->topic_id) &&
-            (!t || p->partition >= topic_partition_count(t)))
+            (!t || p->partition >= topic_partition_count(t)) &&
+            x->deleted_ms[number_of(p->topic)] < x->sim->mirror->planned_ms)
             sim_fail(x->sim, SAFE, "%s-%d has acknowledged records, and no copy after a planned promotion",
                      p->topic, p->partition);
     }
@@ -139,10 +147,10 @@ static void at_end(void *state)
 {
     struct promises *x = state;
     for (struct mirror_pair p = {.sim = x->sim}; mirror_pair_next(&p);)
-        for (unsigned i = 0; !mirror_pair_has_lost(&p) && i < sim_cluster_count(x->sim->cluster); i++)
+        for (unsigned i = 0; i < sim_cluster_count(x->sim->cluster); i++)
             check_producers(&p, sim_node_replica(sim_cluster_node(x->sim->cluster, i), p.copy->topic_id,
                                                  p.copy->partition));
-    if (x->sim->mirror && is_planned(x->sim) && !x->deletes)
+    if (x->sim->mirror && is_planned(x->sim))
         check_none_is_missing(x);
 }
 
@@ -206,7 +214,8 @@ static void note_peer_offsets(void *state, const struct sim_note *n)
     if (n->txn->kind == TXN_OFFSET_WRITTEN)
         *written = *n->txn;
     if (n->txn->kind == TXN_COMMITTED && n->txn->number == written->number &&
-        gives_promises(x->sim->peer, true) && !x->sim->mirror->was_forced &&
+        gives_promises(x->sim->peer, true) &&
+        !mirror_split_open(x->sim, PLAN_TXN_TOPIC_NAME, written->partition) &&
         written->number > x->promised[written->partition])
         x->promised[written->partition] = written->number;
 }
@@ -226,9 +235,29 @@ static void note_switches(void *state, struct sim_node *n, unsigned what)
             continue;
         if (p.state.mode == MIRROR_MODE_PROMOTED && !p.state.drill && p.state.fork_offset >= 0)
             x->promised[i] = lower(x->promised[i], p.state.fork_offset);
+        if (p.origin.promotion == PROMOTION_FORCED)
+            x->promised[i] = 0;
         if (p.state.mode == MIRROR_MODE_COPY && !p.state.discards && !p.state.recopies)
             x->failback[i] = p.state.cut_offset;
     }
+}
+
+// Whether a loss on either site has come after the last commit for this partition, or its copy has stopped.
+static bool has_lost_offset(const struct mirror_pair *p)
+{
+    const struct sim_transactions *all = sim_checks_transactions(p->sim->checks);
+    uint64_t last_ms = 0;
+    for (const struct transaction *t = all->list; t < all->list + all->count; t++)
+        if (t->offset_partition == p->copy->partition && t->committed_ms != UINT64_MAX)
+            last_ms = t->begun_ms;
+    if (mirror_pair_has_stopped(p))
+        return sim_excused(p->sim, EXCUSE_COPY_STOPPED);
+    for (unsigned i = 0; i < 2; i++) {
+        struct sim_ledger *l = sim_checks_ledger((i ? p->sim->peer : p->sim)->checks);
+        if (sim_ledger_topic_loss_during(l, SIM_OFFSETS_TOPIC, last_ms, UINT64_MAX))
+            return sim_excused(p->sim, EXCUSE_GROUP_FORGETS);
+    }
+    return mirror_pair_may_differ(p, INT64_MAX);
 }
 
 static void check_offset(const struct offsets *x, const struct mirror_pair *p)
@@ -245,13 +274,15 @@ static void check_offset(const struct offsets *x, const struct mirror_pair *p)
     // So does one that was set back to a cut below the source's fork.
     struct mirror_pair back;
     bool is_at_cut = own == p->state.cut_offset || (own >= 0 && own == x->failback[i]);
-    agrees |= is_at_cut && own < source && mirror_pair_named(s->peer, p->copy->topic, i, &back) &&
-              source <= back.state.fork_offset;
+    is_at_cut = is_at_cut && own < source && mirror_pair_named(s->peer, p->copy->topic, i, &back) &&
+                source <= back.state.fork_offset;
+    bool is_wrong = follows && ((own > end && only_copied) || (source > 0 && !agrees));
     // A drill's client that commits after the discard cannot be told from a reader of the copy.
-    if (follows && own != x->on_copy[i] && ((own > end && only_copied) || (source > 0 && !agrees)))
+    if (is_wrong && !((is_at_cut || own == x->on_copy[i]) && sim_excused(s, EXCUSE_GROUP_AT_CUT)) &&
+        !has_lost_offset(p))
         sim_fail(s, FOLLOW, "%s-%d ends at %lld; the group is at %lld here and at %lld at the source",
                  p->copy->topic, i, (long long)end, (long long)own, (long long)source);
-    if (!follows && is_planned(s) && own < lower(x->promised[i], p->state.fork_offset))
+    if (!follows && is_planned(s) && own < lower(x->promised[i], p->state.fork_offset) && !has_lost_offset(p))
         sim_fail(
             s, FOLLOW, "%s-%d was promoted as planned at %lld; the group is at %lld, but had committed %lld",
             p->copy->topic, i, (long long)p->state.fork_offset, (long long)own, (long long)x->promised[i]);
@@ -261,7 +292,7 @@ static void offsets_at_end(void *state)
 {
     struct offsets *x = state;
     struct mirror_pair p;
-    if (!x->sim->mirror || x->sim->transactions_damaged || x->sim->mirror->copy != (int)x->sim->site)
+    if (!x->sim->mirror || x->sim->mirror->copy != (int)x->sim->site)
         return;
     for (partition_id i = 0; i < PLAN_TXN_PARTITIONS; i++)
         if (x->last[x->sim->site][i] >= 0 && mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, i, &p) &&

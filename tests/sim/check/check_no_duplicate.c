@@ -68,8 +68,9 @@ static void check_client(struct once *o, const struct ledger_partition *p, int c
         uint64_t behind_first = o->numbers[s->number];
         bool is_copied = !(s->flags & SLOT_ACKED);
         if (behind_first > 0 && !(p->slots[behind_first - 1].flags & SLOT_ACKED) &&
-            (behind_first <= fork ||
-             (is_copied && was_deleted_at_source(o->sim, p, (log_offset)behind_first - 1))))
+            ((behind_first <= fork && sim_excused(o->sim, EXCUSE_RETRY_ACROSS_SWITCH)) ||
+             (is_copied && was_deleted_at_source(o->sim, p, (log_offset)behind_first - 1) &&
+              sim_excused(o->sim, EXCUSE_RETRY_AFTER_TRIM))))
             last = s->number;
         else if (behind_first > 0)
             sim_fail(o->sim, NAME, "%s-%d: client %d's number %llu stands at offset %llu and at %zu",

@@ -42,8 +42,9 @@ static void at_end(void *state)
     struct sim_ledger *l = sim_checks_ledger(d->sim->checks);
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
-        for (log_offset o = p->rotted ? -1 : p->final_start; o >= 0 && o < p->final_end; o++)
-            if ((size_t)o >= p->count || !(p->slots[o].flags & SLOT_FINAL))
+        for (log_offset o = p->final_start; o >= 0 && o < p->final_end; o++)
+            if (((size_t)o >= p->count || !(p->slots[o].flags & SLOT_FINAL)) &&
+                !(o >= p->rots_from && sim_excused(d->sim, EXCUSE_ONLY_DISK_ROTS)))
                 sim_fail(d->sim, NAME, "%s-%d: the last reader, who read %lld to %lld, finds nothing at %lld",
                          p->topic, p->partition, (long long)p->final_start, (long long)p->final_end,
                          (long long)o);

@@ -2,7 +2,7 @@
 // only-produced-bytes: every batch in a Fetch or ShareFetch response was produced to that partition.
 //
 // It looks at responses as they arrive, so it also sees what a client would discard. The offset of a batch is
-// the ledger's concern. Plans with `read-rot` are left out, because there two reads of a block can differ.
+// the ledger's concern. Where a disk rots, the block that is sent can differ from the one that was verified.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/hash.h"
@@ -18,7 +18,7 @@
 
 struct produced {
     struct sim *sim;
-    bool applies;
+
     struct hmap sent; // a set of key_of for each batch, and for each partition with an empty batch
 };
 
@@ -27,7 +27,7 @@ static void *make(struct sim *s)
     struct produced *p = calloc(1, sizeof *p);
     MUST(p != NULL);
     p->sim = s;
-    p->applies = !plan_has_event(s->plan, PLAN_READ_ROT);
+
     hmap_init(&p->sent, HMAP_U64);
     return p;
 }
@@ -90,7 +90,8 @@ static void check(const struct produced *p, const struct sim_note *n, struct uui
             next = batch_next_offset(it.batch);
         epoch = batch_leader_epoch(it.batch);
     }
-    if (fault != NULL || it.err != 0)
+    if ((fault != NULL || it.err != 0) &&
+        !(l && ledger_has_rotted(l) && sim_excused(p->sim, EXCUSE_ONLY_DISK_ROTS)))
         sim_fail(p->sim, NAME, "%s-%d: n%u sent client %d %s, behind offset %lld", l ? l->topic : "?",
                  partition, n->node->index, n->client, fault ? fault : "bytes that are no batch",
                  (long long)next - 1);
@@ -99,7 +100,7 @@ static void check(const struct produced *p, const struct sim_note *n, struct uui
 static void note(void *state, const struct sim_note *n)
 {
     struct produced *p = state;
-    if (!p->applies || (n->kind != NOTE_ASKED && n->kind != NOTE_TOLD))
+    if (n->kind != NOTE_ASKED && n->kind != NOTE_TOLD)
         return;
     if (n->kind == NOTE_ASKED) {
         if (n->told->api == KP_API_PRODUCE)

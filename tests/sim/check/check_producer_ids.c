@@ -17,9 +17,10 @@
 
 struct ids {
     struct sim *sim;
-    struct hmap owners; // client + 1 by producer id
-    struct hmap now;    // boxed producer id by client + 1
-    int64_t next;       // first of the next block, as committed
+    struct hmap owners;    // client + 1 by producer id
+    struct hmap now;       // boxed producer id by client + 1
+    int64_t next;          // first of the next block, as committed
+    int64_t adopted_range; // that an adoption has led both sites into; 0: none
 };
 
 static void *make(struct sim *s)
@@ -54,10 +55,11 @@ static void note(void *state, const struct sim_note *n)
     int64_t *now = hmap_get_u64(&x->now, who);
     // Each site may have given out a shared id before it had a mirror.
     bool may_be_twins = x->sim->mirror && n->producer_id < PRODUCER_SHARED_END;
-    if (owner && owner != who && !may_be_twins)
+    if (owner && owner != who && !(may_be_twins && sim_excused(x->sim, EXCUSE_SHARED_PRODUCER_ID)))
         sim_fail(x->sim, NAME, "producer id %lld was given to clients %d and %d", (long long)n->producer_id,
                  (int)owner - 1, n->client);
-    if (owner && now && *now != n->producer_id && !may_be_twins)
+    if (owner && now && *now != n->producer_id &&
+        !(may_be_twins && sim_excused(x->sim, EXCUSE_SHARED_PRODUCER_ID)))
         sim_fail(x->sim, NAME, "client %d was given producer id %lld again", n->client,
                  (long long)n->producer_id);
     if (!now) {
@@ -68,6 +70,16 @@ static void note(void *state, const struct sim_note *n)
     (void)hmap_put_u64(&x->owners, (uint64_t)n->producer_id, (void *)(uintptr_t)who);
 }
 
+// An adopted log's producers may lead a site into the other one's range.
+static bool was_led_there(struct ids *x, int64_t next)
+{
+    uint64_t adopted_ms = x->sim->mirror->adopted_ms;
+    if (adopted_ms > 0 && world_now(x->sim->world) / 1000 < adopted_ms + LEDGER_DOUBT_MS)
+        x->adopted_range = producer_range_start(next);
+    return x->adopted_range > 0 && x->adopted_range == producer_range_start(next) &&
+           sim_excused(x->sim, EXCUSE_FALSE_ADOPTION);
+}
+
 static void changed(void *state, struct sim_node *n, unsigned what)
 {
     struct ids *x = state;
@@ -75,12 +87,11 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     if (next < x->next)
         sim_fail(x->sim, NAME, "the next block of producer ids begins at %lld, and began at %lld before",
                  (long long)next, (long long)x->next);
-    // An adopted log's producers may lead into the other site's range, so an adoption ends this check.
-    if (x->sim->mirror && !x->sim->mirror->has_adopted && (what & CHANGED_IMAGE) &&
-        mirror_pair_next(&(struct mirror_pair){.sim = x->sim}) &&
+    if (x->sim->mirror && (what & CHANGED_IMAGE) && mirror_pair_next(&(struct mirror_pair){.sim = x->sim}) &&
         (producer_range_start(next) ==
              producer_range_start(image_next_producer_id(sim_committed(x->sim->peer))) ||
-         next >= PRODUCER_RANGES_END))
+         next >= PRODUCER_RANGES_END) &&
+        !was_led_there(x, next))
         sim_fail(x->sim, NAME, "a site with copies has no range of its own: its next producer id is %lld",
                  (long long)next);
     x->next = next;

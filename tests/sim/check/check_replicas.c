@@ -27,7 +27,7 @@ static void note(void *state, const struct sim_note *n)
         return;
     const struct ledger_partition *p =
         sim_ledger_find(sim_checks_ledger(s->checks), n->topic_id, n->partition);
-    if (sim_ledger_is_outdated(p, n))
+    if (sim_ledger_outdated_by(p, n))
         return;
     for (broker_id id = 1; id <= (broker_id)sim_cluster_count(s->cluster); id++) {
         const struct partition *r = sim_node_replica(sim_broker(s, id), n->topic_id, n->partition);

@@ -7,11 +7,11 @@
 //   get every-record-ends         each record is accepted or has a dead letter, and a letter has a reason
 //
 // As in Kafka, acquiring is not stored, so a deposed leader that does not know it yet may still hand out
-// records. Checking stops once sim.transactions_damaged is set, which covers all topics that the group
-// depends on.
+// records.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/transactions.h"
 #include "tests/sim/share.h"
 
 #define STAYS_ACCEPTED "accepted-stays-accepted"
@@ -39,6 +39,7 @@ struct job {
     mono_us accepted_us;       // when an acceptance was confirmed; 0: never
     leader_epoch accepted_max; // in this leader epoch or an earlier one
     bool in_log, has_letter;
+    uint64_t value; // in the log
 };
 
 struct jobs {
@@ -70,16 +71,49 @@ static void drop(void *state)
     free(all);
 }
 
-__attribute__((noreturn)) static void fail(const struct jobs *all, const char *name, int32_t partition,
-                                           log_offset offset, const char *what)
+// A value begins with the number of its transaction, or with 0.
+static bool is_of_torn_transaction(struct sim *s, uint64_t value)
 {
-    sim_fail(all->sim, name, PLAN_TXN_TOPIC_NAME "-%d offset %lld %s", partition, (long long)offset, what);
+    const struct sim_transactions *all = sim_checks_transactions(s->checks);
+    uint32_t number;
+    memcpy(&number, &value, sizeof number);
+    return number > 0 && number <= all->count && sim_transaction_is_torn(all, &all->list[number - 1]);
+}
+
+static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offset offset)
+{
+    struct sim *s = all->sim;
+    const struct job *j = &all->list[partition][offset];
+    const struct ledger_partition *p = sim_transactions_partition(s, partition);
+    for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
+        if (loss->from <= offset && offset < loss->to)
+            return EXCUSE_SHARE_OFFSETS_REUSED;
+    const struct delivery *first = j->last;
+    while (first && first->previous)
+        first = first->previous;
+    if (is_of_torn_transaction(s, first ? first->value : j->value))
+        return EXCUSE_TORN_TRANSACTION;
+    struct sim_ledger *l = sim_checks_ledger(s->checks);
+    uint64_t from_ms = first ? first->fetch.sent_us / 1000 : 0,
+             to_ms = j->accepted ? j->accepted_us / 1000 : UINT64_MAX;
+    bool forgets = sim_ledger_topic_loss_during(l, SIM_SHARE_STATE_TOPIC, from_ms, to_ms) ||
+                   (!j->accepted && sim_ledger_topic_loss_during(l, SIM_SHARE_DEAD_LETTERS, from_ms, to_ms));
+    return forgets ? EXCUSE_SHARE_GROUP_FORGETS : EXCUSE_NONE;
+}
+
+static void fail(const struct jobs *all, const char *name, int32_t partition, log_offset offset,
+                 const char *what)
+{
+    if (!sim_excused(all->sim, excuse_of(all, partition, offset)))
+        sim_fail(all->sim, name, PLAN_TXN_TOPIC_NAME "-%d offset %lld %s", partition, (long long)offset,
+                 what);
 }
 
 static struct job *job_of(struct jobs *all, const struct sim_share *e)
 {
     if (e->partition < 0 || e->partition >= PLAN_TXN_PARTITIONS || e->offset < 0 || e->offset > OFFSET_MAX)
-        fail(all, VISIBLE, e->partition, e->offset, "cannot exist");
+        sim_fail(all->sim, VISIBLE, "offset %lld of partition %d cannot exist", (long long)e->offset,
+                 e->partition);
     log_offset had = all->count[e->partition];
     if (e->offset >= had) {
         log_offset count = all->count[e->partition] = 2 * e->offset + 256;
@@ -161,6 +195,7 @@ static void take_answer(struct jobs *all, struct job *j, int client, const struc
 static void take_logged(const struct jobs *all, struct job *j, const struct sim_share *e)
 {
     j->in_log = true;
+    j->value = e->value;
     for (const struct delivery *d = j->last; d; d = d->previous)
         if (d->value != e->value)
             fail(all, VISIBLE, e->partition, e->offset, "was delivered with another value than the log has");
@@ -177,6 +212,8 @@ static void take_letter(const struct jobs *all, struct job *j, const struct sim_
 static void check_end(const struct jobs *all, int32_t partition, log_offset offset)
 {
     const struct job *j = &all->list[partition][offset];
+    if (j->in_log)
+        sim_count(all->sim, SUBJECT_SHARE_RECORDS, excuse_of(all, partition, offset), 1);
     if (j->last && !j->in_log)
         fail(all, VISIBLE, partition, offset, "was delivered, but is aborted or not in the log");
     if (j->in_log && !j->has_letter && (j->accepts == 0 || j->rejected))
@@ -188,7 +225,7 @@ static void check_end(const struct jobs *all, int32_t partition, log_offset offs
 static void note(void *state, const struct sim_note *n)
 {
     struct jobs *all = state;
-    if (n->kind != NOTE_SHARE || all->sim->transactions_damaged)
+    if (n->kind != NOTE_SHARE)
         return;
     const struct sim_share *e = n->share;
     struct job *j = job_of(all, e);

@@ -135,7 +135,7 @@ static void look(struct sim *s, const struct sim_node *n, const char *dir, log_o
     if (must_be_durable && !slice_equal(now, durable))
         sim_fail(s, NAME, "node %d: snapshot %s counts as complete, but a crash would lose it", n->id, name);
     int err = read_file(now, name, &info, &image, &msg);
-    if (err != 0 && vfs_faulty_rotten(world_host_disk(n->host)) > 0)
+    if (err != 0 && vfs_faulty_is_rotten(world_host_disk(n->host), path) && sim_excused(s, EXCUSE_VOTER_DISK))
         return; // it rotted since: whoever fetches it sees that
     if (err != 0)
         sim_fail(s, NAME, "node %d: snapshot %s cannot be read: %s", n->id, name, msg.text);

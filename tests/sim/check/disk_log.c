@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "raft/checkpoint.h"
 #include "tests/sim/cluster/format.h"
@@ -107,6 +108,70 @@ bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, ch
             return true;
     }
     return false;
+}
+
+struct segments {
+    log_offset *bases;
+    size_t count;
+};
+
+static void collect_segment(void *data, const char *name)
+{
+    struct segments *s = data;
+    if (strlen(name) != 24 || strcmp(name + 20, ".log") != 0)
+        return;
+    s->bases = realloc(s->bases, (s->count + 1) * sizeof *s->bases);
+    MUST(s->bases != NULL);
+    size_t at = s->count++;
+    log_offset base = strtoll(name, NULL, 10);
+    for (; at > 0 && s->bases[at - 1] > base; at--)
+        s->bases[at] = s->bases[at - 1];
+    s->bases[at] = base;
+}
+
+// Moves *next over the segment's batches. False: it has stopped at one that does not agree.
+static bool walk_segment(const struct vfs_faulty *disk, const struct pick *segment,
+                         const struct ledger_partition *p, bool has_gaps, log_offset *next)
+{
+    struct slice file = vfs_faulty_peek(disk, segment->path, false), b;
+    size_t pos = 0;
+    for (; !slice_is_null(b = batch_at(file, pos)); pos += b.len) {
+        log_offset last = batch_last_offset(b.data);
+        leader_epoch committed = last >= 0 && last < p->committed ? p->commits[last].epoch : -1;
+        if (!is_intact(disk, segment, pos, b) || (batch_base_offset(b.data) > *next && !has_gaps))
+            return false;
+        if (last < *next)
+            continue;
+        if (committed >= 0 && committed != batch_leader_epoch(b.data))
+            return false;
+        *next = last + 1;
+    }
+    return pos == file.len;
+}
+
+log_offset disk_log_agrees_until(const struct sim_node *n, const struct ledger_partition *p, log_offset start,
+                                 bool has_gaps)
+{
+    const struct vfs_faulty *disk = world_host_disk(n->host);
+    struct segments all = {0};
+    char dir[300];
+    if (disk_log_dir(n, p, dir, sizeof dir))
+        vfs_faulty_peek_names(disk, dir, false, collect_segment, &all);
+    log_offset next = start;
+    if (all.count > 0 && all.bases[0] > start)
+        next = all.bases[0] < p->committed_start ? all.bases[0] : p->committed_start;
+    next = next > start ? next : start;
+    for (size_t i = 0; i < all.count; i++) {
+        if (i + 1 < all.count && all.bases[i + 1] <= start)
+            continue;
+        struct pick segment = {.base = all.bases[i]};
+        (void)snprintf(segment.path, sizeof segment.path, "%s/%020lld.log", dir, (long long)segment.base);
+        if ((segment.base > next && (!has_gaps || i == 0)) ||
+            !walk_segment(disk, &segment, p, has_gaps, &next))
+            break;
+    }
+    free(all.bases);
+    return next;
 }
 
 struct newest {

@@ -1,23 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keeps what clients were told of each partition, and fails where two things that were told do not fit.
-#include "tests/sim/check/ledger.h"
+#include "tests/sim/check/ledger_priv.h"
 
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/record/batch.h"
-#include "tests/sim/check/reference.h"
 
-#define OFFSETS_MAX (1 << 22) // more than all clients of a run write to a partition
-
-struct sim_ledger {
-    struct sim *sim;
-    struct ledger_partition **list; // in order of appearance
-    size_t count, cap;
-    struct hmap by_id;          // topic id with the index folded in
-    struct hmap sent_ms;        // when a batch was sent, by client, partition and first number (boxed)
-    bool rotted[SIM_NODES_MAX]; // a disk of this broker has given wrong bytes
+// An answer to acks=1 from a leader with followers.
+struct ledger_early_ack {
+    struct ledger_early_ack *next;
+    struct sim_note answer; // without its pointers
+    uint64_t since_ms;
 };
 
 struct sim_ledger *sim_ledger_new(struct sim *s)
@@ -39,23 +34,31 @@ static void drop_boxes(struct hmap *m)
     hmap_fini(m);
 }
 
+static void free_partition(struct ledger_partition *p)
+{
+    for (struct ledger_loss *loss = p->losses, *next; loss; loss = next) {
+        next = loss->next;
+        free(loss);
+    }
+    for (struct ledger_early_ack *ack = p->early_acks, *next; ack; ack = next) {
+        next = ack->next;
+        free(ack);
+    }
+    drop_boxes(&p->sent);
+    free(p->slots);
+    free(p->cuts);
+    free(p->commits);
+    free(p);
+}
+
 void sim_ledger_free(struct sim_ledger *l)
 {
-    for (size_t i = 0; i < l->count; i++) {
-        drop_boxes(&l->list[i]->sent);
-        free(l->list[i]->slots);
-        free(l->list[i]->cuts);
-        free(l->list[i]);
-    }
+    for (size_t i = 0; i < l->count; i++)
+        free_partition(l->list[i]);
     free(l->list);
     hmap_fini(&l->by_id);
     drop_boxes(&l->sent_ms);
     free(l);
-}
-
-static uint64_t now_ms(const struct sim_ledger *l)
-{
-    return world_now(l->sim->world) / 1000;
 }
 
 // ---- partitions -----------------------------------------------------------------------------------------
@@ -73,23 +76,6 @@ struct ledger_partition *sim_ledger_find(struct sim_ledger *l, struct uuid topic
     return hmap_get_uuid(&l->by_id, fold(topic_id, (uint64_t)partition + 1, 0));
 }
 
-// Does this broker hold it, as far as is known? A log may be written before its topic is seen here.
-static bool may_hold(const struct sim_ledger *l, const struct ledger_partition *p, const struct sim_node *n)
-{
-    const struct image *img = sim_reference_image(sim_checks_reference(l->sim->checks));
-    const struct image_partition *ip = image_partition(img, p->topic_id, p->partition);
-    return !ip || partition_has_replica(ip, n->id);
-}
-
-// A partition may be made on a disk that rots already.
-static bool is_on_rotten_disk(const struct sim_ledger *l, const struct ledger_partition *p)
-{
-    for (unsigned i = 0; i < sim_cluster_count(l->sim->cluster); i++)
-        if (l->rotted[i] && may_hold(l, p, sim_cluster_node(l->sim->cluster, i)))
-            return true;
-    return false;
-}
-
 static struct ledger_partition *get(struct sim_ledger *l, const struct sim_note *n)
 {
     struct ledger_partition *p = sim_ledger_find(l, n->topic_id, n->partition);
@@ -100,8 +86,7 @@ static struct ledger_partition *get(struct sim_ledger *l, const struct sim_note 
     p->topic_id = n->topic_id;
     p->partition = n->partition;
     p->final_start = p->final_end = -1;
-    p->rotted = is_on_rotten_disk(l, p);
-    p->rotted_ms = p->rotted ? now_ms(l) : 0;
+    p->rots_from = INT64_MAX;
     (void)snprintf(p->topic, sizeof p->topic, "%s", n->topic ? n->topic : "");
     hmap_init(&p->sent, HMAP_U64);
     if (l->count == l->cap) {
@@ -114,11 +99,18 @@ static struct ledger_partition *get(struct sim_ledger *l, const struct sim_note 
     return p;
 }
 
+struct ledger_partition *sim_ledger_named(struct sim_ledger *l, const char *topic, struct uuid topic_id,
+                                          int32_t partition)
+{
+    struct ledger_partition *p = sim_ledger_find(l, topic_id, partition);
+    return p ? p : get(l, &(struct sim_note){.topic = topic, .topic_id = topic_id, .partition = partition});
+}
+
 struct ledger_partition *sim_ledger_add(struct sim_ledger *l, const struct image_topic *t, int32_t partition)
 {
     char name[32];
     (void)snprintf(name, sizeof name, SLICE_FMT, SLICE_ARG(topic_name(t)));
-    return get(l, &(struct sim_note){.topic = name, .topic_id = topic_id(t), .partition = partition});
+    return sim_ledger_named(l, name, topic_id(t), partition);
 }
 
 size_t sim_ledger_count(const struct sim_ledger *l)
@@ -135,9 +127,9 @@ struct ledger_partition *sim_ledger_at(struct sim_ledger *l, size_t i)
 // so far.
 static bool is_out_of_reach(const struct sim_ledger *l, const struct ledger_partition *p, log_offset offset)
 {
-    if (offset < OFFSETS_MAX)
+    if (offset < LEDGER_OFFSETS_MAX)
         return false;
-    if (!p->rotted)
+    if (!ledger_has_rotted(p) || !sim_excused(l->sim, EXCUSE_ONLY_DISK_ROTS))
         sim_fail(l->sim, "offsets-dense", "%s-%d: offset %lld was told, and nobody wrote so much", p->topic,
                  p->partition, (long long)offset);
     return true;
@@ -159,38 +151,6 @@ static struct ledger_slot *slot_at(struct ledger_partition *p, log_offset offset
 }
 
 // ---- loss -----------------------------------------------------------------------------------------------
-bool sim_ledger_may_be_lost(const struct ledger_partition *p, const struct ledger_slot *slot)
-{
-    if (p->disk_ms && p->disk_ms >= slot->since_ms)
-        return true;
-    bool promised = (slot->flags & (SLOT_ACKED | SLOT_FLUSHED)) == (SLOT_ACKED | SLOT_FLUSHED);
-    return !promised && p->machine_ms && p->machine_ms >= slot->since_ms;
-}
-
-void sim_ledger_lost(struct ledger_partition *p, uint64_t since_ms)
-{
-    if (since_ms > p->lost_ms)
-        p->lost_ms = since_ms;
-}
-
-void sim_ledger_check_told(struct sim_ledger *l, const struct ledger_partition *p,
-                           const struct ledger_slot *slot)
-{
-    // A topic that flushes serves a record while its sync is under way, and has promised nothing yet.
-    if ((slot->flags & SLOT_ACKED) || !plan_topic_is_flushed(l->sim->plan, p->topic))
-        sim_ledger_lost(sim_ledger_find(l, p->topic_id, p->partition), slot->since_ms);
-    struct ledger_partition without = *p;
-    without.disk_ms = 0;
-    if (p->told_ms >= p->disk_ms || sim_ledger_may_be_lost(&without, slot))
-        return;
-    sim_fail(
-        l->sim, "loss-is-reported",
-        "%s-%d: client %d's number %llu, which was %s, is gone since the disk of node %d was changed, and no "
-        "line of its log said so",
-        p->topic, p->partition, slot->client, (unsigned long long)slot->number,
-        slot->flags & SLOT_ACKED ? "acknowledged" : "read", p->disk_node->id);
-}
-
 static const char *name_of(const struct ledger_slot *slot)
 {
     return slot->flags & SLOT_ACKED ? "acked-is-durable" : "committed-prefix";
@@ -203,28 +163,35 @@ static void remember_cut(struct ledger_partition *p, log_offset offset, leader_e
     p->cuts[p->cuts_count++] = (struct ledger_cut){.offset = offset, .before = before};
 }
 
+// Forgets the records from `offset` on that a loss may have taken.
+static void drop_lost(struct sim_ledger *l, struct ledger_partition *p, log_offset offset)
+{
+    for (log_offset at = offset; (size_t)at < p->count; at++) {
+        struct ledger_slot *s = &p->slots[at];
+        enum excuse why = s->flags ? sim_ledger_excuse(p, at, s) : EXCUSE_NONE;
+        if (!sim_excused(l->sim, why))
+            continue;
+        sim_count(l->sim, SUBJECT_RECORDS, why, (s->flags & SLOT_ACKED) != 0);
+        *s = (struct ledger_slot){0};
+    }
+}
+
 // Another record than known stands at `offset`: what was there and behind it must have been allowed to go.
 static void cut(struct sim_ledger *l, struct ledger_partition *p, log_offset offset, leader_epoch epoch,
                 const char *told)
 {
     struct ledger_slot *was = slot_at(p, offset);
-    // A disk that still returns wrong bytes can cost what was written since it began to, but not in silence.
-    if (p->rotted && p->told_ms >= was->since_ms && p->disk_ms < was->since_ms)
-        p->disk_ms = p->told_ms;
-    if (!sim_ledger_may_be_lost(p, was) || (epoch >= 0 && was->epoch >= 0 && epoch <= was->epoch))
+    if (sim_ledger_excuse(p, offset, was) == EXCUSE_NONE ||
+        (epoch >= 0 && was->epoch >= 0 && epoch <= was->epoch))
         sim_fail(
             l->sim, name_of(was),
             "%s-%d offset %lld: %s another record than client %d's number %llu of epoch %d, which %s, in "
             "epoch %d",
             p->topic, p->partition, (long long)offset, told, was->client, (unsigned long long)was->number,
             was->epoch, was->flags & SLOT_ACKED ? "was acknowledged" : "was read", epoch);
-    sim_ledger_check_told(l, p, was);
+    sim_ledger_is_gone(l, p, offset);
     remember_cut(p, offset, was->epoch);
-    for (size_t i = (size_t)offset; i < p->count; i++) {
-        struct ledger_slot *s = &p->slots[i];
-        if (s->flags && sim_ledger_may_be_lost(p, s))
-            *s = (struct ledger_slot){0};
-    }
+    drop_lost(l, p, offset);
 }
 
 // The record is there in another epoch than it was read in: it was lost and sent again.
@@ -232,14 +199,13 @@ static void sent_again(struct sim_ledger *l, struct ledger_partition *p, log_off
                        leader_epoch epoch)
 {
     const struct ledger_slot *was = slot_at(p, offset);
-    if (!p->machine_ms || epoch < was->epoch)
+    const struct ledger_loss *loss = sim_ledger_loss_since(p, offset, was->epoch_ms);
+    if (!loss || !sim_excused(l->sim, loss->why) || epoch < was->epoch)
         sim_fail(l->sim, "committed-prefix",
                  "%s-%d offset %lld: the leader epoch of a batch went from %d to %d", p->topic, p->partition,
                  (long long)offset, was->epoch, epoch);
     remember_cut(p, offset, was->epoch);
-    for (size_t i = (size_t)offset + 1; i < p->count; i++)
-        if (p->slots[i].flags && sim_ledger_may_be_lost(p, &p->slots[i]))
-            p->slots[i] = (struct ledger_slot){0};
+    drop_lost(l, p, offset + 1);
 }
 
 static bool same(const struct ledger_slot *slot, int32_t client, uint64_t number, uint32_t sum)
@@ -268,13 +234,58 @@ static void sent(struct sim_ledger *l, const struct sim_note *n)
         at = mem_zalloc(sizeof *at);
         (void)hmap_put_uuid(&l->sent_ms, sent_key(n), at);
     }
-    *at = now_ms(l);
+    *at = ledger__now_ms(l);
 }
 
 static uint64_t since(const struct sim_ledger *l)
 {
-    uint64_t now = now_ms(l);
+    uint64_t now = ledger__now_ms(l);
     return now > LEDGER_DOUBT_MS ? now - LEDGER_DOUBT_MS : 0;
+}
+
+static void fill_acked(struct sim_ledger *l, struct ledger_partition *p, const struct sim_note *n,
+                       uint64_t since_ms)
+{
+    const struct ledger_slot late = {.since_ms = since_ms,
+                                     .flags = (uint8_t)(SLOT_ACKED | (n->flushed ? SLOT_FLUSHED : 0))};
+    p->replicas.filled |= p->replicas.isr;
+    if (!p->served_us)
+        p->served_us = world_now(l->sim->world);
+    for (uint32_t i = 0; i < n->count; i++) {
+        log_offset offset = n->offset + i;
+        struct ledger_slot *s = slot_at(p, offset);
+        if (s->flags && !same(s, n->client, n->first + i, 0)) {
+            // An answer that was long under way may tell of what a crash has taken since; what is known may
+            // be newer.
+            enum excuse why = sim_ledger_excuse(p, offset, &late);
+            if (why != EXCUSE_NONE) {
+                sim_count(l->sim, SUBJECT_RECORDS, why, 1);
+                continue;
+            }
+            cut(l, p, offset, -1, "an answer to Produce puts there");
+        }
+        if (!s->flags)
+            *s = (struct ledger_slot){.client = n->client, .number = n->first + i, .epoch = -1};
+        s->flags |= late.flags;
+        s->since_ms = since_ms > s->since_ms ? since_ms : s->since_ms;
+    }
+}
+
+void ledger__settle_acks(struct sim_ledger *l, struct ledger_partition *p)
+{
+    for (struct ledger_early_ack **at = &p->early_acks, *ack; (ack = *at) != NULL;) {
+        const struct sim_note *n = &ack->answer;
+        if (n->offset + n->count > p->committed) {
+            at = &ack->next;
+            continue;
+        }
+        if (p->commits[n->offset].epoch == n->asked_epoch && !sim_ledger_outdated_by(p, n))
+            fill_acked(l, p, n, ack->since_ms);
+        else
+            sim_count(l->sim, SUBJECT_RECORDS, EXCUSE_ACKS_1, n->count);
+        *at = ack->next;
+        free(ack);
+    }
 }
 
 static void acked(struct sim_ledger *l, const struct sim_note *n)
@@ -284,31 +295,34 @@ static void acked(struct sim_ledger *l, const struct sim_note *n)
     uint64_t from = since(l);
     if (at && (*at > from || n->producer_id < 0)) // a plain producer sends once: it is as old as its request
         from = *at;
-    if (n->error != 0 || n->offset < 0 || n->acks == 0 || is_out_of_reach(l, p, n->offset))
+    if (n->error != 0 || n->offset < 0 || n->acks == 0)
         return;
-    if ((plan_is_replicated(l->sim->plan) && n->acks != -1) || sim_ledger_is_outdated(p, n))
-        return;
-    p->replicas.filled |= p->replicas.isr;
-    if (!p->served_us)
-        p->served_us = world_now(l->sim->world);
-    for (uint32_t i = 0; i < n->count; i++) {
-        log_offset offset = n->offset + i;
-        struct ledger_slot *s = slot_at(p, offset);
-        struct ledger_slot late = {.since_ms = from, .flags = SLOT_ACKED};
-        late.flags |= n->flushed ? SLOT_FLUSHED : 0;
-        if (s->flags && !same(s, n->client, n->first + i, 0)) {
-            // An answer that was long under way may tell of what a crash has taken since; what is known may
-            // be newer.
-            if (sim_ledger_may_be_lost(p, &late))
-                continue;
-            cut(l, p, offset, -1, "an answer to Produce puts there");
-            *s = (struct ledger_slot){0};
-        }
-        if (!s->flags)
-            *s = (struct ledger_slot){.client = n->client, .number = n->first + i, .epoch = -1};
-        s->flags |= (uint8_t)(SLOT_ACKED | (n->flushed ? SLOT_FLUSHED : 0));
-        s->since_ms = from > s->since_ms ? from : s->since_ms;
+    const struct ledger_loss *outdated = sim_ledger_outdated_by(p, n);
+    if (is_out_of_reach(l, p, n->offset)) {
+        sim_count(l->sim, SUBJECT_RECORDS, EXCUSE_ONLY_DISK_ROTS, n->count);
+    } else if (outdated) {
+        sim_count(l->sim, SUBJECT_RECORDS, outdated->why, outdated->why != EXCUSE_NONE ? n->count : 0);
+    } else if (plan_is_replicated(l->sim->plan) && n->acks != -1) {
+        struct ledger_early_ack *ack = malloc(sizeof *ack);
+        MUST(ack != NULL);
+        *ack = (struct ledger_early_ack){.next = p->early_acks, .answer = *n, .since_ms = from};
+        ack->answer.flushed = false; // only the leader has synced it
+        p->early_acks = ack;
+        ledger__settle_acks(l, p);
+    } else {
+        fill_acked(l, p, n, from);
     }
+}
+
+void sim_ledger_count_records(struct sim_ledger *l, const struct ledger_partition *p, enum excuse otherwise)
+{
+    for (log_offset at = p->deleted_to; (size_t)at < p->count; at++) {
+        enum excuse why = sim_ledger_excuse(p, at, &p->slots[at]);
+        if (p->slots[at].flags & SLOT_ACKED)
+            sim_count(l->sim, SUBJECT_RECORDS, why != EXCUSE_NONE ? why : otherwise, 1);
+    }
+    for (const struct ledger_early_ack *ack = p->early_acks; ack; ack = ack->next)
+        sim_count(l->sim, SUBJECT_RECORDS, EXCUSE_ACKS_1, ack->answer.count);
 }
 
 static bool was_sent_to(const struct ledger_partition *p, const struct sim_record *r)
@@ -357,7 +371,6 @@ static void read_one(struct sim_ledger *l, struct ledger_partition *p, const str
     struct ledger_slot *s = slot_at(p, r->offset);
     if (s->flags && !same(s, r->client, r->number, r->sum)) {
         cut(l, p, r->offset, epoch, n->client < 0 ? "the last reader finds" : "a reader finds");
-        *s = (struct ledger_slot){0};
     }
     if (s->flags && s->epoch >= 0 && s->epoch != epoch)
         sent_again(l, p, r->offset, epoch);
@@ -366,6 +379,7 @@ static void read_one(struct sim_ledger *l, struct ledger_partition *p, const str
     s->flags |= (uint8_t)(SLOT_READ | (n->client < 0 ? SLOT_FINAL : 0));
     s->sum = r->sum;
     s->epoch = epoch;
+    s->epoch_ms = since(l);
     s->since_ms = since(l) > s->since_ms ? since(l) : s->since_ms;
     const struct ledger_cut *gone = cut_before(p, r->offset, epoch);
     if (gone)
@@ -379,7 +393,7 @@ bool sim_ledger_is_rotten(struct sim_ledger *l, const struct sim_note *read)
     struct ledger_partition *p = sim_ledger_find(l, read->topic_id, read->partition);
     size_t count;
     const struct sim_record *list = sim_checks_records(l->sim->checks, &count);
-    if (!p || !p->rotted)
+    if (!p || !ledger_has_rotted(p))
         return false;
     leader_epoch epoch = batch_leader_epoch(read->bytes.data);
     for (size_t i = 0; i < count; i++) {
@@ -417,9 +431,9 @@ static void was_read(struct sim_ledger *l, const struct sim_note *n)
         list = &marker;
         count = 1;
     }
-    if (sim_ledger_is_outdated(p, n))
+    if (sim_ledger_outdated_by(p, n))
         return;
-    if (sim_ledger_is_rotten(l, n)) {
+    if (sim_ledger_is_rotten(l, n) && sim_excused(l->sim, EXCUSE_ONLY_DISK_ROTS)) {
         if (n->client < 0)
             found_again(p, list, count);
         return;
@@ -434,112 +448,6 @@ static void was_read(struct sim_ledger *l, const struct sim_note *n)
 }
 
 // ---- what happens ---------------------------------------------------------------------------------------
-// An older disk brings back what was there before an earlier cut, in its epochs: they tell no order any more.
-static void older_disk(struct ledger_partition *p)
-{
-    p->cuts_count = 0;
-    for (size_t i = 0; i < p->count; i++)
-        if (p->slots[i].flags && sim_ledger_may_be_lost(p, &p->slots[i]))
-            p->slots[i].epoch = -1;
-}
-
-void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
-                        enum replica_damage loss)
-{
-    if (loss == DAMAGE_NONE)
-        return;
-    p->loss_epoch = epoch;
-    p->machine_ms = now_ms(l);
-    p->untraceable |= loss == DAMAGE_OLD_DISK;
-    if (loss >= DAMAGE_OLD_DISK)
-        p->disk_ms = p->told_ms = now_ms(l);
-    older_disk(p); // as in Kafka, a power loss may also undo a truncation that was not flushed
-}
-
-// Something happened to a broker: to every partition that it holds a replica of.
-enum harm { HARM_MACHINE, HARM_DISK };
-
-static enum replica_damage damage_of(const struct sim_note *n, const struct image_partition *ip)
-{
-    if (n->kind == NOTE_DISK_CHANGED) {
-        bool assigned = ip && !uuid_is_reserved(partition_directory_of(ip, n->node->id));
-        return n->cause == CAUSE_WIPED && assigned ? DAMAGE_WIPED : DAMAGE_OLD_DISK;
-    }
-    return n->kind == NOTE_FAULT && n->node->running && !n->node->stopping ? DAMAGE_UNFLUSHED
-                                                                           : DAMAGE_POSSIBLE;
-}
-
-static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
-{
-    if (!n->node || !(n->node->roles & SIM_BROKER))
-        return;
-    const struct image *img = sim_reference_image(sim_checks_reference(l->sim->checks));
-    l->rotted[n->node->index] |= how == HARM_DISK && n->cause == CAUSE_ROTTED;
-    for (size_t i = 0; i < l->count; i++) {
-        struct ledger_partition *p = l->list[i];
-        const struct image_partition *ip = image_partition(img, p->topic_id, p->partition);
-        if (!may_hold(l, p, n->node))
-            continue;
-        if (plan_is_replicated(l->sim->plan)) {
-            if (how == HARM_MACHINE && l->sim->plan->syncs && sim_topic_syncs(l->sim, p->topic))
-                continue; // every replica has synced what is committed
-            if (how == HARM_DISK && n->cause == CAUSE_RESTORED)
-                replica_set_restore(&p->replicas, n->node->id);
-            replica_set_damage(&p->replicas, img, n->node->id, damage_of(n, ip));
-            continue;
-        }
-        p->machine_ms = now_ms(l);
-        if (how == HARM_DISK) {
-            bool known = p->disk_ms && p->told_ms >= p->disk_ms; // what went with an earlier disk
-            p->disk_ms = now_ms(l);
-            p->disk_node = n->node;
-            p->rotted = p->rotted || n->cause == CAUSE_ROTTED;
-            if (p->rotted && !p->rotted_ms)
-                p->rotted_ms = now_ms(l);
-            if (n->cause == CAUSE_RESTORED)
-                older_disk(p);
-            // Nothing on an older disk tells that it is one; and where the controllers never came to know in
-            // which directory the log is, an empty disk does not tell that one was there.
-            bool unassigned =
-                n->cause == CAUSE_WIPED && ip && uuid_is_reserved(partition_directory_of(ip, n->node->id));
-            p->untraceable |= n->cause == CAUSE_RESTORED || unassigned;
-            if (n->cause == CAUSE_RESTORED || unassigned || known)
-                p->told_ms = now_ms(l);
-        }
-    }
-}
-
-// The name of this partition, and not of one whose number goes on.
-static bool names(const char *text, const struct ledger_partition *p)
-{
-    char name[64];
-    int len = snprintf(name, sizeof name, "%s-%d", p->topic, p->partition);
-    for (const char *at = text; (at = strstr(at, name)) != NULL; at++)
-        if (at[len] < '0' || at[len] > '9')
-            return true;
-    return false;
-}
-
-// A line that tells of loss: of a partition by its name, or of a whole directory of a broker that holds it.
-static void told(struct sim_ledger *l, const struct sim_note *n)
-{
-    if (n->error > LOG_LEVEL_WARN || !n->node || !n->text)
-        return;
-    bool directory = strncmp(n->text, "log: log directory", 18) == 0;
-    // What a broker finds no more when it starts may have been in a directory that could not be opened.
-    if (directory && strstr(n->text, "offline"))
-        harm(l, n, HARM_MACHINE);
-    else if (strstr(n->text, "replica's log directory is missing") && !plan_is_replicated(l->sim->plan))
-        harm(l, n, HARM_DISK);
-    for (size_t i = 0; i < l->count; i++) {
-        struct ledger_partition *p = l->list[i];
-        if (may_hold(l, p, n->node) && (directory || names(n->text, p)))
-            p->told_ms = now_ms(l);
-        if (strstr(n->text, "log is missing") && names(n->text, p))
-            replica_set_report_missing(&p->replicas, n->node->id);
-    }
-}
-
 // What a DeleteRecords asked for, or how far it says that it came. It names no topic id: a broker that does
 // not know yet that the topic was made again deletes from the old one.
 static void records_deleted(struct sim_ledger *l, const struct sim_note *n)
@@ -555,7 +463,7 @@ static void records_deleted(struct sim_ledger *l, const struct sim_note *n)
         bool known = p->served_us && p->served_us < a->asked_us;
         if (n->error == 0 && known && a->offset > p->surely_deleted && uuid_equal(p->topic_id, a->topic_id)) {
             p->surely_deleted = a->offset;
-            p->deleted_ms = now_ms(l);
+            p->deleted_ms = ledger__now_ms(l);
             for (size_t k = 0; k < p->count && (log_offset)k < a->offset; k++)
                 if (p->slots[k].flags & SLOT_ACKED)
                     p->slots[k].flags |= SLOT_DELETED;
@@ -575,29 +483,16 @@ void sim_ledger_note(struct sim_ledger *l, const struct sim_note *n)
     case NOTE_READ:
         was_read(l, n);
         break;
-    case NOTE_NODE_DOWN:
-        // What a failed write or sync did not bring to the disk is gone from the page cache as well.
-        if (n->cause != CAUSE_ORDERLY && n->cause != CAUSE_PROCESS)
-            harm(l, n, HARM_MACHINE);
-        break;
-    case NOTE_LOG:
-        told(l, n);
-        break;
     case NOTE_READ_ERROR:
         if (n->error == KE_CORRUPT_MESSAGE || n->error == KE_KAFKA_STORAGE_ERROR)
-            get(l, n)->told_ms = now_ms(l);
+            get(l, n)->told_ms = ledger__now_ms(l);
         break;
-    case NOTE_DISK_CHANGED:
-        harm(l, n, HARM_DISK);
-        break;
+
     case NOTE_ADMIN_ANSWER:
         records_deleted(l, n);
         break;
-    case NOTE_FAULT:
-        if (n->event && n->event->kind == PLAN_POWER) // also of a machine whose process is down
-            harm(l, n, HARM_MACHINE);
-        break;
     default:
+        ledger__note_fault(l, n);
         break;
     }
 }

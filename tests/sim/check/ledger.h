@@ -2,10 +2,9 @@
 // What clients were told of each partition: which record stands at which offset, who was promised it, and
 // what may have been lost since.
 //
-// A slot is filled by an answer to Produce or by a read. A machine crash of a broker that holds the partition
-// may lose what was not flushed; then other records come to stand there, of a newer leader epoch, and the old
-// ones from there on are gone for good: what remains is a prefix. In a replicated plan only acks=all fills a
-// slot, and the loss comes with the election of a damaged replica instead of the crash (replica_set.h).
+// A slot is filled by an answer to Produce or by a read. A write with acks=1 to a replicated partition fills
+// it once its leader has committed it. A fault may take the end of a log (struct ledger_loss); then other
+// records come to stand there, of a newer leader epoch, and the old ones from there on are gone for good.
 #ifndef KRAFT_SIM_LEDGER_H
 #define KRAFT_SIM_LEDGER_H
 
@@ -13,7 +12,8 @@
 #include "tests/sim/check/check.h"
 #include "tests/sim/check/replica_set.h"
 
-#define LEDGER_DOUBT_MS 10000 // how long what was told may have been under way
+#define LEDGER_DOUBT_MS 10000        // how long what was told may have been under way
+#define LEDGER_OFFSETS_MAX (1 << 22) // more than all clients of a run write to a partition
 
 enum ledger_flags {
     SLOT_ACKED = 1,    // answered without an error
@@ -25,6 +25,7 @@ enum ledger_flags {
 struct ledger_slot {
     uint64_t number;    // of the record
     uint64_t since_ms;  // no sooner than this it was surely there
+    uint64_t epoch_ms;  // the same in `epoch`
     uint32_t sum;       // checksum of its bytes; 0: not known
     int32_t client;     // whose
     leader_epoch epoch; // of its batch; -1: not known
@@ -35,6 +36,34 @@ struct ledger_cut {
     log_offset offset;   // first one that differs
     leader_epoch before; // epoch that was there
 };
+// When a leader's high watermark passed an offset.
+struct ledger_commit {
+    leader_epoch epoch; // of its batch; -1: not known
+    uint64_t at_ms;
+};
+// The end of a log that a fault has taken, or that a mirror has cut.
+struct ledger_loss {
+    struct ledger_loss *next; // a later one
+    enum excuse why;          // EXCUSE_NONE: a mirror's cut
+    log_offset from, to;      // the committed offsets that it took; they may be none
+    uint64_t since_ms;        // when `from` was committed
+    uint64_t at_ms;           // when it happened
+    uint64_t until_ms;        // when a leader of an earlier epoch last ran; at least at_ms
+    leader_epoch epoch;       // the first one without those records; 0 for an only replica
+    bool untraceable;         // a disk was exchanged in a way that no node can tell
+};
+static inline bool ledger_loss_took_records(const struct ledger_loss *loss)
+{
+    return loss->why != EXCUSE_NONE && loss->from < loss->to;
+}
+
+static inline bool ledger_loss_takes_synced(const struct ledger_loss *loss)
+{
+    return loss->why == EXCUSE_ONLY_DISK_LOST || loss->why == EXCUSE_ONLY_DISK_ROTS ||
+           loss->why == EXCUSE_LEADER_LACKS;
+}
+
+struct ledger_early_ack;
 struct ledger_partition {
     struct uuid topic_id;      // whose
     int32_t partition;         // index
@@ -47,50 +76,86 @@ struct ledger_partition {
     log_offset surely_deleted; // and below this they were
     uint64_t deleted_ms;       // when that was answered
     uint64_t compared_ms;      // when no replica was sure to be whole, and the logs decided an election
-    mono_us served_us;   // since when its broker knows it: first record acknowledged or read; 0: not yet
-    uint64_t machine_ms; // when a machine that holds it crashed last; 0: never
-    uint64_t told_ms;    // when a warning or an error told of it, or of a directory, last; 0: never
-    uint64_t disk_ms;    // when a disk that holds it was changed last; 0: never
-    uint64_t rotted_ms;  // when it first gave wrong bytes; 0: never
-    uint64_t lost_ms;    // of the records that are gone, the newest was there by then; 0: none is gone
-    uint64_t listed_ms;  // when health last said that it may have lost records; 0: never
-    bool untraceable;    // a disk was exchanged in a way that no node can tell
-    bool rotted;         // that disk gives wrong bytes: offset and epoch of a batch have no checksum
-    struct sim_node *disk_node;        // whose
+    mono_us served_us;    // since when its broker knows it: first record acknowledged or read; 0: not yet
+    uint64_t told_ms;     // when a warning or an error told of it, or of a directory, last; 0: never
+    uint64_t damaged_ms;  // when a replica last had a damaged segment; 0: never
+    log_offset rots_from; // the first segment of which a read has returned wrong bytes; INT64_MAX: none
+
+    struct ledger_commit *commits; // by offset
+    size_t commits_cap;
+    log_offset committed;                // the end of them
+    log_offset committed_start;          // the log start of the newest leader
+    leader_epoch committed_in;           // its epoch
+    struct ledger_early_ack *early_acks; // answers to acks=1 that are not committed yet
+    struct ledger_loss *losses;          // oldest first
+
+    uint64_t lost_ms;        // of the records that are gone, the newest was there by then; 0: none is gone
+    uint64_t untraceable_ms; // the same for those that went with an untraceable loss
+    uint64_t listed_ms;      // when health last said that it may have lost records; 0: never
+    log_offset
+        doubted_at; // end of the metadata log when a broker of it could last not prove its logs; 0: confirmed
+    bool was_leaderless; // it has had to wait for a replica, or to take a damaged one
+
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing
+    unsigned unclean_asks;             // requests for an unclean election that are under way
+    uint64_t unclean_until_ms;         // until when one without an answer may take effect
     struct replica_set replicas;       // replicated plans only
-    leader_epoch loss_epoch;           // begun by the last election that may have lost records; 0: none
+    leader_epoch fork_epoch;           // mirror plans: of the last promotion that was seen; 0: none
     log_offset trimmed;                // mirror plans: the highest start that a leader has set on request
     log_offset promised;               // and the end of what a planned promotion must keep
     struct hmap sent;                  // number after the highest that a client sent, by client (boxed)
 };
 
+static inline bool ledger_has_rotted(const struct ledger_partition *p)
+{
+    return p->rots_from != INT64_MAX;
+}
+
 struct sim_ledger;
 struct sim_ledger *sim_ledger_new(struct sim *s);
 void sim_ledger_free(struct sim_ledger *l);
 void sim_ledger_note(struct sim_ledger *l, const struct sim_note *n); // before the checkers
+void sim_ledger_after_event(struct sim_ledger *l, const struct sim_node *n);
 struct ledger_partition *sim_ledger_find(struct sim_ledger *l, struct uuid topic_id, int32_t partition);
 // The same, made on first use.
 struct ledger_partition *sim_ledger_add(struct sim_ledger *l, const struct image_topic *t, int32_t partition);
-// What was acknowledged or read at that time is gone, and a fault excuses it.
-void sim_ledger_lost(struct ledger_partition *p, uint64_t since_ms);
-void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
-                        enum replica_damage loss);
-// A deposed leader may still answer from the history that such an election has ended; that proves nothing.
-static inline bool sim_ledger_is_outdated(const struct ledger_partition *p, const struct sim_note *n)
-{
-    return n->asked_epoch < p->loss_epoch;
-}
+struct ledger_partition *sim_ledger_named(struct sim_ledger *l, const char *topic, struct uuid topic_id,
+                                          int32_t partition);
 size_t sim_ledger_count(const struct sim_ledger *l);
 struct ledger_partition *sim_ledger_at(struct sim_ledger *l, size_t i); // in order of appearance
 // A rotten disk may give a batch another offset or another epoch without anybody's noticing: such a read
 // proves nothing.
 bool sim_ledger_is_rotten(struct sim_ledger *l, const struct sim_note *read);
-// May the record of this slot be gone, by what happened to machines and disks?
-bool sim_ledger_may_be_lost(const struct ledger_partition *p, const struct ledger_slot *slot);
-// The record is gone: if a changed disk alone excuses that, somebody must have been told (loss-is-reported).
-void sim_ledger_check_told(struct sim_ledger *l, const struct ledger_partition *p,
-                           const struct ledger_slot *slot);
+// Counts the acknowledged records, once nothing more is written.
+void sim_ledger_count_records(struct sim_ledger *l, const struct ledger_partition *p, enum excuse otherwise);
+bool sim_ledger_is_named(const struct ledger_partition *p, const char *text);
+
+// ---- losses. Those that ask take NULL for a partition without any ----
+// The first committed offset that the node's disk lacks, or the end of all.
+log_offset sim_ledger_first_lacking(struct sim_ledger *l, const struct ledger_partition *p,
+                                    const struct sim_node *n);
+void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
+                        enum replica_damage damage, bool untraceable);
+// A mirror's cut excuses nothing, but outdates what earlier leaders tell.
+const struct ledger_loss *sim_ledger_cut(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
+                                         log_offset from);
+// Why the record of this slot may be gone.
+enum excuse sim_ledger_excuse(const struct ledger_partition *p, log_offset offset,
+                              const struct ledger_slot *slot);
+// It is gone, and has an excuse: a node must have said so (loss-is-reported), and health must list it.
+void sim_ledger_is_gone(struct sim_ledger *l, struct ledger_partition *p, log_offset offset);
+void sim_ledger_must_list(struct ledger_partition *p, const struct ledger_loss *loss, uint64_t since_ms);
+// A loss that may have taken this offset at that time or later; NULL: none.
+const struct ledger_loss *sim_ledger_loss_since(const struct ledger_partition *p, log_offset offset,
+                                                uint64_t ms);
+// A loss that has taken what was committed at some time between these; NULL: none.
+const struct ledger_loss *sim_ledger_loss_during(const struct ledger_partition *p, uint64_t from_ms,
+                                                 uint64_t to_ms);
+const struct ledger_loss *sim_ledger_topic_loss_during(struct sim_ledger *l, const char *topic,
+                                                       uint64_t from_ms, uint64_t to_ms);
+log_offset sim_ledger_lost_from(const struct ledger_partition *p); // the lowest offset ever; INT64_MAX: none
+// A deposed leader may still answer from the history that a loss or a cut has ended; that proves nothing.
+const struct ledger_loss *sim_ledger_outdated_by(const struct ledger_partition *p, const struct sim_note *n);
 
 // ---- records as clients wrote them (load.h) ----
 struct sim_record {

@@ -44,9 +44,29 @@ bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, str
     return out->topic && fill(out, index);
 }
 
-bool mirror_pair_has_lost(const struct mirror_pair *p)
+log_offset mirror_pair_lost_from(const struct mirror_pair *p)
 {
-    return p->copy->machine_ms != 0 || (p->source && p->source->machine_ms != 0);
+    log_offset copy = sim_ledger_lost_from(p->copy), source = sim_ledger_lost_from(p->source);
+    return copy < source ? copy : source;
+}
+
+bool mirror_pair_may_differ(const struct mirror_pair *p, log_offset offset)
+{
+    log_offset from = mirror_pair_lost_from(p);
+    return from != INT64_MAX && from <= offset && sim_excused(p->sim, EXCUSE_SITES_DIFFER);
+}
+
+bool mirror_pair_has_stopped(const struct mirror_pair *p)
+{
+    return p->state.mode == MIRROR_MODE_COPY && p->state.stop.len > 0;
+}
+
+struct mirror_split *mirror_split_open(const struct sim *s, const char *topic, int32_t partition)
+{
+    for (struct mirror_split *split = s->mirror->splits; split; split = split->next)
+        if (!split->cut && mirror_split_is_of(split, topic, partition))
+            return split;
+    return NULL;
 }
 
 bool mirror_pair_is_writable_twice(const struct mirror_pair *p)
@@ -61,6 +81,12 @@ bool mirror_pair_is_writable_twice(const struct mirror_pair *p)
     const char *name = p->sim->mirror->name[p->sim->peer->site];
     return !mirror_find(sim_committed(p->sim->peer), slice_str(name), &m) || !m.failback ||
            m.state == MIRROR_PROMOTED;
+}
+
+bool mirror_pair_may_be_writable_twice(const struct mirror_pair *p)
+{
+    const struct mirror_split *split = mirror_split_open(p->sim, p->copy->topic, 0);
+    return split && split->why != EXCUSE_DRILL && sim_excused(p->sim, split->why);
 }
 
 bool mirror_pair_is_uncut(const struct mirror_pair *p)

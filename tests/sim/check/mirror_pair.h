@@ -24,10 +24,17 @@ const struct image *sim_committed(const struct sim *s);
 bool mirror_pair_next(struct mirror_pair *p);
 // False: the partition does not exist, or has never been mirrored.
 bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, struct mirror_pair *out);
-// Whether an election on either side may have lost committed records.
-bool mirror_pair_has_lost(const struct mirror_pair *p);
+// The lowest committed offset that either side has lost; INT64_MAX: none.
+log_offset mirror_pair_lost_from(const struct mirror_pair *p);
+// Whether that is at or below `offset`, which then excuses that the sites differ there.
+bool mirror_pair_may_differ(const struct mirror_pair *p, log_offset offset);
+bool mirror_pair_has_stopped(const struct mirror_pair *p); // it is a copy that copies no more
+// The split of this partition that no cut has ended; NULL: none.
+struct mirror_split *mirror_split_open(const struct sim *s, const char *topic, int32_t partition);
 // Whether it is promoted for good, and its source is no copy of it.
 bool mirror_pair_is_writable_twice(const struct mirror_pair *p);
+// Whether a promotion without a fence excuses that.
+bool mirror_pair_may_be_writable_twice(const struct mirror_pair *p);
 // Whether it has stopped because records beyond its cut were uploaded.
 bool mirror_pair_is_uncut(const struct mirror_pair *p);
 // The replica of the committed leader; NULL unless it runs and knows that it leads.

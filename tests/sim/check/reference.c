@@ -124,7 +124,8 @@ static const struct reference_batch *find(const struct sim_reference *r, log_off
 
 bool sim_reference_epoch_may_be_wrong(const struct sim_node *n)
 {
-    return vfs_faulty_rotten(world_host_disk(n->host)) > 0 && !(n->roles & SIM_CONTROLLER);
+    return vfs_faulty_rotten(world_host_disk(n->host)) > 0 && !(n->roles & SIM_CONTROLLER) &&
+           sim_excused(n->sim, EXCUSE_FLIPPED_EPOCH);
 }
 
 static bool only_epoch_rotted(const struct sim_node *n, const struct reference_batch *have,

@@ -12,6 +12,7 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/cluster/store.h"
+#include "tests/sim/mirror.h"
 
 static const struct image *committed_image(struct sim *s)
 {
@@ -147,14 +148,15 @@ static void name_objects(struct inventory *c, const struct remote_log *log, cons
     }
 }
 
-// A transaction whose marker an election has lost holds the last stable offset back for good.
+// In a copy that has stopped, a transaction may hold the last stable offset back for good.
 static bool has_backlog(struct sim *s, const struct image_topic *t, const struct remote_log *log)
 {
     broker_id id = topic_partition(t, log->partition)->leader;
     const struct partition *leader =
         id < 0 ? NULL : sim_node_replica(sim_broker(s, id), topic_id(t), log->partition);
     if (!leader || !leader->rules->tier.enabled || !plog_is_loaded(leader->log) ||
-        (s->transactions_damaged && slice_equal_str(topic_name(t), PLAN_TXN_TOPIC_NAME)))
+        (s->mirror && slice_equal_str(topic_name(t), PLAN_TXN_TOPIC_NAME) &&
+         s->mirror->stopped[s->site][log->partition] && sim_excused(s, EXCUSE_COPY_STOPPED)))
         return false;
     log_offset closed_end = plog_active_base(leader->log);
     return closed_end > log->head.end && closed_end > leader->state.log_start;

@@ -71,6 +71,14 @@ bool replica_set_lost_a_disk(const struct replica_set *r)
     return false;
 }
 
+bool replica_set_has_old_disk(const struct replica_set *r)
+{
+    for (broker_id id = 0; id < REPLICA_SET_IDS; id++)
+        if (r->of[id].damage == DAMAGE_OLD_DISK || r->of[id].earlier == DAMAGE_OLD_DISK)
+            return true;
+    return false;
+}
+
 // Without ELR the last member stays in the ISR even after an unclean stop.
 static bool has_heir(const struct replica_set *r, const struct image_partition *p)
 {

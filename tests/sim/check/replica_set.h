@@ -53,5 +53,6 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
                                            const struct image_partition *p);
 bool replica_set_must_hold(const struct replica_set *r, broker_id id); // undamaged, and in the ISR or ELR
 bool replica_set_lost_a_disk(const struct replica_set *r);
+bool replica_set_has_old_disk(const struct replica_set *r); // a replica has DAMAGE_OLD_DISK
 
 #endif

@@ -82,12 +82,6 @@ static void write_line(struct log_sink *sink, const struct log_line *line)
     struct sim_node *n = (struct sim_node *)(void *)((char *)sink - offsetof(struct sim_node, log));
     char text[LOG_FIELDS_BYTES + 256];
     (void)snprintf(text, sizeof text, "%s: %s %s", line->component, line->message, line->fields);
-    // A start cuts a log at the first damage, with all that came after it: also what was written after the
-    // rot. A log whose topic id cannot be read is kept aside whole.
-    bool damaged = strstr(line->message, "truncated a corrupt log") || strstr(line->message, "torn tail") ||
-                   strstr(line->message, "was set aside");
-    if (damaged && vfs_faulty_rotten(world_host_disk(n->host)) > 0)
-        disk_changed(n, CAUSE_ROTTED);
     struct sim_note note = {
         .kind = NOTE_LOG, .node = n, .client = -1, .error = (int)line->level, .text = text};
     sim_note(n->sim, &note);

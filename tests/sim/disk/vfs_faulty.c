@@ -169,18 +169,19 @@ static bool rot_stale(struct vfs_faulty *v, struct fdisk_node *n, uint8_t *buf, 
     return from < to;
 }
 
-// What was read right comes out wrong.
-static void rot_step(struct vfs_faulty *v, struct faulty_file *h, uint8_t *buf, size_t len, uint64_t pos)
+// What was read right comes out wrong, if it returns true.
+static bool rot_step(struct vfs_faulty *v, struct faulty_file *h, uint8_t *buf, size_t len, uint64_t pos)
 {
     struct vfs_rot_opts *o = &v->rot;
     if (o->kind == VFS_ROT_NONE || len == 0 || (o->path && !strstr(h->path, o->path)) ||
         fdisk_random(&v->rng) % 1000000 >= o->per_million)
-        return;
+        return false;
     if (o->kind == VFS_ROT_FLIP || !rot_stale(v, h->node, buf, len, pos))
         rot_flip(v, h->node, buf, len, pos);
     v->rotten++;
     if (o->count > 0 && --o->count == 0)
         o->kind = VFS_ROT_NONE;
+    return true;
 }
 
 // Whether the call needs the old contents of a page that cannot be read.
@@ -212,6 +213,7 @@ static bool meets_evicted_page(struct fdisk_node *n, uint64_t pos, uint64_t len,
 static int faulty_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos, size_t *got)
 {
     struct faulty_file *h;
+    bool wrong = false;
     int rc = enter_file(f, VFS_CALL_READ, &h, NULL);
     if (rc == 0 && meets_lost_page(h->node, pos, len, false))
         rc = ERR_IO;
@@ -223,9 +225,12 @@ static int faulty_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos,
             memcpy(buf, h->node->now.data + pos, n);
         *got = n;
         (void)meets_evicted_page(h->node, pos, n, !h->direct);
-        rot_step(h->v, h, buf, n, pos);
+        wrong = rot_step(h->v, h, buf, n, pos);
     }
-    return leave(h->v, rc);
+    rc = leave(h->v, rc);
+    if (wrong && h->v->rot.hit)
+        h->v->rot.hit(h->v->rot.data, h->path);
+    return rc;
 }
 
 static int faulty_rope_read(struct rope_file *r, void *buf, size_t len, uint64_t pos)
@@ -642,6 +647,11 @@ void vfs_faulty_set_rot(struct vfs_faulty *v, const struct vfs_rot_opts *o)
     mem_free((void *)(uintptr_t)v->rot.path);
     v->rot = o ? *o : (struct vfs_rot_opts){.kind = VFS_ROT_NONE};
     v->rot.path = o && o->path ? mem_strdup(o->path) : NULL;
+}
+
+bool vfs_faulty_is_limited(const struct vfs_faulty *v)
+{
+    return v->capacity > 0;
 }
 
 uint64_t vfs_faulty_rotten(const struct vfs_faulty *v)

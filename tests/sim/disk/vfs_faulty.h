@@ -65,10 +65,12 @@ enum vfs_rot {
 };
 struct vfs_rot_opts {
     enum vfs_rot kind;
-    uint32_t per_million; // of reads
-    bool lasting;         // on the disk; else this read alone
-    uint32_t count;       // that many and no more; 0: no limit
-    const char *path;     // only reads whose path contains this; NULL: all; copied
+    uint32_t per_million;                      // of reads
+    bool lasting;                              // on the disk; else this read alone
+    uint32_t count;                            // that many and no more; 0: no limit
+    const char *path;                          // only reads whose path contains this; NULL: all; copied
+    void (*hit)(void *data, const char *path); // after each wrong read; may be NULL
+    void *data;                                // of it
 };
 void vfs_faulty_set_rot(struct vfs_faulty *v, const struct vfs_rot_opts *o); // NULL: none
 uint64_t vfs_faulty_rotten(const struct vfs_faulty *v); // reads that answered wrong bytes
@@ -80,6 +82,7 @@ uint64_t vfs_faulty_calls(const struct vfs_faulty *v,
 uint64_t vfs_faulty_failed(const struct vfs_faulty *v); // calls that a rule has failed
 void vfs_faulty_set_capacity(struct vfs_faulty *v,
                              uint64_t bytes); // most bytes of all files, 0 = no limit: ERR_NOSPACE past it
+bool vfs_faulty_is_limited(const struct vfs_faulty *v); // by a capacity
 void vfs_faulty_set_time(struct vfs_faulty *v, time_ms now);
 void vfs_faulty_set_cached(struct vfs_faulty *v,
                            bool cached); // what `cached` answers (readahead makes a range cached again)

@@ -45,27 +45,39 @@ void client_note(struct client *c, struct sim_note *n)
     sim_note(c->load->sim, n);
 }
 
-void client_note_error(struct client *c, int error)
+void client_note_partition_error(struct client *c, int error, struct uuid topic_id, int32_t partition)
 {
     struct sim_refusal refusal = {.api = c->wire.answered_api};
     if (error != KE_NONE)
-        client_note(c, &(struct sim_note){.kind = NOTE_REFUSED, .error = error, .refusal = &refusal});
+        client_note(c, &(struct sim_note){.kind = NOTE_REFUSED,
+                                          .topic_id = topic_id,
+                                          .partition = partition,
+                                          .error = error,
+                                          .refusal = &refusal});
+}
+
+void client_note_error(struct client *c, int error)
+{
+    client_note_partition_error(c, error, UUID_ZERO, -1);
 }
 
 void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition)
 {
     mono_us now = world_now(c->load->sim->world);
     if (e->since_us == 0 || now - e->last_us > EFFORT_PAUSE_US)
-        e->since_us = now;
+        *e = (struct effort){.since_us = now};
     e->last_us = now;
+    if (now - e->since_us <= EFFORT_PAUSE_US)
+        return;
     bool explained = false;
-    if (now - e->since_us > EFFORT_PAUSE_US)
-        client_note(c, &(struct sim_note){.kind = NOTE_WAITING,
-                                          .text = what,
-                                          .topic = topic,
-                                          .partition = partition,
-                                          .asked_us = e->since_us,
-                                          .explained = &explained});
+    client_note(c, &(struct sim_note){.kind = NOTE_WAITING,
+                                      .text = what,
+                                      .topic = topic,
+                                      .partition = partition,
+                                      .asked_us = e->since_us,
+                                      .begins = !e->is_stall,
+                                      .explained = &explained});
+    e->is_stall = !explained;
     if (explained)
         e->since_us = now;
 }

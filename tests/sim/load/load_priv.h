@@ -56,7 +56,7 @@ struct sim_load {
     uint64_t operations;                      // numbers given to admin operations
     int64_t commits;                          // offsets committed by group members
     uint32_t transactions;                    // begun so far
-    log_offset txn_ends[PLAN_TXN_PARTITIONS]; // after their last acknowledged record
+
     int64_t
         shared_ids[LOAD_SHARED_IDS_MAX]; // the first that its producers got, which another site may give too
     unsigned shared_ids_count;           // of them
@@ -70,6 +70,7 @@ extern const struct client_type producer_type, consumer_type, operator_type, gho
 // Something that a client tries to get done. Zero it whenever the client makes progress with it.
 struct effort {
     mono_us since_us, last_us; // of the tries without progress
+    bool is_stall;             // they have lasted long enough to be noted
 };
 // The client is still at it. The effort begins anew after a pause, and whenever health names its cause.
 // `topic` may be NULL.
@@ -82,6 +83,7 @@ uint64_t client_now_ms(const struct client *c);         // of the world
 uint64_t client_pause(struct client *c);                // drawn around plan.pace_ms
 void client_note(struct client *c, struct sim_note *n); // fills in the client and sends it
 // Notes an error, if it is one, of the answer that is being handled.
+void client_note_partition_error(struct client *c, int error, struct uuid topic_id, int32_t partition);
 void client_note_error(struct client *c, int error);
 // Runs `fn` on the client's loop; from outside of the world's events.
 void client_run(struct client *c, void (*fn)(void *data), void *data);

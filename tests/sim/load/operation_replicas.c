@@ -48,8 +48,8 @@ void operation_send_reassign(struct operation *op)
     const struct plan *plan = c->load->sim->plan;
     uint32_t count =
         client_chance(c, 70) ? plan->replicas : (uint32_t)client_between(c, 1, plan_brokers(plan));
-    // Nothing protects a single replica from its clock.
-    if (count < plan->replicas && plan_has_event(plan, PLAN_CLOCK_WRONG))
+    // Nothing protects a single replica from its clock or its disk.
+    if (count < plan->replicas && (plan->keeps_promises || plan_has_event(plan, PLAN_CLOCK_WRONG)))
         count = plan->replicas;
     bool cancel = client_chance(c, 15);
     broker_id replicas[PLAN_NODES_MAX];

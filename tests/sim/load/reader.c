@@ -86,7 +86,13 @@ static struct sim_node *holder_that_is_gone(const struct client *c, const struct
 
 static void give_up(struct client *c, struct position *p, struct sim_node *holder, enum sim_cause cause)
 {
-    struct sim_note n = {.kind = NOTE_DISK_CHANGED, .node = holder, .cause = cause};
+    struct sim_note n = {.kind = NOTE_DISK_CHANGED,
+                         .node = holder,
+                         .cause = cause,
+                         .topic = p->topic,
+                         .topic_id = p->topic_id,
+                         .partition = p->partition,
+                         .offset = p->offset < 0 ? 0 : p->offset};
     p->given_up = true;
     client_note(c, &n);
     // And that the reader knows it: nobody leads the partition, or the answers say that it is damaged.

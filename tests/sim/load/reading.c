@@ -236,7 +236,7 @@ static void fetched(struct position *p, const struct kp_fetch_response_partition
         return;
     }
     note_error(p, d->error_code);
-    client_note_error(p->reading->client, d->error_code);
+    client_note_partition_error(p->reading->client, d->error_code, p->topic_id, p->partition);
     p->corrupt += d->error_code == KE_CORRUPT_MESSAGE || d->error_code == KE_KAFKA_STORAGE_ERROR;
     if (d->error_code == KE_OFFSET_OUT_OF_RANGE) {
         p->offset = -1;

@@ -250,8 +250,7 @@ static bool idle(const struct client *c)
 {
     const struct dispatcher *d = c->state;
     return d->phase == FINISHED ||
-           (c->stopped && (c->load->sim->transactions_damaged || !has_workers(c->load) ||
-                           !topics_named(&c->topics, PLAN_TXN_TOPIC_NAME)));
+           (c->stopped && (!has_workers(c->load) || !topics_named(&c->topics, PLAN_TXN_TOPIC_NAME)));
 }
 
 static uint64_t tick(struct client *c)

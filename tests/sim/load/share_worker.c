@@ -377,7 +377,8 @@ static void on_fetched(void *state, const void *answer)
         MUST(p->partition_index >= 0 && p->partition_index < PARTITIONS);
         check_error(w, p->partition_index, p->acknowledge_error_code);
         check_error(w, p->partition_index, p->error_code);
-        client_note_error(w->link.client, p->error_code);
+        client_note_partition_error(w->link.client, p->error_code, a->responses[0].topic_id,
+                                    p->partition_index);
         take_ack_result(w, p->partition_index, p->acknowledge_error_code);
         take_records(w, p);
         if (p->error_code != KE_NONE)

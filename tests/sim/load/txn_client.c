@@ -20,6 +20,7 @@ const struct topics_topic *txn_client_topic(const struct txn_client *t)
 
 void txn_client_note(struct txn_client *t, struct sim_txn event)
 {
+    event.asked_us = t->asked_us;
     client_note(t->client, &(struct sim_note){.kind = NOTE_TXN, .txn = &event});
 }
 
@@ -99,6 +100,7 @@ void txn_client_ask(struct txn_client *t, enum txn_target target, int16_t api, i
         return;
     }
     t->answered = answered;
+    t->asked_us = world_now(t->client->load->sim->world);
     if (node < 0)
         find_coordinator(t);
     else

@@ -31,6 +31,7 @@ struct txn_client {
     int coordinator[TO_LEADER]; // node index by target; -1: unknown
     enum txn_target target;     // of the last request
     txn_answered answered;      // of the request in flight; NULL: none
+    mono_us asked_us;           // when the last request left
     bool in_doubt;              // a request got no answer, so it may still arrive
 };
 

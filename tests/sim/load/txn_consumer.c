@@ -10,6 +10,7 @@
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "core/record/builder.h"
+#include "tests/sim/cluster/replica.h"
 #include "tests/sim/load/txn_client.h"
 
 #define ALL_PARTITIONS ((1u << PLAN_TXN_PARTITIONS) - 1)
@@ -45,10 +46,28 @@ static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_pa
                                                    .partition = d->partition_index,
                                                    .offset = r.offset,
                                                    .limit = d->last_stable_offset,
-                                                   .last_pass = x->last_pass});
+                                                   .last_pass = x->last_pass,
+                                                   .key = r.key.len > 0 ? r.key.data[0] : 0});
     }
     record_iter_fini(&it);
     x->position[d->partition_index] = batch_next_offset(batch);
+}
+
+// A new leader's high watermark may be behind. In a copy that has stopped, a transaction may stay open.
+static bool is_at_end(const struct txn_consumer *x, const struct kp_fetch_response_partition_data *d)
+{
+    struct client *c = x->link.client;
+    const struct sim *s = c->load->sim;
+    int32_t p = d->partition_index;
+    if (s->mirror && s->mirror->stopped[s->site][p])
+        return x->position[p] >= d->last_stable_offset;
+    struct uuid id = txn_client_topic(&x->link)->id;
+    int node = topics_leader(&c->topics, id, p, NULL);
+    const struct partition *leader =
+        node < 0 ? NULL : sim_node_replica(sim_cluster_node(s->cluster, (unsigned)node), id, p);
+    if (leader && leader->state.role != REPLICA_LEADER)
+        topics_refresh_soon(&c->topics);
+    return leader && leader->state.role == REPLICA_LEADER && x->position[p] >= leader->state.log_end;
 }
 
 static void on_fetched(void *state, const void *answer)
@@ -58,7 +77,7 @@ static void on_fetched(void *state, const void *answer)
     MUST(a->responses_count == 1 && a->responses[0].partitions_count == 1);
     const struct kp_fetch_response_partition_data *d = &a->responses[0].partitions[0];
     int32_t p = d->partition_index;
-    client_note_error(x->link.client, d->error_code);
+    client_note_partition_error(x->link.client, d->error_code, a->responses[0].topic_id, p);
     if (d->error_code == KE_OFFSET_OUT_OF_RANGE && x->link.client->load->sim->mirror && !x->last_pass)
         x->position[p] = 0; // a mirror has cut the log
     if (d->error_code != KE_NONE) {
@@ -81,8 +100,7 @@ static void on_fetched(void *state, const void *answer)
          batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0;)
         read_batch(x, d, ended, it.batch);
     free(ended);
-    if (x->last_pass && x->position[p] >= d->high_watermark &&
-        (x->link.client->load->sim->mirror || x->position[p] >= x->link.client->load->txn_ends[p]))
+    if (x->last_pass && is_at_end(x, d))
         x->finished |= 1u << p;
 }
 
@@ -150,7 +168,7 @@ static bool idle(const struct client *c)
     const struct txn_consumer *x = c->state;
     const struct sim_mirror *m = c->load->sim->mirror;
     bool nothing_to_read = m ? !m->caught_up || !txn_client_topic(&x->link) : c->load->transactions == 0;
-    return x->done || (c->stopped && (c->load->sim->transactions_damaged || nothing_to_read));
+    return x->done || (c->stopped && nothing_to_read);
 }
 
 // One request is under way at a time, so the wait for another partition's leader does not count.

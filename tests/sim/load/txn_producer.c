@@ -65,7 +65,11 @@ static void note(struct txn_producer *p, enum sim_txn_kind kind, int32_t partiti
                                                .number = p->at.number,
                                                .write = p->at.write,
                                                .partition = partition,
-                                               .offset = offset});
+                                               .offset = offset,
+                                               .producer_id = p->id,
+                                               .producer_epoch = p->epoch,
+                                               .key = p->key,
+                                               .tombstone = p->tombstone});
 }
 
 static void stall(struct txn_producer *p, uint64_t max_ms)
@@ -117,10 +121,7 @@ static void take_epoch(struct txn_producer *p, int64_t id, int16_t epoch)
 
 static bool may_have_timed_out(const struct txn_producer *p)
 {
-    const struct plan *plan = p->link.client->load->sim->plan;
-    bool clocks_differ = plan_has_event(plan, PLAN_CLOCK_JUMP) || plan_has_event(plan, PLAN_CLOCK_DRIFT) ||
-                         plan_has_event(plan, PLAN_CLOCK_WRONG);
-    return clocks_differ || client_now_ms(p->link.client) - p->begun_ms >= TIMEOUT_MS_MIN;
+    return client_now_ms(p->link.client) - p->begun_ms >= TIMEOUT_MS_MIN;
 }
 
 static bool may_be_replaced(struct txn_producer *p)
@@ -146,29 +147,47 @@ static bool may_be_replaced(struct txn_producer *p)
 static bool may_be_discarded(const struct txn_producer *p)
 {
     const struct sim *s = p->link.client->load->sim;
-    return s->mirror && s->mirror->cuts[s->site] > 0 && s->mirror->aborted_ms[s->site] >= p->begun_ms;
+    return s->mirror && s->mirror->aborted_ms[s->site] > 0 && s->mirror->aborted_ms[s->site] >= p->begun_ms;
+}
+
+static bool outlives_timeout(const struct txn_producer *p)
+{
+    return p->step == BUMP || (p->v2 && p->step == END && !p->commit);
 }
 
 static bool may_be_fenced(struct txn_producer *p)
 {
     if (p->step == INIT)
         return false;
+    return (!outlives_timeout(p) && (may_have_timed_out(p) || may_be_discarded(p))) || may_be_replaced(p);
+}
+
+static bool may_be_fenced_early(const struct txn_producer *p)
+{
+    const struct sim *s = p->link.client->load->sim;
     // At level 0 the records have no room to tell the next coordinator who asked for an epoch.
-    if (p->step == BUMP && p->bumps_sent > 1 && p->link.client->load->sim->plan->transaction_version == 0)
-        return true;
-    bool outlives_timeout = p->step == BUMP || (p->v2 && p->step == END && !p->commit);
-    return (!outlives_timeout && (may_have_timed_out(p) || may_be_discarded(p))) || may_be_replaced(p);
+    if (p->step == BUMP)
+        return p->bumps_sent > 1 && s->plan->transaction_version == 0;
+    bool clocks_differ =
+        s->counts[PLAN_CLOCK_JUMP] + s->counts[PLAN_CLOCK_DRIFT] + s->counts[PLAN_CLOCK_WRONG] > 0;
+    return clocks_differ && p->step != INIT && !outlives_timeout(p);
 }
 
 static void note_refusal(struct txn_producer *p, int error)
 {
+    const struct topics_topic *topic = txn_client_topic(&p->link);
     bool says_fenced = error == KE_PRODUCER_FENCED || error == KE_INVALID_PRODUCER_EPOCH;
     struct sim_refusal refusal = {.api = p->link.client->wire.answered_api,
                                   .transactional = true,
                                   .fenced = says_fenced && may_be_fenced(p),
-                                  .replaced = error == KE_INVALID_PRODUCER_ID_MAPPING && may_be_replaced(p)};
-    client_note(p->link.client,
-                &(struct sim_note){.kind = NOTE_REFUSED, .error = error, .refusal = &refusal});
+                                  .replaced = error == KE_INVALID_PRODUCER_ID_MAPPING && may_be_replaced(p),
+                                  .fenced_early = may_be_fenced_early(p),
+                                  .transaction = p->at.number};
+    client_note(p->link.client, &(struct sim_note){.kind = NOTE_REFUSED,
+                                                   .topic_id = topic ? topic->id : UUID_ZERO,
+                                                   .partition = p->link.partition,
+                                                   .error = error,
+                                                   .refusal = &refusal});
 }
 
 static bool succeeded(struct txn_producer *p, int error)
@@ -272,8 +291,6 @@ static void on_produced(void *state, const void *answer)
     if (!succeeded(p, a->responses[0].partition_responses[0].error_code))
         return;
     log_offset offset = a->responses[0].partition_responses[0].base_offset;
-    log_offset *end = &p->link.client->load->txn_ends[p->link.partition];
-    *end = offset < *end ? *end : offset + 1;
     note(p, TXN_WRITTEN, p->link.partition, offset);
     p->sequence[p->link.partition]++;
     if (++p->at.write < p->writes)
@@ -402,8 +419,8 @@ static void end(struct txn_producer *p)
 static bool idle(const struct client *c)
 {
     const struct txn_producer *p = c->state;
-    bool cannot_commit = c->load->sim->transactions_damaged || sim_is_copying(c->load->sim);
-    return p->step == DONE || (c->stopped && cannot_commit && !p->link.answered);
+
+    return p->step == DONE || (c->stopped && sim_is_copying(c->load->sim) && !p->link.answered);
 }
 
 static uint64_t tick(struct client *c)

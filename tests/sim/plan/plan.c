@@ -77,9 +77,16 @@ void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BY
     out[p->name_bytes] = '\0';
 }
 
+bool plan_syncs_every_topic(const struct plan *p)
+{
+    return p->keeps_promises && p->flushed_topics == p->topics && (p->syncs || !plan_is_replicated(p));
+}
+
 bool plan_topic_is_flushed(const struct plan *p, const char *name)
 {
     char flushed[PLAN_NAME_BYTES];
+    if (plan_syncs_every_topic(p))
+        return true;
     for (uint32_t number = 0; number < p->flushed_topics; number++) {
         plan_topic_name(p, number, flushed);
         if (strcmp(name, flushed) == 0)

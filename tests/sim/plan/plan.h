@@ -244,6 +244,7 @@ struct plan_client {
 struct plan {
     uint64_t seed;           // of everything that the events leave open
     enum plan_mode mode;     // see there
+    bool keeps_promises;     // its faults stay within what costs no data, so no loss is excused
     uint32_t controllers;    // 1, 3 or 5: nodes 0 .. controllers - 1 are first voters
     uint32_t observers;      // controllers more, that may become voters
     uint32_t brokers;        // 1..7 (0..7 with `combined`), nodes after the controllers
@@ -324,6 +325,7 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
 void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BYTES]);
 bool plan_topic_is_flushed(const struct plan *p, const char *name);
+bool plan_syncs_every_topic(const struct plan *p); // then a power cut is within the promises
 bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
 bool plan_has_streams_group(const struct plan *p);

@@ -3,6 +3,8 @@
 #include "tests/sim/plan/plan_pauses.h"
 #include "tests/sim/plan/plan_priv.h"
 
+#define KEEPS_PROMISES_PERCENT 75
+
 // One of a list of weights, by index.
 static unsigned weighted(struct plan_random *r, const uint8_t *weights, unsigned count)
 {
@@ -175,24 +177,6 @@ static void draw_share_group(struct plan *p, struct plan_random *r)
     }
 }
 
-// An election that may lose records ends many checks of share groups and mirrors, so some plans destroy no
-// data.
-static void spare_the_disks(struct plan *p)
-{
-    for (size_t i = p->events_count; i-- > 0;) {
-        struct plan_event *e = &p->events[i];
-        if (e->kind == PLAN_POWER || e->kind == PLAN_WIPE || e->kind == PLAN_RESTORE_OLD ||
-            e->kind == PLAN_DAMAGE) {
-            e->kind = PLAN_CRASH;
-            e->a = e->b = 0;
-        } else if (e->kind == PLAN_CRASH_AT_CALL) {
-            e->b = 0;
-        } else if (e->kind == PLAN_WRITE_ERROR || e->kind == PLAN_SYNC_ERROR) {
-            plan_remove_event(p, i);
-        }
-    }
-}
-
 // Segments roll and leave the disks within seconds, so that most faults meet an upload or a remote read.
 static void draw_tiering(struct plan *p, struct plan_random *r)
 {
@@ -292,6 +276,34 @@ static void draw_epochs(struct plan *p, struct plan_random *r)
     }
 }
 
+// What the manual asks for, so that the loss of a machine costs nothing. runner/promises.c paces the faults.
+static void configure_for_promises(struct plan *p)
+{
+    if (p->syncs)
+        p->flushed_topics = p->topics;
+    if (!plan_is_replicated(p))
+        return;
+    p->min_isr = p->min_isr > 1 ? p->min_isr : 2;
+    p->elr = true;
+    for (struct plan_client *c = p->clients; c < p->clients + p->clients_count; c++)
+        c->acks = c->acks == 1 ? -1 : c->acks;
+}
+
+static void take_back_what_breaks_promises(struct plan *p)
+{
+    bool loses_unsynced = false;
+    for (size_t i = p->events_count; i-- > 0;) {
+        const struct plan_event *e = &p->events[i];
+        loses_unsynced |= e->kind == PLAN_POWER || e->kind == PLAN_CRASH_AT_CALL || e->kind == PLAN_RECOVER ||
+                          e->kind == PLAN_WRITE_ERROR || e->kind == PLAN_SYNC_ERROR;
+        bool lowers_min_isr = e->kind == PLAN_CONFIG_SET && e->a >= 0 && e->b == PLAN_KEY_MIN_ISR;
+        if ((lowers_min_isr && plan_is_replicated(p)) || (e->kind == PLAN_ELECT && e->a != 0))
+            plan_remove_event(p, i);
+    }
+    if (loses_unsynced && !plan_is_replicated(p))
+        p->flushed_topics = p->topics;
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -303,8 +315,15 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         return;
     }
     p->mode = f->break_limits ? PLAN_BREAK : PLAN_SURVIVE;
-    struct plan_random r = plan_random_make(seed, "nodes");
+    struct plan_random r = plan_random_make(seed, "promises");
+    p->keeps_promises = plan_chance(&r, KEEPS_PROMISES_PERCENT);
+    r = plan_random_make(seed, "nodes");
     draw_nodes(p, &r);
+    // All voters may lose their power or their disks, so they must have no partitions.
+    if (p->keeps_promises && p->combined && (f->break_limits || f->kinds[PLAN_RECOVER])) {
+        p->combined = false;
+        p->brokers++;
+    }
     r = plan_random_make(seed, "times");
     draw_times(p, &r);
     if (f->faults_ms > 0)
@@ -350,13 +369,14 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "autopilot");
     if (f->autopilot && plan_is_replicated(p))
         draw_autopilot(p, &r);
+    if (p->keeps_promises)
+        configure_for_promises(p);
     if (p->mirror)
         plan_make_mirror_events(p, f);
     else
         plan_make_events(p, f);
     if (p->mirror)
         drain_one_broker(p);
-    if ((plan_has_share_group(p) || p->mirror) && !f->only && !p->syncs &&
-        plan_chance(&r, p->mirror ? 40 : 70))
-        spare_the_disks(p);
+    if (p->keeps_promises)
+        take_back_what_breaks_promises(p);
 }

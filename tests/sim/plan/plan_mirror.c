@@ -2,6 +2,8 @@
 // Draws the events of a mirror plan: each cluster's own, the operator's steps, and faults around those steps.
 #include "tests/sim/plan/plan_priv.h"
 
+#define FENCED_STEPS 4
+
 static uint64_t between(struct plan_maker *m, uint64_t min, uint64_t max)
 {
     return plan_between(&m->random, min, max);
@@ -64,9 +66,10 @@ static void add_step(struct plan_maker *m, unsigned site, uint64_t at, enum plan
     else if (step == PLAN_MIRROR_PROMOTE || step == PLAN_MIRROR_REVERSE)
         e.for_ms = between(m, 0, 1500);
     if (step == PLAN_MIRROR_DRILL)
-        e.b = plan_chance(&m->random, 20);
+        e.b = plan_chance(&m->random, 20) && !m->p->keeps_promises;
     else if (step == PLAN_MIRROR_REVERSE && plan_chance(&m->random, 60))
-        e.b = (int64_t)between(m, PLAN_SOURCE_IS_NOT_TOLD, PLAN_FORCE_BOTH);
+        e.b = (int64_t)between(m, PLAN_SOURCE_IS_NOT_TOLD,
+                               m->p->keeps_promises ? PLAN_CANCEL_AT_SOURCE : PLAN_FORCE_BOTH);
     add(m, 0, e);
     at += step == PLAN_MIRROR_DRILL && plan_chance(&m->random, 70) ? e.for_ms : 0;
     for (uint64_t left = between(m, 0, 2); left > 0; left--) {
@@ -108,8 +111,11 @@ static void add_reversal(struct plan_maker *m, unsigned copy, uint64_t at)
 static void add_steps(struct plan_maker *m)
 {
     static const enum plan_mirror_step steps[] = {
-        PLAN_MIRROR_PROMOTE, PLAN_MIRROR_FORCE,   PLAN_MIRROR_FORCE,  PLAN_MIRROR_SWITCH,
-        PLAN_MIRROR_REVERSE, PLAN_MIRROR_REVERSE, PLAN_MIRROR_REVERSE};
+        PLAN_MIRROR_SWITCH,  PLAN_MIRROR_REVERSE, PLAN_MIRROR_REVERSE,
+        PLAN_MIRROR_REVERSE, // these have a fence
+        PLAN_MIRROR_PROMOTE, PLAN_MIRROR_PROMOTE, PLAN_MIRROR_FORCE,
+        PLAN_MIRROR_FORCE,   PLAN_MIRROR_FORCE,   PLAN_MIRROR_FORCE};
+    uint64_t choices = m->p->keeps_promises ? FENCED_STEPS : sizeof steps / sizeof *steps;
     uint64_t end = m->p->faults_ms, at = between(m, 0, end / 5);
     add_step(m, 1, at, PLAN_MIRROR_CREATE);
     for (unsigned copy = 1, round = 0; round < 3 && at + 4000 < end; round++, copy = !copy) {
@@ -120,7 +126,7 @@ static void add_steps(struct plan_maker *m)
         if (!plan_chance(&m->random, round ? 50 : 90))
             return;
         at = between(m, at + 2000, at + 2000 + (end - at - 2000) / 2);
-        enum plan_mirror_step step = steps[between(m, 0, sizeof steps / sizeof *steps - 1)];
+        enum plan_mirror_step step = steps[between(m, 0, choices - 1)];
         if (step == PLAN_MIRROR_FORCE && plan_chance(&m->random, 70))
             add_disaster(m, !copy, at);
         if (step != PLAN_MIRROR_REVERSE)

@@ -35,6 +35,7 @@ struct setting {
     }
 static const struct setting settings[] = {
     WIDE("seed", seed, 0, UINT64_MAX),
+    FLAG("keeps-promises", keeps_promises),
     NUMBER("controllers", controllers, 1, 5),
     NUMBER("observers", observers, 0, 2),
     NUMBER("brokers", brokers, 0, 7),

@@ -18,6 +18,8 @@ static void add_up(struct batch *b, const struct child *c)
     const struct run_report *r = c->report;
     b->runs++;
     b->steps += r->steps;
+    sim_tally_add(&b->tally, &r->result.tally);
+    b->runs_unexcused += r->done && !sim_tally_excuses_data(&r->result.tally);
     b->virtual_ms += r->virtual_us / 1000;
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
         b->counts[k] += r->result.counts[k];
@@ -201,6 +203,9 @@ void batch_print(const struct batch *b, FILE *to)
         if (b->counts[k] || b->skipped[k])
             fprintf(to, "  %-16s %8" PRIu64 "  (%" PRIu64 " did not fit)\n",
                     plan_kind_word((enum plan_kind)k), b->counts[k], b->skipped[k]);
+    sim_tally_print(&b->tally, to);
+    fprintf(to, "%" PRIu64 " of %" PRIu64 " runs passed with no record, transaction or commit excused\n",
+            b->runs_unexcused, b->runs);
 }
 
 void batch_json(const struct batch *b, FILE *to)

@@ -22,8 +22,10 @@ struct batch {
     uint64_t runs, failures, virtual_ms, took_ms, events, steps;  // sums
     uint64_t processor_ms;                                        // used by all children
     uint64_t counts[PLAN_KINDS_COUNT], skipped[PLAN_KINDS_COUNT]; // of events, by kind
-    char first_checker[64];                                       // of the first failure
-    uint64_t first_seed;                                          // of it
+    struct sim_tally tally;                                       // of the runs that passed
+    uint64_t runs_unexcused; // of those, the ones that excused no record, transaction or commit
+    char first_checker[64];  // of the first failure
+    uint64_t first_seed;     // of it
 };
 void batch_run(struct batch *b);
 void batch_print(const struct batch *b, FILE *to); // a few lines

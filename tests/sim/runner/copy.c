@@ -216,7 +216,8 @@ static void excuse_deleted(struct run *r)
     int64_t way = r->copies->event->b;
     bool crashes = (way & PLAN_COPY_AFTER_KILL) || plan_has_event(plan, PLAN_CRASH);
     while ((way & PLAN_COPY_UNDECLARED) && crashes && book->trimmed < book->count &&
-           book->owed[book->trimmed].offset < book->deleted_below)
+           book->owed[book->trimmed].offset < book->deleted_below &&
+           sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->trimmed++;
 }
 

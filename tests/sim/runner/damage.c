@@ -39,6 +39,9 @@ struct run_damage {
     bool ends_file;   // the damaged bytes reach past the end of the file
     log_offset first; // first and last offset that it made unreadable; -1: none
     log_offset last;
+    bool looks_restored;                // until its broker has adopted the log, and that is decided
+    bool was_adopted;                   // the broker has said so
+    bool was_healed;                    // when it was last looked at
     bool in_header;                     // a bit has flipped where no checksum covers it
     bool raises_epoch;                  // and the epoch is then above that of the partition
     uint8_t header[BATCH_HEADER_BYTES]; // as it is since then
@@ -381,7 +384,10 @@ static const char *inflict(struct run *r, struct run_damage *d)
         return "no other replica has these batches";
     sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
               d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
-    run_node_of(r, d->node)->may_adopt |= looks_like_a_restore(d, is_segment);
+    run_node_of(r, d->node)->disturbed = true;
+    d->looks_restored = looks_like_a_restore(d, is_segment);
+    if (d->partition)
+        d->partition->damaged_ms = world_now(r->sim.world) / 1000;
     if (is_segment && d->event->b != PLAN_DAMAGE_RUNNING) // the log may end earlier now
         replica_set_damage(&d->partition->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)),
                            d->node->id, DAMAGE_OLD_DISK);
@@ -474,16 +480,17 @@ void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_no
 // ---- afterwards -------------------------------------------------------------------------------------------
 // After a power failure nothing may contradict a flipped epoch in the last batch. The controller then goes on
 // above it, and the other replicas copy the batch, whose records are intact.
-static bool has_become_the_epoch(const struct run_damage *d, const struct image_partition *ip)
+static bool has_become_the_epoch(struct run *r, const struct run_damage *d, const struct image_partition *ip)
 {
-    return d->raises_epoch && d->partition->machine_ms != 0 && ip->epoch > batch_leader_epoch(d->header);
+    return d->raises_epoch && d->partition->was_leaderless && ip->epoch > batch_leader_epoch(d->header) &&
+           sim_excused(&r->sim, EXCUSE_FLIPPED_EPOCH);
 }
 
 // The first damaged offset that the replica still lacks; -1 if there is none.
 static log_offset first_unhealed(struct run *r, const struct run_damage *d)
 {
     const struct image_partition *ip = d->first < 0 ? NULL : partition_of(r, d->partition);
-    if (!ip || !partition_has_replica(ip, d->node->id) || has_become_the_epoch(d, ip))
+    if (!ip || !partition_has_replica(ip, d->node->id) || has_become_the_epoch(r, d, ip))
         return -1;
     const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
     log_offset at = p && plog_start_offset(p->log) > d->first ? plog_start_offset(p->log) : d->first;
@@ -524,6 +531,33 @@ const char *run_damage_open(struct run *r)
         return text;
     }
     return NULL;
+}
+
+void run_damage_tick(struct run *r)
+{
+    for (struct run_damage *d = r->damages; d; d = d->next) {
+        const struct partition *p =
+            d->was_adopted ? sim_node_replica(d->node, d->partition->topic_id, d->partition->partition)
+                           : NULL;
+        if (p && d->node->running && p->adoption.copy == COPY_NONE)
+            d->looks_restored = false;
+        if (d->first < 0 || d->was_healed)
+            continue;
+        d->partition->damaged_ms = world_now(r->sim.world) / 1000;
+        run_node_of(r, d->node)->disturbed = true;
+        d->was_healed = first_unhealed(r, d) < 0;
+    }
+}
+
+bool run_damage_explains_adoption(struct run *r, const struct sim_note *line)
+{
+    for (struct run_damage *d = r->damages; d; d = d->next) {
+        if (d->node != line->node || !d->looks_restored || !sim_ledger_is_named(d->partition, line->text))
+            continue;
+        d->was_adopted = true;
+        return sim_excused(&r->sim, EXCUSE_FALSE_ADOPTION);
+    }
+    return false;
 }
 
 void run_damage_free(struct run *r)

@@ -14,7 +14,8 @@
 #define WHOLE_WAIT_MS 4000 // that a fault which takes promises waits for the other voters to be whole
 #define WHOLE_LOOK_MS 25   // between two looks
 #define CLOCK_BEHIND_MS_MAX 3000000 // jumps are never undone, and message.timestamp.after.max.ms is an hour
-#define MOVE_WAIT_MS 3000           // that a fault waits for a reassignment to run
+#define BEYOND_PROMISES "it could cost data, and the plan keeps the promises"
+#define MOVE_WAIT_MS 3000 // that a fault waits for a reassignment to run
 
 static const char *name_of(const struct sim_node *n)
 {
@@ -219,7 +220,7 @@ static void stop(struct run *r, const struct plan_event *e, struct sim_node *n)
 static void crash_at_call(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     run_node_of(r, n)->call_down_ms = e->for_ms ? e->for_ms : 1000;
-    r->power_cut_at_call |= e->b != 0;
+    run_node_of(r, n)->power_cut_in = e->b != 0 ? n->life : 0;
     sim_node_crash_at_call(n, e->a > 0 ? (uint64_t)e->a : 1, e->b != 0);
 }
 
@@ -251,13 +252,21 @@ static void link_fault(struct run *r, const struct plan_event *e, struct sim_nod
 }
 
 // ---- disks and clocks -----------------------------------------------------------------------------------
+static void on_wrong_read(void *data, const char *path)
+{
+    struct sim_node *n = data;
+    sim_note(n->sim, &(struct sim_note){.kind = NOTE_WRONG_READ, .node = n, .client = -1, .text = path});
+}
+
 static void rot(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
     uint32_t each = e->a > 0 && e->a < 1000000 ? (uint32_t)e->a : 1;
     struct vfs_rot_opts o = {.kind = plan_chance(&r->random, 70) ? VFS_ROT_FLIP : VFS_ROT_STALE,
                              .per_million = 1000000 / each,
-                             .lasting = e->b != 0};
+                             .lasting = e->b != 0,
+                             .hit = on_wrong_read,
+                             .data = n};
     vfs_faulty_set_rot(world_host_disk(n->host), &o);
     x->rots = x->rotten = x->rotted = true;
     struct sim_note note = {.kind = NOTE_DISK_CHANGED, .node = n, .client = -1, .cause = CAUSE_ROTTED};
@@ -470,6 +479,10 @@ static void lose_when_whole(struct run *r, const struct plan_event *e, struct si
         skip(r, e, "it may hold the last copy of a damaged batch");
         return;
     }
+    if (!run_promises_allow(r, e, n)) {
+        skip(r, e, BEYOND_PROMISES);
+        return;
+    }
     done(r, e, n);
     if (e->kind == PLAN_READ_ROT)
         disk_fault(r, e, n);
@@ -572,6 +585,22 @@ static struct sim_node *target(struct run *r, const struct plan_event *e)
     return e->node < 0 ? NULL : sim_cluster_node(r->sim.cluster, (unsigned)e->node);
 }
 
+// A process dies in place of its machine.
+static void spare_the_disk(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    struct plan_event milder = *e;
+    milder.b = 0;
+    skip(r, e, BEYOND_PROMISES);
+    if (e->kind == PLAN_CRASH_AT_CALL) {
+        done(r, &milder, n);
+        crash_at_call(r, &milder, n);
+    } else if (e->kind == PLAN_POWER && sim_node_is_up(n)) {
+        milder.kind = PLAN_CRASH;
+        done(r, &milder, n);
+        crash(r, &milder, n);
+    }
+}
+
 static void run_fault(struct run *r, const struct plan_event *e)
 {
     struct sim_node *n = target(r, e);
@@ -605,6 +634,10 @@ static void run_fault(struct run *r, const struct plan_event *e)
     }
     if (e->kind == PLAN_POWER && !n->booted && run_node_of(r, n)->down_to_end) {
         skip(r, e, "the node is down and stays so");
+        return;
+    }
+    if (!run_promises_allow(r, e, n)) {
+        spare_the_disk(r, e, n);
         return;
     }
     const char *no_clone = e->kind == PLAN_CLONE ? run_clone(r, e, n) : NULL;
@@ -696,10 +729,10 @@ void run_event(struct run *r, const struct plan_event *e)
         leader_move(r, e);
     } else if (e->kind == PLAN_UNREGISTER) {
         struct sim_node *n = target(r, e);
-        if (n)
+        if (n && run_promises_allow(r, e, n))
             unregister(r, e, n);
         else
-            skip(r, e, "no such node");
+            skip(r, e, n ? BEYOND_PROMISES : "no such node");
     } else {
         done(r, e, target(r, e));
         sim_load_operate(r->sim.load, e);

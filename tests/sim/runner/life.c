@@ -16,8 +16,10 @@ static void on_restart(struct run *r, void *data, uint64_t number)
     run_damage_before_start(r, n);
     x->served = false;
     x->failed_at_start = vfs_faulty_failed(world_host_disk(n->host));
-    if (x->start_calls > 0 && !r->faults_over)
+    if (x->start_calls > 0 && !r->faults_over) {
+        x->power_cut_in = n->life + 1;
         sim_node_crash_at_call(n, x->start_calls, true);
+    }
     x->start_calls = 0;
     sim_node_start(n);
 }
@@ -49,24 +51,29 @@ static bool has_copy(struct run *r, const struct sim_node *n)
 }
 
 // Does something that was done to its disk explain why a node stops itself or refuses to start?
-static bool is_explained(struct run *r, struct sim_node *n, int error)
+static bool has_a_bad_disk(struct run *r, struct sim_node *n, int error)
 {
     struct run_node *x = run_node_of(r, n);
     struct vfs_faulty *disk = world_host_disk(n->host);
     if (vfs_faulty_failed(disk) > x->failed_at_start || x->faults[RUN_WRITES_FAIL] ||
         x->faults[RUN_SYNCS_FAIL])
         return true;
-    if (x->rotten || vfs_faulty_rotten(disk) > 0)
+    if (x->rotten && vfs_faulty_rotten(disk) > 0)
         return true;
     // An old disk under a new id: refusing it is right, and refusing the node whose disk it was as long as
     // the copy is registered.
     if (n->index >= plan_nodes(r->sim.plan) || has_copy(r, n))
         return true;
-    if (x->old && !r->sim.plan->dynamic && (n->roles & SIM_CONTROLLER)) // its peers knew another disk
+    if (x->wiped && !n->disk_replaced) // its peers knew another disk
         return true;
     // A start that finds no room may give up, and a controller that cannot write its vote stops.
     bool starts = error != 0 || !x->served;
     return (starts || (n->roles & SIM_CONTROLLER)) && (x->faults[RUN_FULL] || x->faults[RUN_FEW_FILES]);
+}
+
+static bool is_explained(struct run *r, struct sim_node *n, int error)
+{
+    return has_a_bad_disk(r, n, error) && sim_excused(&r->sim, EXCUSE_DISK_STOPS_NODE);
 }
 
 // A broker that could not register for a minute ends, to be started again; while faults are about that is
@@ -86,7 +93,7 @@ static bool was_taken_for_wiped(struct run *r, const struct sim_note *note)
     if (r->sim.plan->mode != PLAN_BREAK || !rotted || !strstr(note->text, "has forgotten its vote"))
         return false;
     run_node_of(r, note->node)->wiped = true;
-    return true;
+    return sim_excused(&r->sim, EXCUSE_DISK_STOPS_NODE);
 }
 
 // A start on a rotten disk that reads well now was refused again: repair.c gives the node a new disk.

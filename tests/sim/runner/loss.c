@@ -197,12 +197,40 @@ void run_loss_tick(struct run *r)
         r->reports = 0;
 }
 
+// Nobody can read the records any more, so they are looked for on the disks.
+void run_loss_check_records(struct run *r)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    const struct image *image = sim_reference_image(sim_checks_reference(r->sim.checks));
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        const struct ledger_partition *p = sim_ledger_at(l, i);
+        const struct image_partition *ip = image_partition(image, p->topic_id, p->partition);
+        if (!ip)
+            continue;
+        const struct sim_node *n = sim_cluster_node(r->sim.cluster, (unsigned)partition_replicas(ip)[0] - 1);
+        char dir[300];
+        bool is_there = disk_log_dir(n, p, dir, sizeof dir);
+        for (log_offset at = sim_ledger_first_lacking(l, p, n); is_there && (size_t)at < p->count; at++)
+            if ((p->slots[at].flags & SLOT_ACKED) && at >= p->deleted_to && at < p->rots_from &&
+                !sim_excused(&r->sim, sim_ledger_excuse(p, at, &p->slots[at])))
+                sim_fail(&r->sim, "acked-is-durable",
+                         "%s-%d offset %lld was acknowledged, and is not on its disk", p->topic, p->partition,
+                         (long long)at);
+        sim_ledger_count_records(l, p,
+                                 is_there && !ledger_has_rotted(p) ? EXCUSE_NONE : EXCUSE_QUORUM_FORGOT);
+    }
+}
+
 bool run_loss_explains(struct run *r, const char *checker, const char *reason)
 {
     // What cannot hold when a majority has forgotten what it promised.
-    static const char *const promises[] = {"image-equality",       "one-leader-per-term",
-                                           "voters-are-committed", "metadata-acked-is-durable",
-                                           "broker-epoch-fences",  NULL};
+    static const char *const promises[] = {"image-equality",
+                                           "one-leader-per-term",
+                                           "voters-are-committed",
+                                           "metadata-acked-is-durable",
+                                           "broker-epoch-fences",
+                                           "metadata-is-told-as-committed",
+                                           NULL};
     // And when nobody can lead.
     static const char *const service[] = {"liveness", "no-unexplained-stop", NULL};
     if (r->sim.plan->mode != PLAN_BREAK)

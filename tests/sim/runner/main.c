@@ -43,7 +43,7 @@ static const char usage[] =
     "  --quiet           no line for a run that is well\n"
     "  --json FILE       write a summary\n"
     "  --kinds           list the kinds of faults and operations\n"
-    "  --checkers        list the checkers\n"
+    "  --checkers        list the checkers, and the excuses that they may accept\n"
     "  --help            this\n"
     "\n"
     "Exit status: 0 all is well, 1 a run failed, 2 usage.\n";
@@ -136,6 +136,7 @@ static bool read_flag(struct options *o, const char *name)
     if (strcmp(name, "--checkers") == 0) {
         for (size_t i = 0; sim_checker_table[i] != NULL; i++)
             printf("%-32s %s\n", sim_checker_table[i]->name, sim_checker_table[i]->what);
+        excuse_table_print(stdout);
         exit(0);
     }
     if (strcmp(name, "--trace") == 0)

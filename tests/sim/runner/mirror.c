@@ -43,19 +43,25 @@ static bool is_copy_of(struct sim *s, const struct image_topic *source)
            slice_equal_str(origin.mirror, s->mirror->name[s->site]);
 }
 
-// A partition has stopped or lost its source, or one of the source's names is taken by a topic that is no
-// copy of it.
-bool operator_cannot_catch_up(struct sim *s)
+// A topic with a partition that has stopped or lost its source, or one that has a source's name and is no
+// copy of it; NULL: none.
+static const struct image_topic *topic_in_the_way(struct sim *s)
 {
     const struct image *source = sim_committed(s->peer);
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);)
         if (p.newest && (p.state.stop.len > 0 || !p.source))
-            return true;
-    for (const struct image_topic *t = image_topic_next(source, NULL); t; t = image_topic_next(source, t))
-        if (topic_name(t).data[0] != '_' && image_topic_named(sim_committed(s), topic_name(t)) &&
-            !is_copy_of(s, t))
-            return true;
-    return s->peer->transactions_damaged; // one may stay open
+            return p.topic;
+    for (const struct image_topic *t = image_topic_next(source, NULL); t; t = image_topic_next(source, t)) {
+        const struct image_topic *here = image_topic_named(sim_committed(s), topic_name(t));
+        if (topic_name(t).data[0] != '_' && here && !is_copy_of(s, t))
+            return here;
+    }
+    return NULL;
+}
+
+bool operator_cannot_catch_up(struct sim *s)
+{
+    return topic_in_the_way(s) != NULL;
 }
 
 // A partition that only the old source has is cut once the other site has it too, as the mirror advises.
@@ -109,9 +115,20 @@ bool operator_ask(struct operator_state *o, struct sim *s, enum mirror_action ac
 
 bool operator_force(struct operator_state *o, struct sim *s)
 {
-    o->shared.was_forced = o->shared.was_overruled = true;
+
     o->shared.planned = -1;
     return operator_ask(o, s, MIRROR_FORCE);
+}
+
+bool operator_clear_the_way(struct operator_state *o)
+{
+    if (!o->copy->plan->keeps_promises)
+        return operator_force(o, o->copy);
+    char name[PLAN_NAME_BYTES];
+    (void)snprintf(name, sizeof name, SLICE_FMT, SLICE_ARG(topic_name(topic_in_the_way(o->copy))));
+    if (run_now_ms(o->sites[0]) % ASK_MS < LOOK_MS)
+        sim_load_delete_topic(o->copy->load, name);
+    return false;
 }
 
 static bool is_in_drill(struct sim *s)
@@ -150,9 +167,10 @@ static bool promote(struct operator_state *o)
     }
     if (is_in_drill(o->copy)) // its request has taken effect twice
         return operator_ask(o, o->copy, MIRROR_DISCARD);
-    if (o->step->a == PLAN_MIRROR_FORCE || o->step->a == PLAN_MIRROR_DRILL ||
-        operator_cannot_catch_up(o->copy))
+    if (o->step->a == PLAN_MIRROR_FORCE || o->step->a == PLAN_MIRROR_DRILL)
         return operator_force(o, o->copy);
+    if (operator_cannot_catch_up(o->copy))
+        return operator_clear_the_way(o);
     if (o->step->a == PLAN_MIRROR_PROMOTE && run_now_ms(o->sites[0]) >= o->since_ms + o->step->for_ms)
         m->writers[o->source->site] = WRITERS_NONE;
     return state == MIRROR_MIRRORING && operator_ask(o, o->copy, MIRROR_PROMOTE);
@@ -203,15 +221,12 @@ static void begin_goal(struct operator_state *o)
     if (*o->goal == GOAL_PROMOTED) {
         m->planned = o->step->a == PLAN_MIRROR_FORCE || o->source_was_forced ? -1 : (int)o->copy->site;
         m->fenced = o->step->a == PLAN_MIRROR_SWITCH;
-        m->was_unfenced |= o->step->a == PLAN_MIRROR_PROMOTE;
-        m->was_overruled |= m->was_unfenced;
+        m->planned_ms = world_now(o->copy->world) / 1000;
     }
     if (*o->goal == GOAL_REVERSED)
         operator_begin_reversal(o);
-    if (*o->goal == GOAL_DRILLED) { // it tears transactions as a forced promotion does
-        m->was_forced = true;
+    if (*o->goal == GOAL_DRILLED)
         m->planned = -1;
-    }
     if (*o->goal != GOAL_NONE)
         return;
     if (o->step->a == PLAN_MIRROR_CREATE || o->step->a == PLAN_MIRROR_SWITCH ||
@@ -287,6 +302,11 @@ void run_mirror_begin(struct run *r)
 
 void run_mirror_free(struct run *r)
 {
+    for (struct mirror_split *split = r->sim.mirror ? r->sim.mirror->splits : NULL, *next; split;
+         split = next) {
+        next = split->next;
+        free(split);
+    }
     free(r->sim.mirror);
     free(r->standby);
 }
@@ -299,10 +319,8 @@ static const char *lag_of(const struct mirror_pair *p)
     if (p->state.mode == MIRROR_MODE_NONE)
         return NULL;
     bool deleted = !image_topic_named(sim_committed(p->sim->peer), topic_name(p->topic));
-    if (p->state.stop.len > 0 || deleted) { // a transaction may stay open there
-        p->sim->transactions_damaged |= sim_topic_is_reserved(p->copy->topic);
+    if (p->state.stop.len > 0 || deleted)
         return NULL;
-    }
     if (!p->source)
         return p->state.mode == MIRROR_MODE_WAITING ? NULL : "has lost its source and has not stopped";
     if (p->state.mode == MIRROR_MODE_WAITING)

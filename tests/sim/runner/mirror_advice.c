@@ -39,7 +39,7 @@ static bool promote_by_force(struct sim *s, struct slice mirror, const char *top
     if (p.source && mirror_pair_named(s->peer, topic, 0, &back) &&
         mirror_find(sim_committed(s->peer), back.origin.mirror, &(struct mirror){0}))
         return false;
-    s->mirror->was_forced = s->mirror->was_overruled = true;
+
     s->mirror->planned = -1;
     s->mirror->copying = false;
     sim_load_alter_mirror(s->load, MIRROR_FORCE, false);

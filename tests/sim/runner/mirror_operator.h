@@ -55,6 +55,8 @@ bool operator_ask(struct operator_state *o, struct sim *s, enum mirror_action ac
 bool operator_force(struct operator_state *o, struct sim *s); // the same
 bool operator_cannot_catch_up(struct sim *s);
 // Whether the old source has adopted all that was copied from it, and either rests or has been cut.
+// Deletes the topic that keeps the copy from catching up. Beyond the promises, it promotes by force instead.
+bool operator_clear_the_way(struct operator_state *o);
 bool operator_has_adopted(struct sim *copy, enum mirror_mode mode);
 
 // mirror_reversal.c

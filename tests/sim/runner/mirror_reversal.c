@@ -35,6 +35,7 @@ static void begin_attempt(struct operator_state *o)
     if (!m->copying)
         return;
     m->planned = o->source_was_forced ? -1 : (int)o->copy->site;
+    m->planned_ms = world_now(o->copy->world) / 1000;
     m->fenced = true;
     if (r->attempts > BUSY_ATTEMPTS)
         m->writers[o->source->site] = WRITERS_NONE;
@@ -96,7 +97,7 @@ static bool run_switch(struct operator_state *o)
     o->shared.by_topic = r->id < 0 ? begins_by_topic(o) : take.topics_count > 0;
     r->in_waves |= r->id >= 0 && o->shared.by_topic;
     if (r->id < 0 && operator_state_of(o->copy) != MIRROR_PROMOTED && operator_cannot_catch_up(o->copy))
-        return operator_force(o, o->copy);
+        return operator_clear_the_way(o);
     if (r->id < 0)
         return operator_ask(o, o->copy, MIRROR_TAKE);
     r->told |= give.kind == SWITCH_GIVE && give.id == r->id;

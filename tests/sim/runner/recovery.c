@@ -321,7 +321,7 @@ static void return_old_voters(struct run *r, struct run_recovery *rec)
     struct sim_node *broker =
         node_at(r, (unsigned)plan_between(&r->random, controllers_of(r), plan_nodes(r->sim.plan) - 1));
     if (sim_node_is_up(broker)) {
-        sim_node_crash(broker, true);
+        sim_node_crash(broker, run_promises_allow(r, &(struct plan_event){.kind = PLAN_POWER}, broker));
         run_restart_after(r, broker, 100);
     }
 }

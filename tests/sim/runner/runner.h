@@ -58,7 +58,10 @@ struct run_node {
     uint64_t restart;           // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;      // how long it stays down when it dies at a call
     uint64_t start_calls;       // its next start loses power at this disk call; 0: it does not
-    bool may_adopt;             // damage has left a sign of a restored copy
+    uint64_t power_cut_in;      // the life in which it is to lose power at a disk call; 0: none
+    bool disturbed;             // a fault of this life may keep it from proving that its logs are whole
+    bool was_disturbed;         // the same of an earlier life, since it last served
+    bool has_failed;            // a log directory has, since its last clean stop
     bool journal_unreported;    // it has a damaged journal, and has not said so
     uint64_t stop_down_ms;      // how long after an orderly stop
     int64_t jumped_ms;          // sum of its clock jumps
@@ -102,6 +105,13 @@ struct run_voters {
     unsigned count;              // of them
 };
 
+// The oldest open transaction of a partition, while a loss has torn it.
+struct run_hanging {
+    log_offset offset;
+    uint64_t since_ms; // 0: there is none
+};
+
+struct ledger_partition;
 struct run_clone;
 struct run_copies;
 struct run_damage;
@@ -125,16 +135,19 @@ struct run {
     int64_t wrong_clock_ms;     // by how much
     uint64_t begin_ms;          // time of the world when the plan begins: disks are formatted
     bool over;                  // callbacks that are still due do nothing
-    bool copy_looked_lost;      // a restored log was a shorter one or another topic's to its broker
-    bool started_over;      // a follower has emptied its log, which it notes as a loss until it is refilled
-    char cut_logs[4096];    // " log=NAME " of those whose end a recovery has cut off
-    bool power_cut_at_call; // such an event has been armed
-    bool faults_over;       // everything was healed
-    uint64_t last_us, same_time;    // hang: events at one time
+
+    bool started_over;       // a follower has emptied its log, which it notes as a loss until it is refilled
+    char cut_logs[4096];     // " log=NAME " of those whose end a recovery has cut off
+    struct sim_node *victim; // see promises.c; NULL: none yet
+    struct run_hanging hanging[PLAN_TXN_PARTITIONS + 1]; // the last one is of the offsets topic
+    bool faults_over;                                    // everything was healed
+    uint64_t last_us, same_time;                         // hang: events at one time
     uint64_t leaderless_ms;         // since when the operator waits before unclean elections
     uint64_t distracted_ms;         // until then the operator does not look at health
     mono_us health_us;              // when health was last asked on behalf of a waiting client
     bool stops_all;                 // it then listed a cause that may hold up any client
+    bool stops_coordinators;        // or one of an internal or the transactional topic
+    uint64_t stopped_nodes;         // or causes on these brokers, as bits by id
     char stopped[RUN_REASON_BYTES]; // and these partitions, each after ", "
     uint64_t advised_ms;            // when the operator last changed a mirror on health's advice
     struct run_voters voters;       // PLAN_BREAK
@@ -181,11 +194,16 @@ bool run_health_is_newer(struct run *r, mono_us since); // all of them have done
 void run_health_free(struct run *r);
 // truth.c: holds that to what happens.
 void run_truth_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
-void run_truth_logged(struct run *r, const struct sim_note *n);  // NOTE_LOG
+void run_truth_note(struct run *r, const struct sim_note *n);    // any other
 bool run_truth_is_due(struct run *r, const struct finding *f);   // the run has given it a lasting cause
 const char *run_truth_remains(struct run *r); // a problem that a well cluster must not have; NULL: none
 void run_truth_see_losses(struct run *r);     // before any is confirmed
 void run_truth_check_losses(struct run *r);   // after the last read
+// promises.c: whether the plan allows this event on that node now.
+bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_node *n);
+// hanging.c: transactions that a loss has torn.
+bool run_may_hang(struct run *r, const struct ledger_partition *p);
+void run_abort_hanging(struct run *r); // now and then
 // mistakes.c: PLAN_MISTAKE, and what of it is not undone yet; NULL: nothing.
 void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n);
 const char *run_mistake_open(struct run *r);
@@ -200,6 +218,9 @@ void run_damage_before_start(struct run *r, struct sim_node *n);
 void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_node *n); // it is down
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
+void run_damage_tick(struct run *r);                                 // now and then
+// Whether damage may have made the log that the line names look like a restored copy.
+bool run_damage_explains_adoption(struct run *r, const struct sim_note *line);
 void run_damage_free(struct run *r);
 void run_damage_voter(struct run *r, const struct plan_event *e, struct sim_node *n); // voter_damage.c
 // copy.c: backups of one partition, which are put back.
@@ -239,6 +260,7 @@ void run_mirror_free(struct run *r);
 void run_loss_note(struct run *r, const struct sim_note *n); // of every note
 void run_loss_tick(struct run *r);                           // now and then: what was lost may be whole again
 bool run_loss_explains(struct run *r, const char *checker, const char *reason); // why it fails now
+void run_loss_check_records(struct run *r);                                     // in place of the last read
 // Would a majority of the voters' disks, as they are now, bring back all that was promised?
 bool run_promises_kept(struct run *r);
 

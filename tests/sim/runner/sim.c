@@ -195,6 +195,8 @@ static void on_tick(struct run *r, void *data, uint64_t number)
         return;
     if (!run_pauses_strike(r))
         run_repair_tick(r);
+    run_damage_tick(r);
+    run_abort_hanging(r);
     run_after(r, TICK_MS, on_tick, NULL, 0);
 }
 
@@ -400,6 +402,7 @@ static void put_result(struct run *r)
 {
     struct sim *s = &r->sim;
     struct sim_result *result = &r->report->result;
+    result->tally = s->tally;
     result->steps = s->step;
     result->virtual_ms = run_now_ms(r);
     result->trace_hash = world_trace_hash(s->world);
@@ -452,6 +455,7 @@ static void finish(struct run *r)
 
 void run_end_as_reported(struct run *r, const char *checker, const char *reason)
 {
+    run_loss_check_records(r);
     sim_trace(&r->sim, "LOSS", "reported %u times; %s: %s", r->reports, checker, reason);
     if (r->report) {
         put_result(r);

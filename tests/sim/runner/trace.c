@@ -52,7 +52,7 @@ void sim_fail(struct sim *s, const char *checker, const char *fmt, ...)
     (void)vsnprintf(reason + len, sizeof reason - len, fmt, args);
     va_end(args);
     if (run_loss_explains(r, checker, reason)) {
-        if (r->reports > 0)
+        if (r->reports > 0 && sim_excused(s, EXCUSE_QUORUM_FORGOT))
             run_end_as_reported(r, checker, reason);
         checker = "loss-is-reported";
     }
@@ -93,6 +93,7 @@ static const char *const note_words[] = {
     [NOTE_NODE_UP] = "up",
     [NOTE_NODE_DOWN] = "down",
     [NOTE_DISK_CHANGED] = "disk changed",
+    [NOTE_WRONG_READ] = "wrong read",
     [NOTE_PRODUCE_SENT] = "produce",
     [NOTE_PRODUCE_ANSWER] = "produce answer",
     [NOTE_READ] = "read",
@@ -143,6 +144,7 @@ static const char *const admin_words[] = {
     [ADMIN_CONFIRM_LOSSES] = "confirm-losses",
     [ADMIN_CONFIRM_RESTORES] = "confirm-restores",
     [ADMIN_RETRY_LOG_DIRS] = "retry-log-dirs",
+    [ADMIN_ABORT_TRANSACTION] = "abort-transaction",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)
@@ -228,6 +230,9 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_DISK_CHANGED:
         add(&b, " %s %s", cause_words[n->cause], n->text ? n->text : "");
         break;
+    case NOTE_WRONG_READ:
+        add(&b, " %s", n->text);
+        break;
     case NOTE_PRODUCE_SENT:
         add_records(&b, n);
         break;
@@ -310,8 +315,7 @@ void sim_note(struct sim *s, const struct sim_note *n)
         run_trace_note(r, n);
     if (r->over || run_clone_note(r, n))
         return;
-    if (n->kind == NOTE_LOG)
-        run_truth_logged(r, n);
+    run_truth_note(r, n);
     run_loss_note(r, n);
     run_pauses_note(r, n);
     run_recovery_note(r, n);

@@ -7,6 +7,7 @@
 //     crash-is-no-loss       the death of a process alone raises no doubt about its logs
 #include "core/controller/losses.h"
 #include "core/server/health/node_problems.h"
+#include "storage/log/log_damage.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/runner.h"
@@ -37,8 +38,8 @@ static bool stops_clients(const struct finding *f)
     }
 }
 
-// A problem that names all its partitions stops only their clients, unless coordinators or transactions
-// depend on one of them.
+// A problem that names all its partitions stops only their clients, and one of a broker only those of its
+// partitions. Groups and transactions depend on any broker and on the internal topics.
 static void look_for_causes(struct run *r)
 {
     struct node *was = world_enter_none(r->sim.world);
@@ -47,20 +48,38 @@ static void look_for_causes(struct run *r)
     struct problems list = {.arena = &arena};
     run_health(r, &list);
     const char *stopped = "";
-    r->stops_all = false;
+    r->stops_all = r->stops_coordinators = false;
+    r->stopped_nodes = 0;
     for (const struct finding *f = list.first; f; f = f->next) {
         if (!stops_clients(f))
             continue;
-        r->stops_all |= f->subject.topic.len == 0 || f->count > PROBLEM_DETAILS_MAX;
-        r->stops_all |= f->type == &problem_types[PROBLEM_MIRROR_WRITABLE_NOWHERE] &&
-                        strstr(f->detail, PLAN_TXN_TOPIC_NAME);
+        if (f->subject.node > 0 && sim_broker(&r->sim, f->subject.node)->roles == SIM_BROKER)
+            r->stopped_nodes |= 1ULL << f->subject.node;
+        else
+            r->stops_all |= f->subject.topic.len == 0 || f->count > PROBLEM_DETAILS_MAX;
+        r->stops_coordinators |= f->type == &problem_types[PROBLEM_MIRROR_WRITABLE_NOWHERE] &&
+                                 strstr(f->detail, PLAN_TXN_TOPIC_NAME);
         stopped = arena_printf(&arena, "%s, %s", stopped, f->detail);
     }
-    r->stops_all |= strstr(stopped, ", __") || strstr(stopped, ", " PLAN_TXN_TOPIC_NAME "-") ||
-                    strlen(stopped) >= sizeof r->stopped;
+    r->stops_coordinators |=
+        r->stopped_nodes || strstr(stopped, ", __") || strstr(stopped, ", " PLAN_TXN_TOPIC_NAME "-");
+    r->stops_all |= strlen(stopped) >= sizeof r->stopped;
     (void)snprintf(r->stopped, sizeof r->stopped, "%s", stopped);
     arena_fini(&arena);
     world_leave(r->sim.world, was);
+}
+
+static bool depends_on_a_problem(struct run *r, const struct sim_note *n)
+{
+    bool needs_coordinator = !n->topic || strcmp(n->topic, PLAN_TXN_TOPIC_NAME) == 0;
+    if (r->stops_all || needs_coordinator)
+        return r->stops_all || r->stops_coordinators;
+    const struct image_topic *t = image_topic_named(sim_committed(&r->sim), slice_str(n->topic));
+    const struct image_partition *p = t ? topic_partition(t, n->partition) : NULL;
+    for (int32_t i = 0; p && i < p->replicas_count; i++)
+        if (r->stopped_nodes >> partition_replicas(p)[i] & 1)
+            return true;
+    return !p && r->stopped_nodes;
 }
 
 static bool is_stopped(const struct run *r, const char *topic, int32_t partition)
@@ -100,8 +119,7 @@ static bool may_hang_unlisted(struct run *r, const struct sim_note *n)
         n->topic ? image_topic_named(sim_committed(&r->sim), slice_str(n->topic)) : NULL;
     const struct ledger_partition *p =
         t ? sim_ledger_find(sim_checks_ledger(r->sim.checks), topic_id(t), n->partition) : NULL;
-    return p && r->sim.transactions_damaged && sim_topic_is_reserved(p->topic) &&
-           world_now(r->sim.world) < p->replicas.led_since + STUCK_US;
+    return p && world_now(r->sim.world) < p->replicas.led_since + STUCK_US && run_may_hang(r, p);
 }
 
 // A copy refuses its writers, also while the operator still waits for the other partitions of a failback.
@@ -128,7 +146,13 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     bool has_library =
         n->client >= 0 && (uint32_t)n->client < p->clients_count && p->clients[n->client].library;
     mono_us timeout_us = has_library ? plan_request_timeout_ms(p->clients[n->client].library) * 1000ULL : 0;
-    *n->explained = r->stops_all || (n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n);
+    sim_count(&r->sim, SUBJECT_STALLS, EXCUSE_NONE, n->begins);
+    *n->explained = (n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n);
+    if (!*n->explained && depends_on_a_problem(r, n)) {
+        sim_count(&r->sim, SUBJECT_STALLS, EXCUSE_NONE, -1);
+        sim_count(&r->sim, SUBJECT_STALLS, EXCUSE_WIDER_PROBLEM, 1);
+        *n->explained = true;
+    }
     if (*n->explained || now < n->asked_us + timeout_us + STUCK_US || may_hang_unlisted(r, n))
         return;
     char partition[48] = "";
@@ -141,24 +165,61 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
 
 // A broker cannot prove that its logs are whole after a power cut or a failed call on its disk, or to a
 // controller that has unregistered it or given its id to a clone.
-static bool may_have_lost_records(const struct run *r)
+static bool disturbs(const struct sim_note *n)
 {
-    const struct sim *s = &r->sim;
-    if (r->power_cut_at_call || r->copy_looked_lost)
-        return true;
-    static const enum plan_kind harmful[] = {
-        PLAN_POWER,  PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,   PLAN_WIPE, PLAN_RESTORE_OLD,
-        PLAN_DAMAGE, PLAN_DISK_FULL,   PLAN_FEW_FILES,  PLAN_UNREGISTER, PLAN_CLONE};
-    for (size_t i = 0; i < sizeof harmful / sizeof *harmful; i++)
-        if (s->counts[harmful[i]] > 0)
-            return true;
-    return plan_has_event(s->plan, PLAN_RECOVER) || (s->plan->mistakes && s->counts[PLAN_ELECT] > 0);
+    if (n->kind != NOTE_FAULT)
+        return n->kind == NOTE_DISK_CHANGED || (n->kind == NOTE_NODE_DOWN && n->cause == CAUSE_MACHINE);
+    enum plan_kind k = n->event->kind;
+    return k == PLAN_WRITE_ERROR || k == PLAN_SYNC_ERROR || k == PLAN_DAMAGE || k == PLAN_DISK_FULL ||
+           k == PLAN_FEW_FILES || k == PLAN_UNREGISTER || k == PLAN_CLONE;
 }
 
-void run_truth_logged(struct run *r, const struct sim_note *n)
+static bool may_doubt(struct run *r, const struct sim_node *n)
+{
+    const struct run_node *x = run_node_of(r, n);
+    return x->disturbed || x->was_disturbed || x->has_failed;
+}
+
+static void doubt_partitions(struct run *r, const struct sim_node *n)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    const struct image *image = sim_committed(&r->sim);
+    for (const struct image_topic *t = image_topic_next(image, NULL); t; t = image_topic_next(image, t))
+        for (partition_id i = 0; i < topic_partition_count(t); i++)
+            if (partition_has_replica(topic_partition(t, i), n->id))
+                sim_ledger_add(l, t, i)->doubted_at = image_offset(image) + 1;
+}
+
+static void note_node(struct run *r, const struct sim_note *n)
+{
+    struct run_node *x = run_node_of(r, n->node);
+    x->disturbed |= disturbs(n);
+    x->has_failed |= x->disturbed && n->kind == NOTE_LOG && strstr(n->text, "log directory is offline");
+    if (n->kind == NOTE_NODE_DOWN) {
+        x->has_failed &= n->cause != CAUSE_ORDERLY || x->disturbed;
+        x->was_disturbed = x->disturbed || (x->was_disturbed && !x->served);
+        x->disturbed = x->rots;
+        for (size_t i = 0; i < sizeof x->faults / sizeof *x->faults; i++)
+            x->disturbed |= x->faults[i] != 0;
+    }
+    if (may_doubt(r, n->node) && (n->kind != NOTE_LOG || n->error <= LOG_LEVEL_WARN))
+        doubt_partitions(r, n->node);
+}
+
+static void note_confirmed(struct run *r, const struct sim_admin *a)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        struct ledger_partition *p = sim_ledger_at(l, i);
+        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->doubted_at <= a->offset)
+            p->was_leaderless = false;
+    }
+}
+
+static void note_logged(struct run *r, const struct sim_note *n)
 {
     r->started_over |= strstr(n->text, "copying the log again") != NULL;
-    bool doubts = strstr(n->text, "may have lost records") ||
+    bool doubts = strstr(n->text, "the last stop may have lost records") ||
                   (strstr(n->text, "log is shorter than it was") && !r->started_over);
     const char *cut = strstr(n->text, "log: truncated") ? strstr(n->text, " log=") : NULL;
     size_t len = strlen(r->cut_logs);
@@ -172,28 +233,47 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
         run_node_of(r, n->node)->journal_unreported = false;
     }
     if (r->sim.mirror && strstr(n->text, "adopted a log that was copied in")) {
-        r->sim.mirror->has_adopted = true;
-        if (!run_node_of(r, n->node)->may_adopt)
+        r->sim.mirror->adopted_ms = world_now(r->sim.world) / 1000;
+        if (!run_damage_explains_adoption(r, n))
             sim_fail(&r->sim, "crash-is-no-loss", "nothing was restored, and n%u says: %s", n->node->index,
                      n->text);
     }
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
                                                      strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
-    r->copy_looked_lost |= (restored && strstr(n->text, "differs from what the last process wrote")) ||
-                           (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
-    if (doubts && !restored && !may_have_lost_records(r))
+    run_node_of(r, n->node)->disturbed |=
+        (restored && strstr(n->text, "differs from what the last process wrote")) ||
+        (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
+    if (doubts && !restored && !(may_doubt(r, n->node) && sim_excused(&r->sim, EXCUSE_FALSE_ALARM)))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
 }
 
+void run_truth_note(struct run *r, const struct sim_note *n)
+{
+    struct node *was = world_enter_none(r->sim.world);
+    if (n->kind == NOTE_LOG)
+        note_logged(r, n);
+    if (n->node && n->client < 0 && r->sim.checks && (n->node->roles & SIM_BROKER))
+        note_node(r, n);
+    if (n->kind == NOTE_ADMIN_ANSWER && n->admin->kind == ADMIN_CONFIRM_LOSSES && n->error == 0)
+        note_confirmed(r, n->admin);
+    world_leave(r->sim.world, was);
+}
+
 // A broker of a cluster that syncs proves that a power cut took nothing, unless recovery has cut the log.
-static bool may_be_listed(const struct run *r, const struct ledger_partition *p)
+static bool may_be_listed(struct run *r, const struct ledger_partition *p)
 {
     char name[64];
     (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
-    if (r->sim.plan->proves && sim_topic_syncs(&r->sim, p->topic))
-        return strstr(r->cut_logs, name) != NULL;
-    return may_have_lost_records(r) || (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0);
+    if (sim_ledger_lost_from(p) != INT64_MAX ||
+        (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
+        return true;
+    bool could_prove =
+        r->sim.plan->proves && sim_topic_syncs(&r->sim, p->topic) && !strstr(r->cut_logs, name);
+    bool had_other_leader = plan_is_replicated(r->sim.plan) && !p->was_leaderless && p->damaged_ms == 0 &&
+                            !sim_topic_is_restored(p->topic);
+    bool is_doubted = p->doubted_at > 0 || p->losses || r->recovery;
+    return is_doubted && !could_prove && !had_other_leader && sim_excused(&r->sim, EXCUSE_FALSE_ALARM);
 }
 
 static int64_t count_losses_in_health(struct run *r, struct arena *arena)
@@ -240,8 +320,13 @@ void run_truth_check_losses(struct run *r)
     for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
         const struct ledger_partition *p = sim_ledger_at(ledger, i);
         const struct image_partition *now = image_partition(image, p->topic_id, p->partition);
-        // One without a leader is listed as offline, and its records may yet return.
-        if (p->lost_ms > p->listed_ms && !p->untraceable && now && now->leader != LEADER_NONE)
+        // One without a leader is listed as offline, a damaged one as unreadable, and its records may yet
+        // return.
+        const struct partition *leader = now ? sim_leader_of(&r->sim, p) : NULL;
+        if (!now || now->leader == LEADER_NONE || (leader && plog_is_damaged(leader->log)))
+            continue;
+        if (p->lost_ms > p->listed_ms ||
+            (p->untraceable_ms > p->listed_ms && !sim_excused(&r->sim, EXCUSE_UNLISTED_LOSS)))
             sim_fail(&r->sim, "loss-is-listed",
                      "%s-%d has lost records, and health has not listed it since they were written", p->topic,
                      p->partition);
@@ -286,7 +371,7 @@ static bool old_source_is_ahead(struct run *r)
     for (struct mirror_pair p = {.sim = &r->sim}; mirror_pair_next(&p);) {
         const struct partition *source = p.source ? sim_leader_of(r->sim.peer, p.source) : NULL;
         if (source && p.state.fork_offset >= 0 && source->state.log_end > p.state.fork_offset)
-            return r->sim.mirror->was_forced || r->sim.mirror->was_unfenced;
+            return mirror_pair_may_be_writable_twice(&p);
     }
     return false;
 }
@@ -295,7 +380,15 @@ static bool is_writable_twice(struct run *r)
 {
     for (struct mirror_pair p = {.sim = &r->sim}; mirror_pair_next(&p);)
         if (mirror_pair_is_writable_twice(&p))
-            return r->sim.mirror->was_overruled;
+            return mirror_pair_may_be_writable_twice(&p);
+    return false;
+}
+
+static bool has_stopped_copy(struct run *r)
+{
+    for (struct mirror_pair p = {.sim = &r->sim}; mirror_pair_next(&p);)
+        if (mirror_pair_has_stopped(&p) && sim_topic_is_reserved(p.copy->topic))
+            return sim_excused(&r->sim, EXCUSE_COPY_STOPPED);
     return false;
 }
 
@@ -314,7 +407,7 @@ static bool must_go(struct run *r, const struct finding *f)
         return !is_writable_twice(r);
     case PROBLEM_TRANSACTION_HANGING:
     case PROBLEM_TRANSACTION_BLOCKING:
-        return !r->sim.transactions_damaged;
+        return !has_stopped_copy(r);
     case PROBLEM_JOURNAL_DAMAGED: // it takes a restart
         return r->sim.counts[PLAN_DAMAGE] + r->sim.counts[PLAN_READ_ROT] == 0;
     default:

@@ -22,12 +22,15 @@ groups = [
   'check_quorum',
   'check_records',
   'check_shares',
+  'check_transactions',
+  'excuses',
 ]
 sources = ['check_fixture.c']
 foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_sim_check = executable('test_sim_check', sources, override_options: test_options,
+  c_args: '-DDATA_LOSS_PAGE="@0@"'.format(meson.project_source_root() / 'docs/data-loss.md'),
   dependencies: [test_group_dep, sim_check_dep, raft_room_dep])
 foreach group : groups
   test('sim ' + group.replace('_', ' '), test_sim_check, args: group, suite: 'quick',

@@ -52,12 +52,11 @@ static void a_batch_on_one_disk_of_three_is_caught(void **state)
 
 static void rot(struct check_fixture *f, unsigned node)
 {
-    struct sim_note n = {
-        .kind = NOTE_DISK_CHANGED, .node = &f->node[node], .client = -1, .cause = CAUSE_ROTTED};
-    check_note(f, &n);
+    check_note(
+        f, &(struct sim_note){.kind = NOTE_WRONG_READ, .node = &f->node[node], .client = -1, .text = LOG});
 }
 
-static void a_disk_that_rotted_counts_as_one_that_had_it_once_it_is_sure_again(void **state)
+static void a_disk_that_rotted_counts_as_one_that_had_it(void **state)
 {
     struct check_fixture f;
     WITH(f, check_committed_is_durable)
@@ -232,7 +231,7 @@ TEST_GROUP("check_disks")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_on_two_disks_of_three_may_be_applied),
         cmocka_unit_test(a_batch_on_one_disk_of_three_is_caught),
-        cmocka_unit_test(a_disk_that_rotted_counts_as_one_that_had_it_once_it_is_sure_again),
+        cmocka_unit_test(a_disk_that_rotted_counts_as_one_that_had_it),
         cmocka_unit_test(a_high_watermark_of_what_is_on_the_disk_is_fine),
         cmocka_unit_test(a_high_watermark_past_what_a_crash_would_leave_is_caught),
         cmocka_unit_test(a_silent_broker_that_is_fenced_is_fine),

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checkers of what clients write and read see what they are for.
+#include "tests/sim/check/ledger.h"
 #include "tests/unit/sim/check_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -285,11 +286,10 @@ static void numbers_of_an_idempotent_producer_out_of_order_are_caught(void **sta
 }
 
 // ---- loss-is-reported -----------------------------------------------------------------------------------
-static void read_wrong(struct check_fixture *f, unsigned node)
+static void read_wrong(struct check_fixture *f, unsigned node, const char *path)
 {
-    check_note(f,
-               &(struct sim_note){
-                   .kind = NOTE_DISK_CHANGED, .node = &f->node[node], .client = -1, .cause = CAUSE_ROTTED});
+    check_note(
+        f, &(struct sim_note){.kind = NOTE_WRONG_READ, .node = &f->node[node], .client = -1, .text = path});
 }
 
 static void says(struct check_fixture *f, unsigned node, const char *line)
@@ -307,7 +307,7 @@ static void lose_half(struct check_fixture *f)
     check_sent(f, 3, 0, 4);
     check_acked(f, 3, 0, 4, 0, true);
     later(f, 1000);
-    read_wrong(f, 0);
+    read_wrong(f, 0, "/data/t-0/00000000000000000002.log");
     later(f, 1000);
 }
 
@@ -352,6 +352,48 @@ static void a_line_of_other_logs_tells_of_no_loss(void **state)
     }
 }
 
+static void a_wrong_read_excuses_nothing_in_front_of_its_segment(void **state)
+{
+    struct check_fixture f;
+    WITH(f, check_acked_is_durable)
+    {
+        lose_half(&f);
+        says(&f, 0, "log: truncated a corrupt log log=t-0 segment=2");
+        check_read(&f, -1, 3, 0, 1, 0, 1);
+        assert_caught(&f, check_end(&f));
+    }
+}
+
+// ---- what a power cut may take
+static void a_power_cut_excuses_only_what_it_has_taken_from_the_disk(void **state)
+{
+    struct check_fixture f;
+    WITH(f, check_acked_is_durable)
+    {
+        char id[UUID_TEXT_BYTES];
+        uuid_format(CHECK_TOPIC, id);
+        struct slice kept = check_batch(3, 0, 0, 2, 0, 1);
+        check_write(&f, 0, "/data/t-0/partition.metadata", slice_str(id), true);
+        check_write(&f, 0, "/data/t-0/00000000000000000000.log", kept, true);
+        free((void *)(uintptr_t)kept.data);
+        check_sent(&f, 3, 0, 4);
+        check_acked(&f, 3, 0, 4, 0, false);
+        struct ledger_partition *p = sim_ledger_find(sim_checks_ledger(f.sim.checks), CHECK_TOPIC, 0);
+        p->commits = calloc(4, sizeof *p->commits);
+        assert_non_null(p->commits);
+        for (; p->committed < 4; p->committed++)
+            p->commits[p->committed].epoch = 1;
+        check_down(&f, 0, CAUSE_MACHINE);
+        check_read(&f, -1, 3, 0, 1, 0, 1);
+        assert_caught(&f, check_end(&f));
+        check_read(&f, -1, 3, 1, 1, 1, 1);
+        f.sim.tally = (struct sim_tally){0};
+        check_end(&f);
+        assert_int_equal(f.sim.tally.covered[EXCUSE_NONE][SUBJECT_RECORDS], 2);
+        assert_int_equal(f.sim.tally.covered[EXCUSE_ONLY_REPLICA_UNSYNCED][SUBJECT_RECORDS], 2);
+    }
+}
+
 // ---- committed-is-durable -------------------------------------------------------------------------------
 static void put(struct check_fixture *f, bool durable)
 {
@@ -393,6 +435,8 @@ TEST_GROUP("check_records")
         cmocka_unit_test(a_flushed_record_may_not_go_with_the_machine),
         cmocka_unit_test(the_machine_of_another_broker_excuses_nothing),
         cmocka_unit_test(a_record_acknowledged_after_the_crash_may_not_go),
+        cmocka_unit_test(a_power_cut_excuses_only_what_it_has_taken_from_the_disk),
+        cmocka_unit_test(a_wrong_read_excuses_nothing_in_front_of_its_segment),
         cmocka_unit_test(loss_by_a_wrong_read_may_not_be_silent),
         cmocka_unit_test(loss_that_its_broker_told_of_is_fine),
         cmocka_unit_test(a_line_of_other_logs_tells_of_no_loss),

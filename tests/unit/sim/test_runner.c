@@ -125,7 +125,7 @@ static void make_failing(struct plan *p)
         struct child *c = run_with(run_artificial, p);
         bool found = child_failure(c) && strcmp(child_failure(c), "artificial") == 0;
         child_free(c);
-        if (found && p->events_count > 100 && p->brokers > 1)
+        if (found && p->events_count > 100 && p->brokers > 1 && !plan_is_replicated(p))
             return;
         plan_free(p);
         assert_true(seed < 100);

@@ -1,0 +1,403 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of excuses, and the counts of what they have covered.
+#include "tests/sim/excuses.h"
+
+#include <inttypes.h>
+#include "tests/sim/sim.h"
+
+const struct excuse_row excuse_table[EXCUSES] = {
+    [EXCUSE_ONLY_REPLICA_UNSYNCED] =
+        {
+            .name = "only-replica-unsynced",
+            .cause = "the machine of an only replica loses power, or its disk fails a write or a sync",
+            .scope = "unsynced records from the first offset that the disk then lacks",
+            .ends = "with the next record that is written",
+            .row = "One replica",
+            .is_loss = true,
+        },
+    [EXCUSE_ONLY_DISK_LOST] =
+        {
+            .name = "only-disk-lost",
+            .cause = "the disk of an only replica is wiped, taken away or put back to an older state",
+            .scope = "records from the first offset that the disk then lacks",
+            .ends = "with the next record that is written",
+            .row = "One replica",
+            .is_loss = true,
+        },
+    [EXCUSE_ONLY_DISK_ROTS] =
+        {
+            .name = "only-disk-rots",
+            .cause = "a read of an only replica's file returns wrong bytes",
+            .scope = "records from that segment on, if a node or the reader reports the damage",
+            .ends = "with the last wrong read, or the last report of its damage",
+            .row = "No replica has a",
+            .is_loss = true,
+        },
+    [EXCUSE_ACKS_1] =
+        {
+            .name = "acks-1",
+            .cause = "the leader changes before a write with acks=1 is committed",
+            .scope = "that batch",
+            .ends = "when it is committed",
+            .row = "`acks=0` or `acks=1`",
+            .is_loss = true,
+        },
+    [EXCUSE_REPLICAS_UNSYNCED] =
+        {
+            .name = "replicas-unsynced",
+            .cause = "a replica that has lost power is elected, because no whole one is left",
+            .scope = "unsynced records from the first offset that its disk lacks",
+            .ends = "with that election",
+            .row = "All in-sync and eligible replicas lose power together",
+            .is_loss = true,
+        },
+    [EXCUSE_LEADER_LACKS] =
+        {
+            .name = "leader-lacks",
+            .cause =
+                "a replica that was out of sync or has lost files is elected, because no whole one is left",
+            .scope = "records from the first offset that its disk lacks",
+            .ends = "with that election",
+            .row = "An unclean election",
+            .is_loss = true,
+        },
+    [EXCUSE_UNCLEAN_ASKED] =
+        {
+            .name = "unclean-asked",
+            .cause = "the operator asks for an unclean election",
+            .scope = "the choice of a leader in the partitions that it names",
+            .ends = "with the answer, or 30 seconds after a request without one",
+            .row = "An unclean election",
+            .is_loss = true,
+        },
+    [EXCUSE_NO_ROOM_TO_SET_ASIDE] =
+        {
+            .name = "no-room-to-set-aside",
+            .cause = "a broker must cut a log while its disk is full",
+            .scope = "the cutoff file of that cut",
+            .ends = "when the disk has room",
+            .row = "Files that were set aside",
+        },
+    [EXCUSE_FLIPPED_EPOCH] =
+        {
+            .name = "flipped-epoch",
+            .cause = "a bit flips in a leader epoch, which no checksum covers, and nothing contradicts it",
+            .scope = "the epoch of that batch",
+            .ends = "when the batch is deleted",
+            .row = "Damage [looks like valid data]",
+        },
+    [EXCUSE_DELETION_UNDONE] =
+        {
+            .name = "deletion-undone",
+            .cause =
+                "a log's start is lost with a disk, or a replica that missed it wins a comparison of logs",
+            .scope = "deletions that were answered before, or up to 10 seconds later",
+            .ends = "with the next deletion",
+            .row = "Deleted records",
+        },
+    [EXCUSE_UNDECLARED_COPY] =
+        {
+            .name = "undeclared-copy",
+            .cause = "files are copied in without the file `restored`, in a plan with crashes",
+            .scope = "their batches below the highest start that was asked for",
+            .ends = "with the next restore",
+            .row = "Copying a backup in without",
+        },
+    [EXCUSE_VOTER_DISK] =
+        {
+            .name = "voter-disk",
+            .cause = "a node's disk is exchanged or returns wrong bytes",
+            .scope = "its own copy of the metadata",
+            .ends = "20 seconds after the exchange; for wrong bytes, with a new disk",
+            .row = "A minority of the voters",
+        },
+    [EXCUSE_QUORUM_FORGOT] =
+        {
+            .name = "quorum-forgot",
+            .cause = "with --break, a majority of the voters loses its disks, and a node has reported that",
+            .scope = "the metadata, and records whose directory is gone; the others must be on their disks",
+            .ends = "it ends the run",
+            .row = "Formatting a majority of the controllers",
+        },
+    [EXCUSE_TORN_TRANSACTION] =
+        {
+            .name = "torn-transaction",
+            .cause =
+                "committed records are lost in a transaction's partitions, its state or its group's offsets",
+            .scope = "transactions that had not settled when the first of those was committed",
+            .ends =
+                "with the loss; after one of their state, when the producer has an epoch that it never had",
+            .row = "Records, markers or state of a transaction",
+            .is_loss = true,
+        },
+    [EXCUSE_HANGING_TRANSACTION] =
+        {
+            .name = "hanging-transaction",
+            .cause = "a torn transaction has no marker, and its coordinator does not know that",
+            .scope = "readers of that partition",
+            .ends = "when the operator aborts it",
+            .row = "The marker of a transaction",
+            .is_loss = true,
+        },
+    [EXCUSE_GROUP_FORGETS] =
+        {
+            .name = "group-forgets",
+            .cause = "committed records of __consumer_offsets are lost",
+            .scope = "commits since the first of those, and assignments from before the loss",
+            .ends = "with the next commit and the next assignment",
+            .row = "Records of `__consumer_offsets`",
+            .is_loss = true,
+        },
+    [EXCUSE_SHARE_GROUP_FORGETS] =
+        {
+            .name = "share-group-forgets",
+            .cause = "committed records of __share_group_state or of the dead letters are lost",
+            .scope = "records that were delivered before the loss, unless accepted before the first of those",
+            .ends = "with the loss",
+            .row = "Records of `__share_group_state`",
+            .is_loss = true,
+        },
+    [EXCUSE_SHARE_OFFSETS_REUSED] =
+        {
+            .name = "share-offsets-reused",
+            .cause = "a share group's partition loses committed records",
+            .scope = "their offsets",
+            .ends = "at the former end of the log",
+            .row = "The end of a log that a share group",
+            .is_loss = true,
+        },
+    [EXCUSE_SEQUENCE_LOST] =
+        {
+            .name = "sequence-lost",
+            .cause = "a loss or a mirror's cut takes batches out of a partition",
+            .scope = "OUT_OF_ORDER_SEQUENCE_NUMBER from that partition",
+            .ends = "with the producer's next acknowledged write there",
+            .row = "A producer's last batches",
+        },
+    [EXCUSE_FORCED_PROMOTION] =
+        {
+            .name = "forced-promotion",
+            .cause = "a partition is promoted by force",
+            .scope = "what the other site has beyond the fork, and the transactions that reach there",
+            .ends = "with the failback's cut",
+            .row = "`mirror promote --force`",
+        },
+    [EXCUSE_UNFENCED_PROMOTION] =
+        {
+            .name = "unfenced-promotion",
+            .cause = "a partition is promoted while its source takes writes",
+            .scope = "the same, except what was acknowledged before the promotion was asked for",
+            .ends = "with the failback's cut",
+            .row = "A promotion [without a fence]",
+        },
+    [EXCUSE_DRILL] =
+        {
+            .name = "drill",
+            .cause = "a drill promotes a copy",
+            .scope = "what its readers see of the source's transactions at the fork, and its own writes",
+            .ends = "with the discard's cut",
+            .row = "A [drill]",
+        },
+    [EXCUSE_COPY_STOPPED] =
+        {
+            .name = "copy-stopped",
+            .cause = "a copy has stopped for a true reason",
+            .scope = "the source's transactions that reach beyond its end, on the copy alone",
+            .ends = "when it is resumed, promoted or copied anew",
+            .row = "A copy [has stopped]",
+        },
+    [EXCUSE_SITES_DIFFER] =
+        {
+            .name = "sites-differ",
+            .cause = "either site loses committed records of a mirrored partition",
+            .scope = "the comparison of both sites from that offset on, and a stop of the copy",
+            .ends = "when the copy is made anew",
+            .row = "Either site loses records",
+            .is_loss = true,
+        },
+    [EXCUSE_TAIL_LOST] =
+        {
+            .name = "tail-lost",
+            .cause = "a broker that has held the partition since a failback's cut loses its disk",
+            .scope = "the files of that tail",
+            .ends = "with that tail",
+            .row = "The disks that hold a tail",
+        },
+    [EXCUSE_RETRY_ACROSS_SWITCH] =
+        {
+            .name = "retry-across-switch",
+            .cause = "a promotion makes a log forget its producers",
+            .scope = "a copied batch that is sent again behind the fork",
+            .ends = "with that retry",
+            .row = "A producer retries across a switch",
+        },
+    [EXCUSE_RETRY_AFTER_TRIM] =
+        {
+            .name = "retry-after-trim",
+            .cause = "the source forgets a producer with its deleted records, and the copy keeps them",
+            .scope = "a deleted batch that is sent again",
+            .ends = "with that retry",
+            .row = "A producer retries a batch that the source has deleted",
+        },
+    [EXCUSE_GROUP_AT_CUT] =
+        {
+            .name = "group-at-cut",
+            .cause = "a failback sets a group back to its cut, or a drill's client commits after the discard",
+            .scope = "that group's offset on the copy",
+            .ends = "when the group commits at the source",
+            .row = "A failback or a discard sets a group back",
+        },
+    [EXCUSE_SHARED_PRODUCER_ID] =
+        {
+            .name = "shared-producer-id",
+            .cause = "each site gives out producer ids before it has a mirror",
+            .scope = "ids below 2^46",
+            .ends = "when the producer takes a new id",
+            .row = "Both sites gave out",
+        },
+    [EXCUSE_UNLISTED_LOSS] =
+        {
+            .name = "unlisted-loss",
+            .cause = "a disk is put back to an older state, or lost before the controller knew the log's "
+                     "directory",
+            .scope = "the listing of that loss",
+            .ends = "with that loss",
+            .row = "A disk is put back",
+            .is_loss = true,
+        },
+    [EXCUSE_FALSE_ALARM] =
+        {
+            .name = "false-alarm",
+            .cause = "a broker cannot prove that its logs are whole",
+            .scope = "its warning, and the listing of its partitions that had no other leader",
+            .ends = "with its next undisturbed start; after a failed call, with a clean stop",
+            .row = "A broker cannot prove",
+        },
+    [EXCUSE_FALSE_ADOPTION] =
+        {
+            .name = "false-adoption",
+            .cause = "damage leaves a sign of a restored copy in a replica",
+            .scope = "the adoption of that replica, and the range of producer ids that it leads to",
+            .ends = "with that adoption",
+            .row = "Damage makes a log look like",
+        },
+    [EXCUSE_WIDER_PROBLEM] =
+        {
+            .name = "wider-problem",
+            .cause =
+                "health lists a problem of the cluster, or of a node or partition that a client depends on",
+            .scope = "that client's stall, although health does not name its partition",
+            .ends = "20 seconds after the problem",
+            .row = "`health` lists a problem",
+        },
+    [EXCUSE_AFTERMATH] =
+        {
+            .name = "aftermath",
+            .cause = "a slow call, a follower's backoff or backlog, an election or a dead connection "
+                     "outlasts a fault",
+            .scope = "the time of the requests that meet it",
+            .ends = "with what it waits for",
+            .row = "A fault has just ended",
+        },
+    [EXCUSE_DISK_STOPS_NODE] =
+        {
+            .name = "disk-stops-node",
+            .cause = "a node's disk fails calls, is full, has returned wrong bytes or is another node's",
+            .scope = "a stop or a refused start of that node",
+            .ends = "with the fault; for wrong bytes and foreign disks, with a new disk",
+            .row = "A disk fails, is full",
+        },
+    [EXCUSE_DAMAGE_IS_READ] =
+        {
+            .name = "damage-is-read",
+            .cause = "a segment is damaged, or a failed call has torn it",
+            .scope = "CORRUPT_MESSAGE from that partition",
+            .ends = "10 seconds after its repair",
+            .row = "A consumer reaches a damaged batch",
+        },
+    [EXCUSE_FENCED_EARLY] =
+        {
+            .name = "fenced-early",
+            .cause = "a clock was changed, or a request for a new epoch is repeated at transaction.version 0",
+            .scope = "that a transactional producer is fenced before its timeout",
+            .ends = "with its new epoch",
+            .row = "A coordinator's clock jumps",
+        },
+};
+
+static const char *const subject_names[SUBJECTS] = {"records", "transactions", "commits", "share records",
+                                                    "stalls"};
+
+bool sim_excuse_is_allowed(const struct sim *s, enum excuse excuse)
+{
+    return excuse != EXCUSE_NONE && !(excuse_table[excuse].is_loss && s->plan->keeps_promises);
+}
+
+bool sim_excused(struct sim *s, enum excuse excuse)
+{
+    if (!sim_excuse_is_allowed(s, excuse))
+        return false;
+    (s->site ? s->peer : s)->tally.runs[excuse] = 1;
+    return true;
+}
+
+void sim_count(struct sim *s, enum sim_subject subject, enum excuse excuse, int64_t count)
+{
+    if (count == 0 || (excuse != EXCUSE_NONE && !sim_excused(s, excuse)))
+        return;
+    (s->site ? s->peer : s)->tally.covered[excuse][subject] += count;
+}
+
+void sim_tally_add(struct sim_tally *sum, const struct sim_tally *part)
+{
+    for (int e = 0; e < EXCUSES; e++) {
+        sum->runs[e] += part->runs[e];
+        for (int k = 0; k < SUBJECTS; k++)
+            sum->covered[e][k] += part->covered[e][k];
+    }
+}
+
+static int64_t count_excused(const struct sim_tally *t, enum sim_subject subject)
+{
+    int64_t sum = 0;
+    for (int e = EXCUSE_NONE + 1; e < EXCUSES; e++)
+        sum += t->covered[e][subject];
+    return sum;
+}
+
+bool sim_tally_excuses_data(const struct sim_tally *t)
+{
+    for (int k = 0; k < SUBJECT_STALLS; k++)
+        if (count_excused(t, (enum sim_subject)k) > 0)
+            return true;
+    return false;
+}
+
+void sim_tally_print(const struct sim_tally *t, FILE *to)
+{
+    fprintf(to, "checked in full:\n");
+    for (int k = 0; k < SUBJECTS; k++) {
+        int64_t checked = t->covered[EXCUSE_NONE][k], all = checked + count_excused(t, (enum sim_subject)k);
+        if (all > 0) // rounded down, so that 100.0 means all
+            fprintf(to, "  %-16s %8" PRId64 " of %" PRId64 " (%" PRId64 ".%" PRId64 " %%)\n",
+                    subject_names[k], checked, all, checked * 100 / all, checked * 1000 / all % 10);
+    }
+    const char *heading = "excused:\n";
+    for (int e = EXCUSE_NONE + 1; e < EXCUSES; e++) {
+        if (t->runs[e] == 0)
+            continue;
+        fprintf(to, "%s  %-22s runs: %" PRId64, heading, excuse_table[e].name, t->runs[e]);
+        for (int k = 0; k < SUBJECTS; k++)
+            if (t->covered[e][k] > 0)
+                fprintf(to, ", %s: %" PRId64, subject_names[k], t->covered[e][k]);
+        fprintf(to, "\n");
+        heading = "";
+    }
+}
+
+void excuse_table_print(FILE *to)
+{
+    for (const struct excuse_row *e = excuse_table + 1; e < excuse_table + EXCUSES; e++)
+        fprintf(to, "\nexcuse %s\n  cause: %s\n  scope: %s\n  ends:  %s\n", e->name, e->cause, e->scope,
+                e->ends);
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps the history of the transactions, and finds the excuse that covers one.
+#include "tests/sim/check/transactions.h"
+
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "tests/sim/check/mirror_pair.h"
+
+struct sim_transactions *sim_transactions_new(struct sim *s)
+{
+    struct sim_transactions *all = calloc(1, sizeof *all);
+    MUST(all != NULL);
+    all->sim = s;
+    return all;
+}
+
+void sim_transactions_free(struct sim_transactions *all)
+{
+    free(all->list);
+    free(all);
+}
+
+struct ledger_partition *sim_transactions_partition(struct sim *s, int32_t index)
+{
+    const struct image_topic *t = image_topic_named(sim_committed(s), SLICE_LIT(PLAN_TXN_TOPIC_NAME));
+    return t ? sim_ledger_find(sim_checks_ledger(s->checks), topic_id(t), index) : NULL;
+}
+
+bool sim_transactions_have_copied_offsets(struct sim *s, int32_t partition)
+{
+    return s->mirror && mirror_pair_named(s, PLAN_TXN_TOPIC_NAME, partition, &(struct mirror_pair){0});
+}
+
+struct transaction *sim_transaction_of(const struct sim_transactions *all, const struct sim_txn *e)
+{
+    if (e->number == 0 ||
+        (e->kind == TXN_OFFSET_READ && sim_transactions_have_copied_offsets(all->sim, e->partition)))
+        return NULL;
+    if (e->number > all->count)
+        sim_fail(all->sim, "committed-reads-are-exact", "transaction %u was read but never begun", e->number);
+    return &all->list[e->number - 1];
+}
+
+// ---- excuses ----------------------------------------------------------------------------------------------
+// A coordinator that has lost its state gives out epochs again which the partitions have seen. A marker may
+// have the epoch after its producer's.
+static bool may_reuse_an_epoch(const struct sim_transactions *all, const struct transaction *t)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(t->home->checks);
+    if (!sim_ledger_topic_loss_during(ledger, SIM_TXN_STATE_TOPIC, 0, t->begun_ms))
+        return false;
+    for (const struct transaction *earlier = all->list; earlier < t; earlier++)
+        if (earlier->producer_id == t->producer_id && earlier->producer_epoch + 1 >= t->producer_epoch)
+            return sim_ledger_topic_loss_during(ledger, SIM_TXN_STATE_TOPIC, earlier->begun_ms,
+                                                t->begun_ms) != NULL;
+    return false;
+}
+
+static bool has_lost_state(const struct sim_transactions *all, const struct transaction *t)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(t->home->checks);
+    bool may_have_offset = t->offset_partition >= 0 || !t->commit_sent; // it may have had no answer
+    return sim_ledger_topic_loss_during(ledger, SIM_TXN_STATE_TOPIC, t->begun_ms, t->settled_ms) ||
+           (may_have_offset &&
+            sim_ledger_topic_loss_during(ledger, SIM_OFFSETS_TOPIC, t->begun_ms, t->settled_ms)) ||
+           may_reuse_an_epoch(all, t);
+}
+
+// The other site of a mirror may still have the lost records where this one has given their offsets to
+// others.
+static bool has_lost_records(struct sim *s, const struct transaction *t, const struct stored_batch *w)
+{
+    const struct ledger_partition *p = sim_transactions_partition(s, w->partition);
+    for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
+        if (ledger_loss_took_records(loss) && t->ends[w->partition] > loss->from &&
+            (t->begun_ms <= loss->until_ms || (s->mirror && w->offset < loss->to)))
+            return true;
+    return false;
+}
+
+static bool was_written_while_promoted(const struct mirror_split *split, const struct transaction *t,
+                                       const struct stored_batch *w, unsigned site)
+{
+    return t->home->site == site && split->promoted_ms[site] > 0 && w->stored_ms >= split->promoted_ms[site];
+}
+
+// Until the cut, each site keeps a history of its own. Afterwards both have that of the site which was not
+// cut.
+static bool is_parted(const struct mirror_split *split, const struct sim *reader, const struct transaction *t,
+                      const struct stored_batch *w, uint64_t asked_ms)
+{
+    if (t->ends[w->partition] <= split->from || t->committed_ms < split->promised_until_ms ||
+        (split->cut && t->begun_ms > split->cut->until_ms))
+        return false;
+    unsigned keeper = split->cut && asked_ms > split->cut->until_ms ? !split->cut_site : reader->site;
+    return split->promoted_ms[keeper] > 0 ? !was_written_while_promoted(split, t, w, keeper)
+                                          : was_written_while_promoted(split, t, w, !keeper);
+}
+
+static enum excuse excuse_of_mirror(struct sim *s, const struct transaction *t, const struct stored_batch *w,
+                                    uint64_t asked_ms)
+{
+    for (const struct mirror_split *split = s->mirror->splits; split; split = split->next)
+        if (mirror_split_is_of(split, PLAN_TXN_TOPIC_NAME, w->partition) &&
+            is_parted(split, s, t, w, asked_ms))
+            return split->why;
+    struct mirror_pair p;
+    if (!mirror_pair_named(s, PLAN_TXN_TOPIC_NAME, w->partition, &p) || !mirror_pair_has_stopped(&p))
+        return EXCUSE_NONE;
+    log_offset end = mirror_pair_is_uncut(&p) ? p.state.cut_offset : p.copy->committed;
+    return t->ends[w->partition] > end ? EXCUSE_COPY_STOPPED : EXCUSE_NONE;
+}
+
+bool sim_transaction_is_torn(const struct sim_transactions *all, const struct transaction *t)
+{
+    struct sim *s = all->sim;
+    for (const struct stored_batch *w = t->writes; w < t->writes + SIM_TXN_WRITES_MAX; w++)
+        if (w->stored && (has_lost_records(s, t, w) || (s->peer && has_lost_records(s->peer, t, w))))
+            return true;
+    return has_lost_state(all, t);
+}
+
+enum excuse sim_transaction_excuse(const struct sim_transactions *all, const struct transaction *t,
+                                   uint64_t asked_ms)
+{
+    for (const struct stored_batch *w = t->writes; all->sim->mirror && w < t->writes + SIM_TXN_WRITES_MAX;
+         w++) {
+        enum excuse why = w->stored ? excuse_of_mirror(all->sim, t, w, asked_ms) : EXCUSE_NONE;
+        if (why != EXCUSE_NONE)
+            return why;
+    }
+    return sim_transaction_is_torn(all, t) ? EXCUSE_TORN_TRANSACTION : EXCUSE_NONE;
+}
+
+// It goes by time, because the batch that has opened it may never have been acknowledged.
+bool sim_transaction_may_hang(const struct sim_transactions *all, const struct ledger_partition *p,
+                              int64_t producer_id, log_offset first_offset)
+{
+    if (first_offset >= p->committed)
+        return false;
+    uint64_t at_ms = p->commits[first_offset].at_ms;
+    for (const struct transaction *t = all->list; t < all->list + all->count; t++)
+        if (t->producer_id == producer_id && t->begun_ms <= at_ms && at_ms <= t->settled_ms &&
+            (has_lost_state(all, t) || sim_ledger_loss_during(p, t->begun_ms, t->settled_ms)))
+            return true;
+    return false;
+}
+
+// ---- what happens -----------------------------------------------------------------------------------------
+static void begin(struct sim_transactions *all, struct sim *home, const struct sim_note *n)
+{
+    if (all->count == all->cap) {
+        all->cap = all->cap * 2 + 256;
+        all->list = realloc(all->list, all->cap * sizeof *all->list);
+        MUST(all->list != NULL);
+    }
+    struct transaction *t = &all->list[all->count++];
+    *t = (struct transaction){.offset_partition = -1,
+                              .home = home,
+                              .client = n->client,
+                              .producer_id = n->txn->producer_id,
+                              .producer_epoch = n->txn->producer_epoch,
+                              .begun_ms = world_now(home->world) / 1000,
+                              .committed_ms = UINT64_MAX,
+                              .settled_ms = UINT64_MAX};
+    for (int32_t i = 0; i < PLAN_TXN_PARTITIONS; i++)
+        t->ends[i] = INT64_MAX;
+}
+
+static void settle_those_before(struct sim_transactions *all, const struct transaction *later)
+{
+    for (size_t *at = &all->unsettled[later->client]; all->list + *at < later; ++*at) {
+        struct transaction *t = &all->list[*at];
+        if (t->client != later->client)
+            continue;
+        t->settled_ms = world_now(t->home->world) / 1000;
+        for (int32_t i = 0; i < PLAN_TXN_PARTITIONS; i++) {
+            const struct ledger_partition *p = sim_transactions_partition(t->home, i);
+            // A loss or a cut may have taken the marker since.
+            for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
+                p = loss->until_ms >= t->begun_ms ? NULL : p;
+            t->ends[i] = p ? p->committed : INT64_MAX;
+        }
+    }
+}
+
+static void store(struct transaction *t, const struct sim_txn *e, uint64_t now_ms)
+{
+    MUST(e->write < SIM_TXN_WRITES_MAX);
+    if (!t->writes[e->write].stored)
+        t->writes[e->write] = (struct stored_batch){.stored = true,
+                                                    .partition = e->partition,
+                                                    .offset = e->offset,
+                                                    .stored_ms = now_ms,
+                                                    .key = e->key,
+                                                    .tombstone = e->tombstone};
+}
+
+// A producer's view counts for both sites, a reader's only for its own.
+void sim_transactions_note(struct sim_transactions *all, struct sim *from, const struct sim_note *n)
+{
+    static const char *const commits[TXN_KINDS] = {[TXN_COMMITTED] = "its commit was acknowledged",
+                                                   [TXN_READ] = "a record was delivered",
+                                                   [TXN_OFFSET_READ] = "its offset is visible"};
+    static const char *const aborts[TXN_KINDS] = {
+        [TXN_ABORTED] = "its abort was acknowledged", [TXN_SKIPPED] = "a record is listed as aborted"};
+    const struct sim_txn *e = n->txn;
+    bool of_reader = n->kind == NOTE_TXN && e->kind > TXN_ABORTED;
+    if (n->kind != NOTE_TXN || (of_reader && from != all->sim))
+        return;
+    if (e->kind == TXN_BEGUN)
+        begin(all, from, n);
+    struct transaction *t = sim_transaction_of(all, e);
+    if (!t)
+        return;
+    uint64_t now_ms = world_now(from->world) / 1000;
+    if (e->kind == TXN_WRITTEN || e->kind == TXN_READ || e->kind == TXN_SKIPPED)
+        store(t, e, now_ms);
+    if (e->kind == TXN_WRITTEN)
+        settle_those_before(all, t);
+    if (e->kind == TXN_OFFSET_WRITTEN)
+        t->offset_partition = e->partition;
+    if (e->kind == TXN_COMMITTED)
+        t->committed_ms = now_ms;
+    t->commit_sent |= e->kind == TXN_COMMIT_SENT;
+    t->was_read |= of_reader;
+    if (e->kind == TXN_READ && e->last_pass)
+        t->writes[e->write].in_last_pass = true;
+    bool is_news = (commits[e->kind] && !t->committed) || (aborts[e->kind] && !t->aborted);
+    if (!is_news || (of_reader && sim_excused(all->sim, sim_transaction_excuse(all, t, e->asked_us / 1000))))
+        return;
+    t->committed = t->committed ? t->committed : commits[e->kind];
+    t->aborted = t->aborted ? t->aborted : aborts[e->kind];
+}

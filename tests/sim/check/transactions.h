@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// What one site knows of every transaction: what its producer did, what readers saw, and which loss touches
+// it.
+//
+// A transaction has *settled* once its producer has written in a later one. Its markers and its state are
+// committed by then, so a loss of what was committed afterwards does not touch it.
+#ifndef KRAFT_SIM_TRANSACTIONS_H
+#define KRAFT_SIM_TRANSACTIONS_H
+
+#include "tests/sim/check/ledger.h"
+
+#define TRANSACTION_NOW UINT64_MAX // as `asked_ms`
+
+struct stored_batch {
+    bool stored;       // it was acknowledged or read
+    bool in_last_pass; // the last pass read it
+    int32_t partition; // where it is stored
+    log_offset offset;
+    uint64_t stored_ms; // when that was first known
+    uint8_t key;
+    bool tombstone;
+};
+
+struct transaction {
+    struct stored_batch writes[SIM_TXN_WRITES_MAX];
+    int32_t offset_partition; // for which it commits an offset; -1: none
+    bool commit_sent;         // its producer decided to commit
+    bool was_read;            // this site has shown a reader one of its records
+    const char *committed;    // the first evidence of a commit; NULL: none
+    const char *aborted;      // the same of an abort
+    struct sim *home;         // the site that its producer uses
+    int client;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    uint64_t begun_ms;
+    uint64_t committed_ms;                // when its commit was acknowledged; UINT64_MAX: it was not
+    uint64_t settled_ms;                  // UINT64_MAX: it has not
+    log_offset ends[PLAN_TXN_PARTITIONS]; // its markers are below these
+};
+
+struct sim_transactions {
+    struct sim *sim;
+    struct transaction *list; // number N is at N - 1
+    size_t count, cap;
+    size_t unsettled[PLAN_CLIENTS_MAX]; // all earlier ones of each client have settled
+};
+
+struct sim_transactions *sim_transactions_new(struct sim *s);
+void sim_transactions_free(struct sim_transactions *all);
+void sim_transactions_note(struct sim_transactions *all, struct sim *from, const struct sim_note *n);
+// The one that the event is about; NULL: none.
+struct transaction *sim_transaction_of(const struct sim_transactions *all, const struct sim_txn *e);
+// Why this site may show it torn, or not at all, to a request that left at that time.
+enum excuse sim_transaction_excuse(const struct sim_transactions *all, const struct transaction *t,
+                                   uint64_t asked_ms);
+bool sim_transaction_is_torn(const struct sim_transactions *all, const struct transaction *t); // by a loss
+// Whether the transaction that this producer has open at that offset is one that a loss has torn.
+bool sim_transaction_may_hang(const struct sim_transactions *all, const struct ledger_partition *p,
+                              int64_t producer_id, log_offset first_offset);
+// A mirror limits and lowers the offsets that it copies; group-offsets-follow covers those.
+bool sim_transactions_have_copied_offsets(struct sim *s, int32_t partition);
+struct ledger_partition *sim_transactions_partition(struct sim *s, int32_t index); // NULL: there is none
+
+#endif
