@@ -185,6 +185,25 @@ static void damage_in_the_last_batch_does_not_span_offsets_that_were_never_flush
     replica_fini(&r);
 }
 
+static void a_last_batch_cannot_begin_at_the_end_of_a_clean_stop(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    go_down(&r, STOPPED);
+    flip(&r, BATCHES - 1, 7, (END - RECORDS) ^ END);
+    // Nothing else may contradict the gap.
+    r.store.config.cleanup_compact = true;
+    vfs_faulty_replace(r.store.disk, segment_path(END - PER_SEGMENT * RECORDS, ".index"), SLICE_NULL);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_LIT("damaged"));
+    come_up(&r, STOPPED);
+    struct plog_recovery report;
+    if (plog_load(r.locks.log, NULL) == ERR_CORRUPT)
+        assert_int_equal(plog_load_damaged(r.locks.log, &report, NULL), 0);
+    assert_true(plog_is_loaded(r.locks.log));
+    assert_in_range(plog_end_offset(r.locks.log), END - RECORDS, END);
+    replica_fini(&r);
+}
+
 static void a_raised_base_offset_behind_damage_does_not_move_the_log_end(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -710,6 +729,7 @@ TEST_GROUP("damage")
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_one_flipped_bit),
         cmocka_unit_test(recovery_keeps_flushed_records_behind_damage_that_follows_a_gap),
         cmocka_unit_test(damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed),
+        cmocka_unit_test(a_last_batch_cannot_begin_at_the_end_of_a_clean_stop),
         cmocka_unit_test(a_raised_base_offset_behind_damage_does_not_move_the_log_end),
         cmocka_unit_test(a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss),
         cmocka_unit_test(a_flipped_offset_behind_a_damaged_batch_is_not_believed),

@@ -400,6 +400,24 @@ static void a_flush_is_wanted_after_flush_ms_and_flush_messages_and_for_closed_s
     store_fini(&s);
 }
 
+static void what_a_crash_left_unflushed_is_due_as_soon_as_there_is_a_flush_ms(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    s.config.flush_ms = 1000;
+    struct partition_log *log = store_create(&s, "t");
+    store_fill(&s, log, 2, 1);
+    plog_drop(log);
+    store_drop_dir(&s);
+    vfs_faulty_kill(s.disk);
+    store_open_dir(&s);
+    struct plog_recovery report;
+    log = store_reopen(&s, "t", false, &report);
+    assert_true(plog_flush_promised(log, s.now));
+    plog_drop(log);
+    store_fini(&s);
+}
+
 static void space_can_be_reserved_without_a_change_of_size(void **state)
 {
     struct store s;
@@ -432,6 +450,7 @@ TEST_GROUP("read")
         cmocka_unit_test(a_flush_covers_what_was_there_when_it_began),
         cmocka_unit_test(a_flush_that_a_truncation_overtook_claims_nothing),
         cmocka_unit_test(a_flush_is_wanted_after_flush_ms_and_flush_messages_and_for_closed_segments),
+        cmocka_unit_test(what_a_crash_left_unflushed_is_due_as_soon_as_there_is_a_flush_ms),
         cmocka_unit_test(space_can_be_reserved_without_a_change_of_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

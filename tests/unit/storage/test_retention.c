@@ -293,6 +293,26 @@ static void a_look_by_retention_leaves_an_idle_log_idle(void **state)
     store_fini(&s);
 }
 
+static void after_a_crash_a_segment_is_as_old_as_its_first_record(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    s.config.segment_ms = HOUR;
+    struct partition_log *log = store_create(&s, "t");
+    store_append_ok(&s, log, &(struct batch_spec){.base = 0, .time = 1000});
+    store_append_ok(&s, log, &(struct batch_spec){.base = 1, .time = 1000 + HOUR});
+    plog_drop(log);
+    store_drop_dir(&s);
+    vfs_faulty_kill(s.disk);
+    store_open_dir(&s);
+    struct plog_recovery report;
+    log = store_reopen(&s, "t", false, &report);
+    store_append_ok(&s, log, &(struct batch_spec){.base = 2, .time = 1001 + HOUR});
+    assert_int_equal(plog_segments(log), 2);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 // ---- roll -------------------------------------------------------------------------------------------------
 static void a_segment_rolls_when_its_first_record_is_segment_ms_old(void **state)
 {
@@ -539,6 +559,7 @@ TEST_GROUP("retention")
         cmocka_unit_test(a_compacted_topic_is_not_retained_by_time_or_size_but_by_its_start),
         cmocka_unit_test(deleted_files_are_renamed_first_and_a_crash_does_not_bring_them_back_as_segments),
         cmocka_unit_test(a_look_by_retention_leaves_an_idle_log_idle),
+        cmocka_unit_test(after_a_crash_a_segment_is_as_old_as_its_first_record),
         cmocka_unit_test(a_segment_rolls_when_its_first_record_is_segment_ms_old),
         cmocka_unit_test(a_segment_rolls_at_its_time_after_a_restart_too),
         cmocka_unit_test(a_jitter_above_segment_ms_does_not_roll_with_each_batch),

@@ -173,6 +173,21 @@ static void a_smaller_isr_is_taken_and_answered(void **state)
     assert_int_equal(a0(k)->isr_count, 2);
 }
 
+static void a_partition_that_a_proposal_names_twice_is_refused_the_second_time(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_alter_partition_request *in = cluster_proposal(k, "a", first_two, 2);
+    struct kp_alter_partition_request_partition_data twice[] = {in->topics[0].partitions[0],
+                                                                in->topics[0].partitions[0]};
+    in->topics[0].partitions = twice;
+    in->topics[0].partitions_count = 2;
+    struct kp_alter_partition_response out;
+    controller_alter_partition(cluster_op(k), in, 3, &out, &k->records);
+    assert_int_equal(out.topics[0].partitions[0].error_code, KE_NONE);
+    assert_int_equal(out.topics[0].partitions[1].error_code, KE_INVALID_REQUEST);
+    assert_int_equal(k->records.count, 1);
+}
+
 static void the_swap_needs_both_epochs(void **state)
 {
     struct cluster *k = *state;
@@ -527,11 +542,11 @@ static void leaders_go_home_when_a_broker_is_out_of_balance(void **state)
     assert_int_equal(k->records.count, 0);
 }
 
-static void one_balance_run_moves_at_most_a_thousand_and_says_that_more_is_left(void **state)
+enum { PARTITIONS = 1500 };
+
+static void create_many_and_elect(struct cluster *k, broker_id leader)
 {
-    struct cluster *k = *state;
     struct kp_create_topics_request *in = cluster_topic(k, "many", -1, -1);
-    enum { PARTITIONS = 1500 };
     in->topics[0].assignments = arena_zalloc(&k->arena, PARTITIONS * sizeof *in->topics[0].assignments);
     in->topics[0].assignments_count = PARTITIONS;
     for (int32_t i = 0; i < PARTITIONS; i++) {
@@ -546,14 +561,29 @@ static void one_balance_run_moves_at_most_a_thousand_and_says_that_more_is_left(
             &record_list_add(&k->records, METADATA_PARTITION_CHANGE, 2)->body.partition_change;
         r->topic_id = topic_id(image_topic_named(k->img, SLICE_LIT("many")));
         r->partition_id = i;
-        r->leader = 2;
+        r->leader = leader;
     }
     cluster_commit(k);
+}
+
+static void one_balance_run_moves_at_most_a_thousand_and_says_that_more_is_left(void **state)
+{
+    struct cluster *k = *state;
+    create_many_and_elect(k, 2);
     assert_true(controller_balance_leaders(cluster_op(k), &k->records));
     assert_int_equal(k->records.count, CONTROLLER_ELECTIONS_MAX);
     cluster_commit(k);
     assert_false(controller_balance_leaders(cluster_op(k), &k->records));
     assert_int_equal(k->records.count, PARTITIONS - CONTROLLER_ELECTIONS_MAX);
+}
+
+static void one_round_of_unclean_elections_is_as_bounded(void **state)
+{
+    struct cluster *k = *state;
+    create_many_and_elect(k, LEADER_NONE);
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "many", "unclean.leader.election.enable", "true");
+    assert_true(controller_elect_unclean(cluster_op(k), &k->records));
+    assert_int_equal(k->records.count, CONTROLLER_ELECTIONS_MAX);
 }
 
 static void fencing_more_than_a_batch_holds_goes_on_until_it_is_done(void **state)
@@ -586,6 +616,7 @@ TEST_GROUP("partitions")
         T(the_preferred_leader_is_elected_only_from_the_isr),
         T(an_unclean_election_on_demand_asks_no_config),
         T(a_smaller_isr_is_taken_and_answered),
+        T(a_partition_that_a_proposal_names_twice_is_refused_the_second_time),
         T(the_swap_needs_both_epochs),
         T(only_the_leader_may_ask_and_must_stay_in),
         T(a_leader_hands_over_to_an_in_sync_replica_and_stays_in_sync),
@@ -607,6 +638,7 @@ TEST_GROUP("partitions")
         T(an_unclean_leader_ends_the_eligibility_of_others),
         T(leaders_go_home_when_a_broker_is_out_of_balance),
         T(one_balance_run_moves_at_most_a_thousand_and_says_that_more_is_left),
+        T(one_round_of_unclean_elections_is_as_bounded),
         T(fencing_more_than_a_batch_holds_goes_on_until_it_is_done),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -38,6 +38,16 @@ static struct follower_action decide(const struct follower_position *from, const
     return follower_on_fetch(from, &response, NULL);
 }
 
+static void a_batch_is_taken_unless_its_offsets_could_overflow(void **state)
+{
+    const log_offset highest = INT64_MAX - 2 * (int64_t)INT32_MAX;
+    struct batches all = {.len = 0};
+    add(&all, highest, 4);
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_APPEND);
+    batch_set_base_offset(all.bytes[0], highest + 1);
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_REJECT);
+}
+
 static void gaps_are_accepted_and_a_partial_batch_is_dropped(void **state)
 {
     struct batches all = {.len = 0};
@@ -276,6 +286,7 @@ TEST_GROUP("follower")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_damaged_leader_still_tells_what_is_committed),
+        cmocka_unit_test(a_batch_is_taken_unless_its_offsets_could_overflow),
         cmocka_unit_test(gaps_are_accepted_and_a_partial_batch_is_dropped),
         cmocka_unit_test(a_gap_or_a_new_epoch_needs_a_successor_unless_it_comes_first),
         cmocka_unit_test(no_flipped_bit_in_a_later_batch_is_appended),

@@ -189,6 +189,24 @@ static void appends_with_rests_between_them_never_have_a_lease(void **state)
     assert_false(is_acked_at(2001)); // the follower is cut off
 }
 
+static void a_lease_does_not_outlive_the_leadership(void **state)
+{
+    lead(2, 1);
+    (void)is_acked_at(NOW);
+    fetch(2);
+    assert_true(is_acked_at(NOW + 1));
+    struct partition_assignment other = {.leader = 2,
+                                         .epoch = 2,
+                                         .partition_epoch = s.partition_epoch + 1,
+                                         .replicas = ids,
+                                         .replicas_count = 2,
+                                         .isr = ids,
+                                         .isr_count = 2};
+    (void)partition_state_apply(&s, &other, NOW);
+    assign(3, 2, 2);
+    assert_false(is_acked_at(NOW + 2));
+}
+
 // The fetches that it reads on waking were sent before the pause.
 static void a_paused_leader_has_no_lease(void **state)
 {
@@ -289,6 +307,7 @@ TEST_GROUP("isr_removal")
         cmocka_unit_test_teardown(a_full_follower_delays_no_write_and_returns_once_it_has_written, release),
         cmocka_unit_test_teardown(the_lease_lasts_while_all_followers_keep_up_with_a_stream, release),
         cmocka_unit_test_teardown(appends_with_rests_between_them_never_have_a_lease, release),
+        cmocka_unit_test_teardown(a_lease_does_not_outlive_the_leadership, release),
         cmocka_unit_test_teardown(a_paused_leader_has_no_lease, release),
         cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_when_the_doubt_ends,
                                   release),

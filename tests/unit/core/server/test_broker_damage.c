@@ -792,6 +792,23 @@ static void a_compacted_log_is_kept_if_the_leaders_is_damaged_too(void **state)
     assert_int_equal(fetch(CONSUMER, 2)->records.bytes.len, 4 * batch_bytes);
 }
 
+static void a_follower_appends_a_response_across_a_roll(void **state)
+{
+    fixture_change(&f, follow);
+    uint8_t *two = arena_dup(&f.arena, good.data, 2 * batch_bytes), *second = two + batch_bytes;
+    batch_set_base_offset(two, BATCHES);
+    batch_set_base_offset(second, BATCHES + 1);
+    batch_set_max_timestamp(second, batch_max_timestamp(second) + 30 * 24 * 3600000LL);
+    batch_seal(second);
+    struct follower_position at = {.epoch = 1, .log_end = BATCHES};
+    struct follower_action append = {.step = FOLLOWER_APPEND, .records = slice_of(two, 2 * batch_bytes)};
+    struct wake_list wl = {.count = 0};
+    (void)partition_follow_blocking(partition(), &at, &append, 0, &wl, NULL);
+    wake_list_send(&wl);
+    assert_int_equal(plog_active_base(partition()->log), BATCHES + 1);
+    assert_int_equal(at.log_end, BATCHES + 2);
+}
+
 static void a_new_replica_syncs_a_first_response_that_restarts_its_log(void **state)
 {
     fixture_change(&f, follow);
@@ -961,6 +978,7 @@ TEST_GROUP("broker_damage")
                                         teardown),
         cmocka_unit_test_setup_teardown(an_append_or_a_new_epoch_withdraws_the_request_to_start_over, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_follower_appends_a_response_across_a_roll, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_replica_syncs_a_first_response_that_restarts_its_log, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_compacted_log_is_kept_if_the_leaders_is_damaged_too, setup,

@@ -480,6 +480,18 @@ static void verification_waits_for_the_record_that_added_the_partition(void **st
     assert_int_equal(add(f, &p, PARTITIONS), KE_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
+static void the_partitions_of_a_topic_end_with_their_list(void **state)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct txn_partition items[] = {{.topic = SLICE_LIT("t"), .index = 0},
+                                    {.topic = SLICE_LIT("t"), .index = 1}};
+    struct txn_partitions rest = {items, 1};
+    assert_int_equal(txn_partitions_next_topic(&rest, &arena).partition_ids_count, 1);
+    assert_int_equal(rest.count, 0);
+    arena_fini(&arena);
+}
+
 static void only_idle_ids_expire(void **state)
 {
     struct fixture *f = *state;
@@ -527,6 +539,7 @@ TEST_GROUP("coordinator")
         TXN_TEST(a_timeout_at_the_last_epoch_waits_for_a_producer_id),
         TXN_TEST(at_level_0_a_timeout_fences_for_good_even_at_the_last_epoch),
         TXN_TEST(verification_waits_for_the_record_that_added_the_partition),
+        TXN_TEST(the_partitions_of_a_topic_end_with_their_list),
         TXN_TEST(only_idle_ids_expire),
         TXN_TEST(a_new_coordinator_whose_clock_is_ahead_keeps_an_id_that_is_in_use),
     };
