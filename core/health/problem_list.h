@@ -131,6 +131,11 @@ PROBLEM(DEAD_LETTERS_BLOCKED, "dead_letters_blocked", CRITICAL, "shares",
     "the dead letters of a share partition cannot be written",
     "the dead letters of {count} share partitions cannot be written",
     "create or repair the dead letter topic of that group; 'kraft-admin groups list' has the groups")
+PROBLEM(SHARE_STATE_MISSING, "share_state_missing", CRITICAL, "shares",
+    "a share group has no state for 1 partition, so its members get nothing from it",
+    "share groups have no state for {count} partitions, so their members get nothing from them",
+    "stop the members of that group, choose where it goes on with kraft-admin groups reset-offsets, and start "
+    "them again; 'kraft-admin topics offsets {topic}' shows the choices")
 PROBLEM(NODE_LOGIN_LOST, "node_login_lost", CRITICAL, "brokers",
     "node {node} could not log in again", "{count} logins of nodes would fail",
     "before any node restarts, use kraft-admin users set to give that user the password in the node's file. "

@@ -111,6 +111,9 @@ static void add_outages(struct problems *list, struct problem_subject s, struct 
     if (o.transaction >= 0)
         problems_add(list, PROBLEM_TRANSACTION_HANGING, s, SLICE_FMT "-%d at offset %lld", SLICE_ARG(s.topic),
                      s.partition, (long long)o.transaction);
+    if (!slice_is_null(o.share_group))
+        problems_add(list, PROBLEM_SHARE_STATE_MISSING, s, SLICE_FMT "-%d (group " SLICE_FMT ")",
+                     SLICE_ARG(s.topic), s.partition, SLICE_ARG(o.share_group));
 }
 
 static void examine_leaders(struct problems *list, struct broker *b, const struct image *image)
@@ -127,7 +130,7 @@ static void examine_leaders(struct problems *list, struct broker *b, const struc
             examine_batch_limit(list, b, image, subject);
         last = w.topic;
         if (p)
-            add_outages(list, subject, partition_review_outages(p, transaction_ms_max));
+            add_outages(list, subject, partition_review_outages(p, transaction_ms_max, list->arena));
         partition_unref(p);
     }
 }

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_outages.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
@@ -86,6 +87,7 @@ void partition_unref(struct partition *p)
     mem_free(p->tier);
     mem_free(p->mirror);
     mem_free(p->damage.given_up);
+    partition_forget_outages(p);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
     mem_free(p);
@@ -487,7 +489,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     }
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
-        p->outages = (struct partition_outages){0};
+        partition_forget_outages(p);
         if (p->mirror != NULL) {
             partition_mirror_resign_locked(p);
         }

@@ -65,10 +65,11 @@ struct partition_meter {
 
 // Of the present leadership (partition_outages.h).
 struct partition_outages {
-    struct outage refusal, coordinator, remote, transaction;
+    struct outage refusal, coordinator, remote, transaction, share_state;
     int coordinator_err;           // of the last load
     log_offset remote_offset;      // of the last read that failed
     log_offset transaction_offset; // where the oldest open one began at the last review
+    char *share_group;             // whose state was missing; owned
 };
 
 struct partition {

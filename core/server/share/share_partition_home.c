@@ -23,6 +23,7 @@
 #include "core/metadata/image.h"
 #include "core/security/audit.h"
 #include "core/server/broker/data_plane.h"
+#include "core/server/partition/partition_outages.h"
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_partition_priv.h"
 
@@ -60,8 +61,10 @@ static void note_failure(struct share_partition *sp, struct wake_list *wl)
     if (sp->call.error == KE_FENCED_LEADER_EPOCH) {
         share_partition__retire(sp, KE_NOT_LEADER_OR_FOLLOWER, "The partition has a newer leader.", wl);
     } else if (sp->call.error == KE_INVALID_REQUEST && sp->call.op == SHARE_STATE_READ) {
-        if (sp->phase == SHARE_READING) // clients retry without reporting it, even if the state was lost
+        if (sp->phase == SHARE_READING) { // clients retry without reporting it, even if the state was lost
             warn_of_failure(sp, "a share partition has no state; if this lasts, reset the group's offsets");
+            partition_note_share_state(sp->partition, sp->key.group, true);
+        }
         share_partition__retire(
             sp, KE_UNKNOWN_TOPIC_OR_PARTITION,
             "The group has no state for the partition. Join the group and subscribe first.", wl);
@@ -86,6 +89,7 @@ static void finish_read(struct share_partition *sp, struct wake_list *wl)
     if (sp->call.error != KE_NONE)
         return;
     if (sp->phase == SHARE_READING) {
+        partition_note_share_state(sp->partition, sp->key.group, false);
         sp->state_epoch = stored->state_epoch;
         sp->phase = stored->start < 0 ? SHARE_STARTING : SHARE_RUNNING;
         sp->stored_start = stored->start < 0 ? SHARE_UNSET : stored->start;

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems that hold up the readers of a topic."""
+import base64
+
 import consumers
+import group_wire
 import kraft
 import monitoring
 import replicated
@@ -8,6 +11,7 @@ import share_wire
 import txn_wire
 import wire
 from problem_cases import case
+from share_member import ShareMember
 
 DEAD_LETTER_TOPIC = ('topics', 'create', 'dlq.jobs', '-p', '1', '--config', 'errors.deadletterqueue.group.enable=true')
 
@@ -21,6 +25,27 @@ def forgotten_transaction(cluster, operator):
     assert operator.sees(node).startswith('transaction billing has blocked readers of orders for ')
     operator.follows()
     assert producer.end() == wire.NONE
+
+
+@case('share_state_missing')
+def lost_share_state(cluster, operator, stack):
+    node = monitoring.single(cluster, {'share.coordinator.state.topic.num.partitions': 1})
+    kraft.admin(node.address, 'topics', 'create', 'jobs', '-p', '1')
+    kraft.admin(node.address, 'produce', 'jobs', input='done\njob\n')
+    member = ShareMember(group_wire.coordinator([node], 'workers').port, 'workers')
+    topic, = member.join('jobs')
+    lose = {'groupId': 'workers', 'topics': [{'topicId': topic, 'partitions': [{}]}]}
+    assert member.ask('DeleteShareGroupState', 0, lose)['results'][0]['partitions'][0]['errorCode'] == wire.NONE
+    partition = base64.urlsafe_b64decode(topic + '=='), 0
+    with share_wire.ShareSession(node.port, 'workers', [partition]) as session:
+        monitoring.until('the problem', lambda: session.fetch(wait_ms=50) is not None
+                         and 'no state' in kraft.admin(node.address, 'health', check=False).stdout)
+    assert 'jobs-0 (group workers)' in operator.sees(node)
+    operator.follows()
+    member.leave()
+    kraft.admin(node.address, 'groups', 'reset-offsets', 'workers', '--topic', 'jobs', '--to-offset', '1')
+    with share_wire.ShareSession(node.port, 'workers', [partition]) as session:
+        assert session.acquire() == {partition: [(1, 1, 1)]}
 
 
 @case('dead_letters_blocked')
