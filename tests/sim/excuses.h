@@ -34,6 +34,7 @@ enum excuse {
     EXCUSE_HANGING_TRANSACTION,
     EXCUSE_GROUP_FORGETS,
     EXCUSE_SHARE_GROUP_FORGETS,
+    EXCUSE_SHARE_STATE_LOST,
     EXCUSE_SHARE_OFFSETS_REUSED,
     EXCUSE_SEQUENCE_LOST,
     // mirrors
@@ -78,6 +79,8 @@ enum sim_subject {
     SUBJECT_STALLS, // a client has made no progress for two seconds
     SUBJECTS,
 };
+
+enum stall_count { STALL_UNCOUNTED, STALL_CHECKED, STALL_EXCUSED };
 
 struct sim_tally {
     // How many lay in the scope of each excuse, whether it was needed or not. EXCUSE_NONE: checked in full.

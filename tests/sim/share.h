@@ -56,4 +56,7 @@ struct sim_share {
     struct sim_share_exchange exchange;
 };
 
+// Health has said that the partition has no state, and a loss explains that.
+bool sim_share_state_is_lost(struct sim *s, int32_t partition);
+
 #endif

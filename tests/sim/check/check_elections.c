@@ -102,7 +102,9 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         p->replicas.leaderless_at = world_now(e->sim->world);
     if (now->leader != p->replicas.leader)
         p->replicas.led_since = world_now(e->sim->world);
+    uint32_t old_isr = p->replicas.isr;
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
+    p->starting_over &= ~(p->replicas.isr & ~old_isr);
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
               now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,
               now->replicas_count, v.loss ? ", may lose records" : "");
@@ -114,6 +116,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     if (v.by_logs)
         p->compared_ms = world_now(e->sim->world) / 1000;
     p->was_leaderless |= now->leader < 0 || v.by_logs || v.loss != DAMAGE_NONE || now->replicas_count == 1;
+    if (v.loss != DAMAGE_NONE)
+        p->doubted_at = image_offset(img) - 1;
     sim_ledger_elected(ledger, p, now->epoch, v.loss, untraceable);
 }
 

@@ -206,7 +206,7 @@ static void forget_skipped(void *state, struct sim_node *n, unsigned what)
     if (!s->mirror || !(what & CHANGED_IMAGE))
         return;
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
-        if (p.state.mode != MIRROR_MODE_COPY || !p.source || sim_ledger_lost_from(p.source) == INT64_MAX)
+        if (p.state.mode != MIRROR_MODE_COPY || !p.source || sim_ledger_lost_from(p.source, 0) == INT64_MAX)
             continue;
         log_offset end = copied_skips_of(sim_committed(s), p.copy->topic_id, p.copy->partition).end;
         while (p.copy->count > 0 && (log_offset)p.copy->count < end)

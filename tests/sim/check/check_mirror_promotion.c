@@ -66,7 +66,9 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
         sim_fail(s, SAFE, "%s-%d acknowledged a write of client %d at offset %lld, which is a copied one",
                  n->topic, n->partition, n->client, (long long)n->offset);
     struct ledger_partition *own = sim_ledger_add(sim_checks_ledger(s->checks), t, n->partition);
-    if (!copies && n->acks == -1 && gives_promises(s, mirrored) && n->offset + n->count > own->promised)
+    bool is_outdated = n->kind == NOTE_PRODUCE_ANSWER && sim_ledger_outdated_by(own, n);
+    if (!copies && !is_outdated && n->acks == -1 && gives_promises(s, mirrored) &&
+        n->offset + n->count > own->promised)
         own->promised = n->offset + n->count;
     check_forks(s->peer);
 }
@@ -74,6 +76,7 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
 // The topics of a mirror plan are t0 to t9.
 static int number_of(const char *topic)
 {
+    MUST(topic[0] == 't' && topic[1] >= '0' && topic[1] <= '9');
     return topic[1] - '0';
 }
 
@@ -87,7 +90,8 @@ static void note(void *state, const struct sim_note *n)
     if (n->kind == NOTE_PRODUCE_ANSWER && n->error == 0 && n->offset >= 0)
         acknowledged(x->sim, n);
     if (n->kind == NOTE_TXN && n->txn->kind == TXN_WRITTEN)
-        acknowledged(x->sim, &(struct sim_note){.client = n->client,
+        acknowledged(x->sim, &(struct sim_note){.kind = NOTE_TXN,
+                                                .client = n->client,
                                                 .topic = PLAN_TXN_TOPIC_NAME,
                                                 .partition = n->txn->partition,
                                                 .asked_epoch = -1,

@@ -80,6 +80,13 @@ static bool is_of_torn_transaction(struct sim *s, uint64_t value)
     return number > 0 && number <= all->count && sim_transaction_is_torn(all, &all->list[number - 1]);
 }
 
+bool sim_share_state_is_lost(struct sim *s, int32_t partition)
+{
+    return (s->stateless_shares >> partition & 1) &&
+           sim_ledger_topic_loss_during(sim_checks_ledger(s->checks), SIM_SHARE_STATE_TOPIC, 0, UINT64_MAX) &&
+           sim_excused(s, EXCUSE_SHARE_STATE_LOST);
+}
+
 static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offset offset)
 {
     struct sim *s = all->sim;
@@ -88,14 +95,17 @@ static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offs
     for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
         if (loss->from <= offset && offset < loss->to)
             return EXCUSE_SHARE_OFFSETS_REUSED;
+    if (sim_share_state_is_lost(s, partition) && !j->accepted)
+        return EXCUSE_SHARE_STATE_LOST;
     const struct delivery *first = j->last;
     while (first && first->previous)
         first = first->previous;
     if (is_of_torn_transaction(s, first ? first->value : j->value))
         return EXCUSE_TORN_TRANSACTION;
     struct sim_ledger *l = sim_checks_ledger(s->checks);
-    uint64_t from_ms = first ? first->fetch.sent_us / 1000 : 0,
-             to_ms = j->accepted ? j->accepted_us / 1000 : UINT64_MAX;
+    uint64_t committed_ms = p && offset < p->committed ? p->commits[offset].at_ms : 0;
+    uint64_t from_ms = first ? first->fetch.sent_us / 1000 : committed_ms;
+    uint64_t to_ms = j->accepted ? j->accepted_us / 1000 : UINT64_MAX;
     bool forgets = sim_ledger_topic_loss_during(l, SIM_SHARE_STATE_TOPIC, from_ms, to_ms) ||
                    (!j->accepted && sim_ledger_topic_loss_during(l, SIM_SHARE_DEAD_LETTERS, from_ms, to_ms));
     return forgets ? EXCUSE_SHARE_GROUP_FORGETS : EXCUSE_NONE;

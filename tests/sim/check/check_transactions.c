@@ -83,6 +83,14 @@ static void note_exact(void *state, const struct sim_note *n)
                  e->write, e->number, (long long)w->offset, w->partition, (long long)e->offset, e->partition);
 }
 
+static bool has_written(const struct transaction *t)
+{
+    for (int i = 0; i < SIM_TXN_WRITES_MAX; i++)
+        if (t->writes[i].stored)
+            return true;
+    return t->offset_partition >= 0;
+}
+
 // Each site counts its own. An excuse of the other site counts only if that one has some of its records.
 // What a drill has written is deleted on request.
 static void count_transactions(void *state)
@@ -94,7 +102,7 @@ static void count_transactions(void *state)
         enum excuse why = sim_transaction_excuse(all, &all->list[i], TRANSACTION_NOW);
         if (why == EXCUSE_NONE && peer && peer->list[i].was_read)
             why = sim_transaction_excuse(peer, &peer->list[i], TRANSACTION_NOW);
-        if (all->list[i].home == s && why != EXCUSE_DRILL)
+        if (all->list[i].home == s && has_written(&all->list[i]) && why != EXCUSE_DRILL)
             sim_count(s, SUBJECT_TRANSACTIONS, why, 1);
     }
 }

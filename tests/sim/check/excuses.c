@@ -28,8 +28,9 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "only-disk-rots",
             .cause = "a read of an only replica's file returns wrong bytes",
-            .scope = "records from that segment on, if a node or the reader reports the damage",
-            .ends = "with the last wrong read, or the last report of its damage",
+            .scope =
+                "its records from that segment on if the damage is reported, and what is read of that log",
+            .ends = "for records, with the last wrong read or report; for reads, with a new disk",
             .row = "No replica has a",
             .is_loss = true,
         },
@@ -77,6 +78,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .scope = "the cutoff file of that cut",
             .ends = "when the disk has room",
             .row = "Files that were set aside",
+            .is_loss = true,
         },
     [EXCUSE_FLIPPED_EPOCH] =
         {
@@ -152,9 +154,18 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "share-group-forgets",
             .cause = "committed records of __share_group_state or of the dead letters are lost",
-            .scope = "records that were delivered before the loss, unless accepted before the first of those",
+            .scope = "records from before the loss, unless they were accepted before the first of those",
             .ends = "with the loss",
             .row = "Records of `__share_group_state`",
+            .is_loss = true,
+        },
+    [EXCUSE_SHARE_STATE_LOST] =
+        {
+            .name = "share-state-lost",
+            .cause = "a loss in __share_group_state takes all that it has of a partition, and health says so",
+            .scope = "that the records of that partition stay unfinished",
+            .ends = "with a reset of its offsets, which the simulated operator leaves undone",
+            .row = "All that `__share_group_state` has",
             .is_loss = true,
         },
     [EXCUSE_SHARE_OFFSETS_REUSED] =
@@ -189,6 +200,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .scope = "the same, except what was acknowledged before the promotion was asked for",
             .ends = "with the failback's cut",
             .row = "A promotion [without a fence]",
+            .is_loss = true,
         },
     [EXCUSE_DRILL] =
         {
@@ -222,6 +234,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .scope = "the files of that tail",
             .ends = "with that tail",
             .row = "The disks that hold a tail",
+            .is_loss = true,
         },
     [EXCUSE_RETRY_ACROSS_SWITCH] =
         {
@@ -270,7 +283,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "false-alarm",
             .cause = "a broker cannot prove that its logs are whole",
             .scope = "its warning, and the listing of its partitions that had no other leader",
-            .ends = "with its next undisturbed start; after a failed call, with a clean stop",
+            .ends = "the warning: with its next undisturbed start; the listing: when it is confirmed",
             .row = "A broker cannot prove",
         },
     [EXCUSE_FALSE_ADOPTION] =
@@ -318,8 +331,9 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_FENCED_EARLY] =
         {
             .name = "fenced-early",
-            .cause = "a clock was changed, or a request for a new epoch is repeated at transaction.version 0",
-            .scope = "that a transactional producer is fenced before its timeout",
+            .cause =
+                "a clock is set or ahead, or a request for a new epoch is repeated at transaction.version 0",
+            .scope = "that a producer is fenced in a transaction which that clock makes look too old",
             .ends = "with its new epoch",
             .row = "A coordinator's clock jumps",
         },

@@ -86,7 +86,8 @@ static struct ledger_partition *get(struct sim_ledger *l, const struct sim_note 
     p->topic_id = n->topic_id;
     p->partition = n->partition;
     p->final_start = p->final_end = -1;
-    p->rots_from = INT64_MAX;
+    p->rots_from = p->rotted_from = INT64_MAX;
+    p->made_ms = ledger__now_ms(l);
     (void)snprintf(p->topic, sizeof p->topic, "%s", n->topic ? n->topic : "");
     hmap_init(&p->sent, HMAP_U64);
     if (l->count == l->cap) {

@@ -76,10 +76,12 @@ struct ledger_partition {
     log_offset surely_deleted; // and below this they were
     uint64_t deleted_ms;       // when that was answered
     uint64_t compared_ms;      // when no replica was sure to be whole, and the logs decided an election
-    mono_us served_us;    // since when its broker knows it: first record acknowledged or read; 0: not yet
-    uint64_t told_ms;     // when a warning or an error told of it, or of a directory, last; 0: never
-    uint64_t damaged_ms;  // when a replica last had a damaged segment; 0: never
-    log_offset rots_from; // the first segment of which a read has returned wrong bytes; INT64_MAX: none
+    mono_us served_us;      // since when its broker knows it: first record acknowledged or read; 0: not yet
+    uint64_t told_ms;       // when a warning or an error told of it, or of a directory, last; 0: never
+    uint64_t damaged_ms;    // when a replica last had a damaged segment; 0: never
+    log_offset rots_from;   // the first segment of which this disk has returned wrong bytes; INT64_MAX: none
+    log_offset rotted_from; // the same of any disk, since an earlier one may come back
+    uint64_t made_ms;       // when it was first seen
 
     struct ledger_commit *commits; // by offset
     size_t commits_cap;
@@ -93,8 +95,9 @@ struct ledger_partition {
     uint64_t untraceable_ms; // the same for those that went with an untraceable loss
     uint64_t listed_ms;      // when health last said that it may have lost records; 0: never
     log_offset
-        doubted_at; // end of the metadata log when a broker of it could last not prove its logs; 0: confirmed
-    bool was_leaderless; // it has had to wait for a replica, or to take a damaged one
+        doubted_at; // end of the metadata log when a broker last could not prove its logs; 0: confirmed
+    uint32_t starting_over; // followers, as bits by id, that have emptied their log and not rejoined the ISR
+    bool was_leaderless;    // it has had to wait for a replica, or to take a damaged one
 
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing
     unsigned unclean_asks;             // requests for an unclean election that are under way
@@ -153,7 +156,8 @@ const struct ledger_loss *sim_ledger_loss_during(const struct ledger_partition *
                                                  uint64_t to_ms);
 const struct ledger_loss *sim_ledger_topic_loss_during(struct sim_ledger *l, const char *topic,
                                                        uint64_t from_ms, uint64_t to_ms);
-log_offset sim_ledger_lost_from(const struct ledger_partition *p); // the lowest offset ever; INT64_MAX: none
+// The lowest offset that it has lost at that time or later; INT64_MAX: none.
+log_offset sim_ledger_lost_from(const struct ledger_partition *p, uint64_t since_ms);
 // A deposed leader may still answer from the history that a loss or a cut has ended; that proves nothing.
 const struct ledger_loss *sim_ledger_outdated_by(const struct ledger_partition *p, const struct sim_note *n);
 

@@ -61,6 +61,7 @@ static void lose_end(struct sim_ledger *l, struct ledger_partition *p, const str
     loss.from = sim_ledger_first_lacking(l, p, n);
     (void)add_loss(l, p, loss);
     p->committed = loss.from;
+    p->promised = p->promised < loss.from ? p->promised : loss.from;
     if (loss.untraceable || loss.epoch > 0) // as in Kafka, a power loss may undo a truncation
         forget_epochs(p, loss.from);
 }
@@ -129,11 +130,11 @@ const struct ledger_loss *sim_ledger_topic_loss_during(struct sim_ledger *l, con
     return loss;
 }
 
-log_offset sim_ledger_lost_from(const struct ledger_partition *p)
+log_offset sim_ledger_lost_from(const struct ledger_partition *p, uint64_t since_ms)
 {
     log_offset from = INT64_MAX;
     for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
-        if (ledger_loss_took_records(loss) && loss->from < from)
+        if (ledger_loss_took_records(loss) && loss->until_ms >= since_ms && loss->from < from)
             from = loss->from;
     return from;
 }
@@ -232,6 +233,7 @@ static void lose_disk(struct sim_ledger *l, struct ledger_partition *p, const st
     if (!plan_is_replicated(l->sim->plan)) {
         lose_end(l, p, n->node,
                  (struct ledger_loss){.why = EXCUSE_ONLY_DISK_LOST, .untraceable = untraceable});
+        p->rots_from = n->cause == CAUSE_WIPED ? INT64_MAX : p->rotted_from;
         return;
     }
     if (n->cause == CAUSE_RESTORED)
@@ -263,6 +265,7 @@ static void read_wrong(struct sim_ledger *l, const struct sim_note *n)
             continue;
         log_offset from = strstr(name, ".snapshot") ? 0 : strtoll(name, NULL, 10);
         p->rots_from = from < p->rots_from ? from : p->rots_from;
+        p->rotted_from = from < p->rotted_from ? from : p->rotted_from;
         rot(l, p, from);
     }
 }
@@ -298,6 +301,8 @@ static void told(struct sim_ledger *l, const struct sim_note *n)
         bool named = sim_ledger_is_named(p, n->text);
         if (named && strstr(n->text, "log is missing"))
             replica_set_report_missing(&p->replicas, n->node->id);
+        if (named && strstr(n->text, "copying the log again"))
+            p->starting_over |= 1U << n->node->id;
         if (!may_hold(l, p, n->node))
             continue;
         if (ledger_has_rotted(p) && ((named && cuts) || lacks_directory))

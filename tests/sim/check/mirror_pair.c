@@ -44,9 +44,11 @@ bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, str
     return out->topic && fill(out, index);
 }
 
+// What one of them had lost before the other was made cannot have been copied.
 log_offset mirror_pair_lost_from(const struct mirror_pair *p)
 {
-    log_offset copy = sim_ledger_lost_from(p->copy), source = sim_ledger_lost_from(p->source);
+    log_offset copy = sim_ledger_lost_from(p->copy, p->source ? p->source->made_ms : 0);
+    log_offset source = sim_ledger_lost_from(p->source, p->copy->made_ms);
     return copy < source ? copy : source;
 }
 

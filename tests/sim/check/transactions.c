@@ -178,7 +178,7 @@ static void settle_those_before(struct sim_transactions *all, const struct trans
             const struct ledger_partition *p = sim_transactions_partition(t->home, i);
             // A loss or a cut may have taken the marker since.
             for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
-                p = loss->until_ms >= t->begun_ms ? NULL : p;
+                p = loss->from < loss->to && loss->until_ms >= t->begun_ms ? NULL : p;
             t->ends[i] = p ? p->committed : INT64_MAX;
         }
     }

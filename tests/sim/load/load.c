@@ -75,9 +75,8 @@ void client_tries(struct client *c, struct effort *e, const char *what, const ch
                                       .topic = topic,
                                       .partition = partition,
                                       .asked_us = e->since_us,
-                                      .begins = !e->is_stall,
+                                      .counted = &e->counted,
                                       .explained = &explained});
-    e->is_stall = !explained;
     if (explained)
         e->since_us = now;
 }

@@ -70,7 +70,7 @@ extern const struct client_type producer_type, consumer_type, operator_type, gho
 // Something that a client tries to get done. Zero it whenever the client makes progress with it.
 struct effort {
     mono_us since_us, last_us; // of the tries without progress
-    bool is_stall;             // they have lasted long enough to be noted
+    enum stall_count counted;
 };
 // The client is still at it. The effort begins anew after a pause, and whenever health names its cause.
 // `topic` may be NULL.

@@ -25,10 +25,11 @@ enum phase { PRODUCING, READING_LOG, WAITING_FOR_LAG, READING_LETTERS, FINISHED 
 struct dispatcher {
     struct share_client link;
     enum phase phase;
-    uint32_t records;   // produced so far
-    uint64_t create_ms; // when it next tries to create the dead-letter topic
-    int32_t partition;  // being read
-    log_offset offset;  // of the next fetch
+    uint32_t records;                            // produced so far
+    uint64_t create_ms;                          // when it next tries to create the dead-letter topic
+    int32_t partition;                           // being read
+    log_offset offset;                           // of the next fetch
+    struct effort starting[PLAN_TXN_PARTITIONS]; // while the group has no start offset there
 };
 
 static struct sim *sim_of(const struct dispatcher *d)
@@ -216,7 +217,11 @@ static void on_lag(void *state, const void *answer)
     for (int32_t i = 0; i < a->groups[0].topics[0].partitions_count; i++) {
         const struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_partition
             *p = &a->groups[0].topics[0].partitions[i];
-        finished += p->error_code == KE_NONE && p->lag == 0;
+        if (p->start_offset < 0)
+            client_tries(d->link.client, &d->starting[p->partition_index], "see its share group start on",
+                         PLAN_TXN_TOPIC_NAME, p->partition_index);
+        bool is_stateless = p->start_offset < 0 && (sim_of(d)->stateless_shares >> p->partition_index & 1);
+        finished += p->error_code == KE_NONE && (p->lag == 0 || is_stateless);
         sim_trace(sim_of(d), d->link.client->wire.client_id,
                   "share partition %d starts at %lld, lag %lld, error %d", p->partition_index,
                   (long long)p->start_offset, (long long)p->lag, p->error_code);

@@ -162,15 +162,28 @@ static bool may_be_fenced(struct txn_producer *p)
     return (!outlives_timeout(p) && (may_have_timed_out(p) || may_be_discarded(p))) || may_be_replaced(p);
 }
 
+// One coordinator may have taken the time of a transaction's beginning, and another its age.
+static uint64_t spread_of_clocks_ms(const struct sim *s)
+{
+    time_ms earliest = INT64_MAX, latest = 0;
+    for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++) {
+        time_ms now = world_host_wall(sim_cluster_node(s->cluster, i)->host);
+        earliest = now < earliest ? now : earliest;
+        latest = now > latest ? now : latest;
+    }
+    return (uint64_t)(latest - earliest);
+}
+
 static bool may_be_fenced_early(const struct txn_producer *p)
 {
     const struct sim *s = p->link.client->load->sim;
     // At level 0 the records have no room to tell the next coordinator who asked for an epoch.
     if (p->step == BUMP)
         return p->bumps_sent > 1 && s->plan->transaction_version == 0;
-    bool clocks_differ =
-        s->counts[PLAN_CLOCK_JUMP] + s->counts[PLAN_CLOCK_DRIFT] + s->counts[PLAN_CLOCK_WRONG] > 0;
-    return clocks_differ && p->step != INIT && !outlives_timeout(p);
+    uint64_t age_ms = client_now_ms(p->link.client) - p->begun_ms;
+    bool looks_old = (s->clock_set_ms > 0 && s->clock_set_ms >= p->begun_ms) ||
+                     age_ms + spread_of_clocks_ms(s) >= TIMEOUT_MS_MIN;
+    return looks_old && p->step != INIT && !outlives_timeout(p);
 }
 
 static void note_refusal(struct txn_producer *p, int error)

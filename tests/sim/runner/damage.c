@@ -468,6 +468,7 @@ void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_no
         spoil_block(r, &d, pos - pos % BLOCK_BYTES);
     else
         (void)vfs_faulty_corrupt(disk, d.path, pos, 1);
+    run_node_of(r, n)->journal_hit = true;
     run_node_of(r, n)->journal_unreported |= disk_journal_is_broken(disk, root);
     for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
         struct ledger_partition *p = sim_ledger_at(ledger, i);

@@ -111,10 +111,16 @@ static void fail_syncs(struct vfs_faulty *disk, const struct plan_event *e, uint
         vfs_faulty_fail(disk, VFS_CALL_WRITE_BACK, nth, ERR_IO, e->b % 2 != 0, false);
 }
 
+static void set_clock(struct run *r, struct sim_node *n, int64_t by_ms)
+{
+    world_clock_jump(n->host, by_ms);
+    r->sim.clock_set_ms = world_now(r->sim.world) / 1000;
+}
+
 static void set_clock_right(struct run *r)
 {
     if (r->wrong_clock)
-        world_clock_jump(r->wrong_clock->host, -r->wrong_clock_ms);
+        set_clock(r, r->wrong_clock, -r->wrong_clock_ms);
     r->wrong_clock = NULL;
 }
 
@@ -313,13 +319,13 @@ static void clock_fault(struct run *r, const struct plan_event *e, struct sim_no
 {
     if (e->kind == PLAN_CLOCK_JUMP) {
         run_node_of(r, n)->jumped_ms += e->a;
-        world_clock_jump(n->host, e->a);
+        set_clock(r, n, e->a);
         return;
     }
     if (e->kind == PLAN_CLOCK_WRONG) {
         r->wrong_clock = r->bad_clock = n;
         r->wrong_clock_ms = e->a * 24 * 3600 * 1000;
-        world_clock_jump(n->host, r->wrong_clock_ms);
+        set_clock(r, n, r->wrong_clock_ms);
     } else {
         world_clock_drift(n->host, (int32_t)e->a);
     }

@@ -62,6 +62,7 @@ struct run_node {
     bool disturbed;             // a fault of this life may keep it from proving that its logs are whole
     bool was_disturbed;         // the same of an earlier life, since it last served
     bool has_failed;            // a log directory has, since its last clean stop
+    bool journal_hit;           // a fault has changed its journal
     bool journal_unreported;    // it has a damaged journal, and has not said so
     uint64_t stop_down_ms;      // how long after an orderly stop
     int64_t jumped_ms;          // sum of its clock jumps
@@ -136,7 +137,6 @@ struct run {
     uint64_t begin_ms;          // time of the world when the plan begins: disks are formatted
     bool over;                  // callbacks that are still due do nothing
 
-    bool started_over;       // a follower has emptied its log, which it notes as a loss until it is refilled
     char cut_logs[4096];     // " log=NAME " of those whose end a recovery has cut off
     struct sim_node *victim; // see promises.c; NULL: none yet
     struct run_hanging hanging[PLAN_TXN_PARTITIONS + 1]; // the last one is of the offsets topic

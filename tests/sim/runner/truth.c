@@ -9,8 +9,10 @@
 #include "core/server/health/node_problems.h"
 #include "storage/log/log_damage.h"
 #include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/runner.h"
+#include "tests/sim/share.h"
 #include "tests/sim/world/world_priv.h"
 
 #define STUCK_US 20000000 // a client's timeout, the grace time of an outage, and one period of a watch
@@ -38,6 +40,19 @@ static bool stops_clients(const struct finding *f)
     }
 }
 
+static void note_stateless_shares(struct run *r, const struct finding *f)
+{
+    for (int32_t i = 0; i < PLAN_TXN_PARTITIONS; i++) {
+        const struct ledger_partition *p = sim_transactions_partition(&r->sim, i);
+        if (!p || !sim_ledger_is_named(p, f->detail))
+            continue;
+        r->sim.stateless_shares |= 1U << i;
+        if (!sim_share_state_is_lost(&r->sim, i))
+            sim_fail(&r->sim, "share-group-delivers", "%s has no state, and no fault has cost a record of it",
+                     f->detail);
+    }
+}
+
 // A problem that names all its partitions stops only their clients, and one of a broker only those of its
 // partitions. Groups and transactions depend on any broker and on the internal topics.
 static void look_for_causes(struct run *r)
@@ -53,10 +68,14 @@ static void look_for_causes(struct run *r)
     for (const struct finding *f = list.first; f; f = f->next) {
         if (!stops_clients(f))
             continue;
-        if (f->subject.node > 0 && sim_broker(&r->sim, f->subject.node)->roles == SIM_BROKER)
+        const struct sim_node *node = f->subject.node > 0 ? sim_broker(&r->sim, f->subject.node) : NULL;
+        bool names_all = f->subject.topic.len > 0 && f->count <= PROBLEM_DETAILS_MAX;
+        if (!names_all && node && node->roles == SIM_BROKER)
             r->stopped_nodes |= 1ULL << f->subject.node;
         else
-            r->stops_all |= f->subject.topic.len == 0 || f->count > PROBLEM_DETAILS_MAX;
+            r->stops_all |= !names_all;
+        if (f->type == &problem_types[PROBLEM_SHARE_STATE_MISSING])
+            note_stateless_shares(r, f);
         r->stops_coordinators |= f->type == &problem_types[PROBLEM_MIRROR_WRITABLE_NOWHERE] &&
                                  strstr(f->detail, PLAN_TXN_TOPIC_NAME);
         stopped = arena_printf(&arena, "%s, %s", stopped, f->detail);
@@ -134,6 +153,18 @@ static bool needs_a_copy(struct run *r, const struct sim_note *n)
     return false;
 }
 
+// A stall counts once, and as excused if it ever was.
+static void count_stall(struct sim *s, enum stall_count *counted, bool is_excused)
+{
+    enum stall_count now = is_excused ? STALL_EXCUSED : STALL_CHECKED;
+    if (now <= *counted)
+        return;
+    if (*counted == STALL_CHECKED)
+        sim_count(s, SUBJECT_STALLS, EXCUSE_NONE, -1);
+    sim_count(s, SUBJECT_STALLS, is_excused ? EXCUSE_WIDER_PROBLEM : EXCUSE_NONE, 1);
+    *counted = now;
+}
+
 void run_truth_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world);
@@ -146,13 +177,10 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     bool has_library =
         n->client >= 0 && (uint32_t)n->client < p->clients_count && p->clients[n->client].library;
     mono_us timeout_us = has_library ? plan_request_timeout_ms(p->clients[n->client].library) * 1000ULL : 0;
-    sim_count(&r->sim, SUBJECT_STALLS, EXCUSE_NONE, n->begins);
-    *n->explained = (n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n);
-    if (!*n->explained && depends_on_a_problem(r, n)) {
-        sim_count(&r->sim, SUBJECT_STALLS, EXCUSE_NONE, -1);
-        sim_count(&r->sim, SUBJECT_STALLS, EXCUSE_WIDER_PROBLEM, 1);
-        *n->explained = true;
-    }
+    bool is_named = (n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n);
+    bool is_excused = !is_named && depends_on_a_problem(r, n) && sim_excused(&r->sim, EXCUSE_WIDER_PROBLEM);
+    count_stall(&r->sim, n->counted, is_excused);
+    *n->explained = is_named || is_excused;
     if (*n->explained || now < n->asked_us + timeout_us + STUCK_US || may_hang_unlisted(r, n))
         return;
     char partition[48] = "";
@@ -211,23 +239,40 @@ static void note_confirmed(struct run *r, const struct sim_admin *a)
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         struct ledger_partition *p = sim_ledger_at(l, i);
-        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->doubted_at <= a->offset)
+        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->doubted_at <= a->offset) {
             p->was_leaderless = false;
+            p->doubted_at = 0;
+        }
     }
+}
+
+// A follower that has emptied its log takes that for a loss until it has copied it again.
+static bool is_starting_over(struct run *r, const struct sim_note *n)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    for (size_t i = 0; i < sim_ledger_count(l); i++)
+        if ((sim_ledger_at(l, i)->starting_over >> n->node->id & 1) &&
+            sim_ledger_is_named(sim_ledger_at(l, i), n->text))
+            return true;
+    return false;
+}
+
+static bool may_have_damaged_journal(struct run *r, const struct sim_node *n)
+{
+    return run_node_of(r, n)->journal_hit || run_node_of(r, n)->rotted;
 }
 
 static void note_logged(struct run *r, const struct sim_note *n)
 {
-    r->started_over |= strstr(n->text, "copying the log again") != NULL;
     bool doubts = strstr(n->text, "the last stop may have lost records") ||
-                  (strstr(n->text, "log is shorter than it was") && !r->started_over);
+                  (strstr(n->text, "log is shorter than it was") && !is_starting_over(r, n));
     const char *cut = strstr(n->text, "log: truncated") ? strstr(n->text, " log=") : NULL;
     size_t len = strlen(r->cut_logs);
     if (cut)
         (void)snprintf(r->cut_logs + len, sizeof r->cut_logs - len, "%.*s ", (int)strcspn(cut + 1, " ") + 1,
                        cut);
     if (strstr(n->text, "the journal cannot be read whole")) {
-        if (r->sim.counts[PLAN_DAMAGE] + r->sim.counts[PLAN_READ_ROT] == 0)
+        if (!may_have_damaged_journal(r, n->node))
             sim_fail(&r->sim, "crash-is-no-loss", "no file was damaged, and n%u says: %s", n->node->index,
                      n->text);
         run_node_of(r, n->node)->journal_unreported = false;
@@ -265,14 +310,14 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p)
 {
     char name[64];
     (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
-    if (sim_ledger_lost_from(p) != INT64_MAX ||
+    if (sim_ledger_lost_from(p, 0) != INT64_MAX ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
         return true;
     bool could_prove =
         r->sim.plan->proves && sim_topic_syncs(&r->sim, p->topic) && !strstr(r->cut_logs, name);
     bool had_other_leader = plan_is_replicated(r->sim.plan) && !p->was_leaderless && p->damaged_ms == 0 &&
                             !sim_topic_is_restored(p->topic);
-    bool is_doubted = p->doubted_at > 0 || p->losses || r->recovery;
+    bool is_doubted = p->doubted_at > 0 || r->recovery;
     return is_doubted && !could_prove && !had_other_leader && sim_excused(&r->sim, EXCUSE_FALSE_ALARM);
 }
 
@@ -409,7 +454,9 @@ static bool must_go(struct run *r, const struct finding *f)
     case PROBLEM_TRANSACTION_BLOCKING:
         return !has_stopped_copy(r);
     case PROBLEM_JOURNAL_DAMAGED: // it takes a restart
-        return r->sim.counts[PLAN_DAMAGE] + r->sim.counts[PLAN_READ_ROT] == 0;
+        return !may_have_damaged_journal(r, sim_broker(&r->sim, f->subject.node));
+    case PROBLEM_SHARE_STATE_MISSING:
+        return !sim_share_state_is_lost(&r->sim, f->subject.partition);
     default:
         return true;
     }
