@@ -48,12 +48,19 @@ static bool is_intact(const struct vfs_faulty *disk, const struct pick *p, size_
     return batch_check_crc(batch.data, NULL) == 0 && !vfs_faulty_is_misdirected(disk, p->path, pos);
 }
 
+// A batch's length is trusted only if it leads to another batch or to the end.
+static size_t next_to_search(struct slice file, size_t pos)
+{
+    size_t next = pos + batch_at(file, pos).len;
+    return next > pos && (next == file.len || !slice_is_null(batch_at(file, next))) ? next : pos + 1;
+}
+
 struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log_offset offset,
                              struct disk_log_cursor *cursor)
 {
     struct pick p = {.base = -1, .offset = offset};
     struct slice file = pick_segment(disk, dir, false, &p);
-    for (size_t pos = 0; pos < file.len; pos++) {
+    for (size_t pos = 0; pos < file.len; pos = next_to_search(file, pos)) {
         struct slice b = batch_at(file, pos);
         if (!slice_is_null(b) && batch_base_offset(b.data) <= offset && batch_last_offset(b.data) >= offset &&
             is_intact(disk, &p, pos, b)) {

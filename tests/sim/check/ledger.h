@@ -134,7 +134,7 @@ void sim_ledger_count_records(struct sim_ledger *l, const struct ledger_partitio
 bool sim_ledger_is_named(const struct ledger_partition *p, const char *text);
 
 // ---- losses. Those that ask take NULL for a partition without any ----
-// The first committed offset that the node's disk lacks, or the end of all.
+// The first offset that the node's disk lacks, or has in another epoch than it was committed in.
 log_offset sim_ledger_first_lacking(struct sim_ledger *l, const struct ledger_partition *p,
                                     const struct sim_node *n);
 void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,

@@ -23,8 +23,7 @@ log_offset sim_ledger_first_lacking(struct sim_ledger *l, const struct ledger_pa
     struct remote_head head;
     (void)tier_head_of(committed_image(l), p->topic_id, p->partition, &head);
 
-    log_offset end = disk_log_agrees_until(n, p, head.end, sim_topic_is_compacted(l->sim, p->topic));
-    return end < p->committed ? end : p->committed;
+    return disk_log_agrees_until(n, p, head.end, sim_topic_is_compacted(l->sim, p->topic));
 }
 
 static struct ledger_loss *add_loss(struct sim_ledger *l, struct ledger_partition *p, struct ledger_loss loss)
@@ -58,7 +57,8 @@ static void lose_end(struct sim_ledger *l, struct ledger_partition *p, const str
 {
     if (!sim_excuse_is_allowed(l->sim, loss.why))
         return;
-    loss.from = sim_ledger_first_lacking(l, p, n);
+    log_offset lacks = sim_ledger_first_lacking(l, p, n);
+    loss.from = lacks < p->committed ? lacks : p->committed;
     (void)add_loss(l, p, loss);
     p->committed = loss.from;
     p->promised = p->promised < loss.from ? p->promised : loss.from;
