@@ -8,6 +8,7 @@
 #include "core/controller/losses.h"
 #include "core/server/health/node_problems.h"
 #include "storage/log/log_damage.h"
+#include "storage/log/log_synced.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/replica.h"
@@ -18,6 +19,7 @@
 #define STUCK_US 20000000 // a client's timeout, the grace time of an outage, and one period of a watch
 #define ASK_US 250000     // between two looks at health while a client waits
 #define LIST_BYTES 1024
+#define FIRST_PROMISE_MS (2 * LOG_SYNCED_EVERY_MS) // for a broker to hear of a new log, and to sync its note
 
 // A broker that is down or a replica that lags stops nobody by itself.
 static bool stops_clients(const struct finding *f)
@@ -212,10 +214,16 @@ static void doubt_partitions(struct run *r, const struct sim_node *n)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     const struct image *image = sim_committed(&r->sim);
-    for (const struct image_topic *t = image_topic_next(image, NULL); t; t = image_topic_next(image, t))
-        for (partition_id i = 0; i < topic_partition_count(t); i++)
-            if (partition_has_replica(topic_partition(t, i), n->id))
-                sim_ledger_add(l, t, i)->doubted_at = image_offset(image) + 1;
+    for (const struct image_topic *t = image_topic_next(image, NULL); t; t = image_topic_next(image, t)) {
+        for (partition_id i = 0; i < topic_partition_count(t); i++) {
+            if (!partition_has_replica(topic_partition(t, i), n->id))
+                continue;
+            struct ledger_partition *p = sim_ledger_add(l, t, i);
+            p->doubted_at = image_offset(image) + 1;
+            if (p->doubted_ms == 0)
+                p->doubted_ms = world_now(r->sim.world) / 1000;
+        }
+    }
 }
 
 static void note_node(struct run *r, const struct sim_note *n)
@@ -242,6 +250,7 @@ static void note_confirmed(struct run *r, const struct sim_admin *a)
         if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->doubted_at <= a->offset) {
             p->was_leaderless = false;
             p->doubted_at = 0;
+            p->doubted_ms = 0;
         }
     }
 }
@@ -313,8 +322,9 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p)
     if (sim_ledger_lost_from(p, 0) != INT64_MAX ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
         return true;
-    bool could_prove =
-        r->sim.plan->proves && sim_topic_syncs(&r->sim, p->topic) && !strstr(r->cut_logs, name);
+    bool was_too_new = p->doubted_ms > 0 && p->doubted_ms < p->made_ms + FIRST_PROMISE_MS;
+    bool could_prove = r->sim.plan->proves && !was_too_new && sim_topic_syncs(&r->sim, p->topic) &&
+                       !strstr(r->cut_logs, name);
     bool had_other_leader = plan_is_replicated(r->sim.plan) && !p->was_leaderless && p->damaged_ms == 0 &&
                             !sim_topic_is_restored(p->topic);
     bool is_doubted = p->doubted_at > 0 || r->recovery;
