@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include "core/base/mem.h"
+#include "core/config/check.h"
 #include "core/config/topic_config.h"
 #include "core/controller/restores.h"
 #include "core/metadata/image.h"
@@ -49,6 +50,26 @@ static bool follows_source_start(const struct image *image, struct slice name)
            mirror_find(image, origin.mirror, &m) && !m.keep;
 }
 
+bool topic_has_own_sync(const struct image *image, struct slice topic)
+{
+    struct slice text = image_config_value(image, CONFIG_RESOURCE_TOPIC, topic, SLICE_LIT("flush.messages"));
+    int64_t messages;
+    return text.len > 0 && config_read_long(text, &messages) && messages == 1;
+}
+
+static int is_of_synced_topic(const struct image_config *c, void *image)
+{
+    return c->type == CONFIG_RESOURCE_TOPIC && topic_has_own_sync(*(const struct image **)image, c->name);
+}
+
+// If a power cut left a partition ahead of the coordinator, that would give a producer's epoch out again. The
+// next transaction's records would then pass for retries, and its marker would commit the unfinished one.
+static bool must_keep_up_with_synced_topics(const struct image *image, struct slice topic)
+{
+    return slice_equal_str(topic, TOPIC_TRANSACTION_STATE) &&
+           image_config_each(image, is_of_synced_topic, (void *)&image) != 0;
+}
+
 struct topic_rules *topic_rules_make(const struct image *image, const struct broker_settings *s,
                                      struct slice topic)
 {
@@ -64,7 +85,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     log.index_interval_bytes = c.index_interval_bytes;
     log.retention_bytes = c.retention_bytes;
     log.retention_ms = c.retention_ms;
-    log.flush_messages = c.flush_messages;
+    log.flush_messages = must_keep_up_with_synced_topics(image, topic) ? 1 : c.flush_messages;
     log.flush_ms = c.flush_ms;
     log.file_delete_delay_ms = c.file_delete_delay_ms;
     log.producer_expiration_ms = config_resolve_long(&chain, CONFIG_KIND_BROKER, "producer.id.expiration.ms");

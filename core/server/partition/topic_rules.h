@@ -31,4 +31,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
 struct topic_rules *topic_rules_ref(struct topic_rules *r);
 void topic_rules_unref(struct topic_rules *r); // NULL allowed; any thread
 
+// Whether flush.messages=1 is set on the topic. While any has that, __transaction_state has it too.
+bool topic_has_own_sync(const struct image *image, struct slice topic);
+
 #endif

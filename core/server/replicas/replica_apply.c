@@ -12,6 +12,7 @@
 #include "core/metadata/min_isr.h"
 #include "core/metadata/producer_range.h"
 #include "core/metadata/tier_heads.h"
+#include "core/metadata/topic_name.h"
 #include "core/recovery/generation.h"
 #include "core/server/replicas/partition_cache.h"
 #include "core/server/partition/partition_give_up.h"
@@ -344,14 +345,22 @@ static void set_topic_rules(struct applying *a, const struct image_topic *topic)
     }
 }
 
+static bool changes_own_sync(const struct applying *a, const struct delta_config *c)
+{
+    return c->type == CONFIG_RESOURCE_TOPIC &&
+           topic_has_own_sync(a->image, c->name) !=
+               (a->delta->from != NULL && topic_has_own_sync(a->delta->from, c->name));
+}
+
 static void apply_configs(struct applying *a)
 {
-    bool all = false;
+    bool all = false, syncs_changed = false;
     for (int64_t i = 0; i < a->delta->configs_count; i++) {
         const struct delta_config *c = &a->delta->configs[i];
         struct uuid id;
         partition_id index;
         bool of_mirror = mirror_section_parse(c->type, c->name, &id, &index);
+        syncs_changed |= changes_own_sync(a, c);
         if (c->type == CONFIG_RESOURCE_BROKER || (of_mirror && uuid_is_zero(id))) {
             all = true; // the default of every topic may have changed
         } else if (of_mirror && index < 0 && image_topic(a->image, id) != NULL) {
@@ -363,11 +372,14 @@ static void apply_configs(struct applying *a)
             }
         }
     }
+    const struct image_topic *transactions = image_topic_named(a->image, SLICE_LIT(TOPIC_TRANSACTION_STATE));
     if (all) {
         for (const struct image_topic *t = image_topic_next(a->image, NULL); t != NULL;
              t = image_topic_next(a->image, t)) {
             set_topic_rules(a, t);
         }
+    } else if (syncs_changed && transactions != NULL) {
+        set_topic_rules(a, transactions);
     }
 }
 

@@ -16,6 +16,7 @@ import pytest
 import quorum
 import releases
 import replicated
+import txn_wire
 import wire
 from test_hung_node import hung, library  # noqa: F401
 from test_losses import health, losses, wait_for_promises
@@ -119,6 +120,32 @@ def test_a_power_cut_of_all_nodes_loses_no_record_offset_or_transaction(cluster,
         consumer = group_of(brokers)
         assert [p.offset for p in consumer.committed([confluent_kafka.TopicPartition('t', i) for i in (0, 1)], 60)] == [last, last]
         consumer.close()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('synced_first', [True, False])
+def test_the_state_of_transactions_is_synced_for_a_single_synced_topic(cluster, disk, synced_first):
+    node = cluster.add(1, extra={**SMALL, 'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
+                                 'transaction.state.log.min.isr': 1})
+    node.data = f'{disk.path}/data'
+    node.format(cluster.cluster_id, '--standalone')
+    brokers = replicated.Brokers([node.start()])
+    brokers.create_topic('t', [[1]], {'flush.messages': 1} if synced_first else {})
+
+    def write(value):
+        producer = txn_wire.Producer([node], 'x')
+        assert producer.send('t', value) == wire.NONE
+        return producer
+
+    assert write('first').end() == wire.NONE
+    kraft.admin(node.address, 'configs', 'alter', '--topic', 't', '--set', 'flush.messages=1')
+    subprocess.run(['sync', '-f', disk.path], check=True)
+    write('unfinished')
+    cut_power(disk, node)
+    node.start()
+    assert write('second').end() == wire.NONE
+    kraft.wait_for('the marker', lambda: len(values(brokers, 't')) > 1)
+    assert values(brokers, 't') == [b'first', b'second']
 
 
 def single(cluster, data=None, **options):
