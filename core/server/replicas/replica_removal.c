@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Removes the files of deleted segments and partitions once their delay is over.
+// Removes the files of deleted segments and partitions once their delay is over, or their disk is full.
 #include "core/base/mem.h"
 #include "core/server/replicas/replica_internal.h"
 
@@ -81,6 +81,26 @@ static void remove_cb(void *data, unsigned thread)
     }
 }
 
+static bool lies_in(const struct doomed *d, const struct log_dir *dir)
+{
+    if (d->dir != NULL) {
+        return d->dir == dir;
+    }
+    size_t len = strlen(log_dir_path(dir));
+    return strncmp(d->files.dir_path, log_dir_path(dir), len) == 0 && d->files.dir_path[len] == '/';
+}
+
+static bool is_on_full_disk(struct replica_manager *m, const struct doomed *d)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        const struct log_dir *dir = m->dirs[i].dir;
+        if (dir != NULL && log_dir_is_full(dir) && lies_in(d, dir)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void replica_removal_run(struct replica_manager *m)
 {
     mono_us now = node_clock(m->env->node);
@@ -89,7 +109,7 @@ void replica_removal_run(struct replica_manager *m)
     mutex_lock(&m->lock);
     for (struct doomed **at = &m->doomed; *at != NULL;) {
         struct doomed *d = *at;
-        if (d->due > now) {
+        if (d->due > now && !is_on_full_disk(m, d)) {
             at = &d->next;
         } else {
             *at = d->next;

@@ -143,6 +143,17 @@ def test_a_full_disk_refuses_produce_and_serves_the_rest(node, disk):
     node.stop()
 
 
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+@pytest.mark.parametrize('deletion', [('delete', 'filled'), ('trim', 'filled', '--all-partitions', '--before', '-1')])
+def test_a_full_disk_does_not_wait_for_the_delay_of_deletions(node, deletion):
+    for topic in 'filled', 'other':
+        kraft.admin(node.address, 'topics', 'create', topic, '--config', 'file.delete.delay.ms=3600000')
+    with wire.Client(node.port) as c:
+        produce_until_full(c, 'filled')
+        kraft.admin(node.address, 'topics', *deletion)
+        kraft.wait_for('produce', lambda: c.produce('other', RECORDS)[0] == 0)
+
+
 def test_a_kill_on_a_full_disk_can_be_recovered(node, disk):
     with wire.Client(node.port) as c:
         c.create_topics(['filled'])
