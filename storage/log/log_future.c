@@ -81,6 +81,7 @@ void plog_future_copy_state(struct partition_log *future, const struct partition
     future->loaded->purge = source->loaded->purge;
     future->loaded->names_changed++; // makes the flush write it
     plog_set_high_watermark(future, plog_high_watermark(source));
+    future->may_promise = source->may_promise;
     plog_set_config(future, source->config);
     plog__check_invariant(future);
 }
