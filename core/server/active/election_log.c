@@ -40,6 +40,18 @@ static void log_comparison(struct controller_node *cn, const struct image_topic 
     strbuf_fini(&text);
 }
 
+static bool lists_a_loss(const struct image *before, const struct image *after,
+                         const struct kp_partition_change_record *r)
+{
+    static const char *const causes[] = {LOSS_UNCLEAN_ELECTION, LOSS_UNCLEAN_SHUTDOWN, LOSS_LOG_LOST};
+    struct record_loss loss;
+    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
+        if (loss_find(after, r->topic_id, r->partition_id, slice_str(causes[i]), &loss) &&
+            loss.id > image_offset(before))
+            return true;
+    return false;
+}
+
 static const char *warning_for(const struct image *before, const struct image *after, bool compared,
                                const struct kp_partition_change_record *r)
 {
@@ -49,7 +61,8 @@ static const char *warning_for(const struct image *before, const struct image *a
         return NULL;
     if (r->leader < 0 || topic_partition(t, r->partition_id)->recovery != RECOVERY_RECOVERING ||
         partition_in_isr(p, r->leader) ||
-        broker_list_has(broker_list_of(partition_elr(p), p->elr_count), r->leader))
+        broker_list_has(broker_list_of(partition_elr(p), p->elr_count), r->leader) ||
+        !lists_a_loss(before, after, r))
         return NULL;
     return broker_list_has(broker_list_of(partition_last_elr(p), p->last_elr_count), r->leader)
                ? "unclean election of the last known leader; records it had not flushed may be lost"
