@@ -35,13 +35,15 @@ static void add_quoted(struct strbuf *out, struct slice text)
     }
 }
 
-// The offset below which the partition still has its records, or 0. After an election they may be others.
+// The offset below which the partition still has its records, or 0. After an unclean election they may be
+// others.
 static json_int_t intact_below(const json_t *losses)
 {
     json_int_t lowest = INT64_MAX;
     for (size_t i = 0; i < json_array_size(losses); i++) {
         const json_t *loss = json_array_get(losses, i);
-        bool is_shorter = strcmp(json_string_value(json_object_get(loss, "cause")), LOSS_LOG_LOST) == 0;
+        const char *cause = json_string_value(json_object_get(loss, "cause"));
+        bool is_shorter = strcmp(cause, LOSS_LOG_LOST) == 0 || strcmp(cause, LOSS_UNCLEAN_SHUTDOWN) == 0;
         json_int_t from = is_shorter ? json_integer_value(json_object_get(loss, "from_offset")) : 0;
         lowest = from < lowest ? from : lowest;
     }
