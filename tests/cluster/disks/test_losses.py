@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 from pathlib import Path
 
@@ -113,6 +114,50 @@ def test_a_power_cut_is_listed_only_for_topics_that_may_have_had_unsynced_record
     node.start()
     assert brokers.produce('flushed', wire.batch()) == 1
     assert [row[0] for row in losses(node)] == ['no-longer-0', 't-0']
+
+
+def test_a_log_that_has_moved_to_another_disk_keeps_its_promise(cluster):
+    disks = Disks(cluster)
+    disks.brokers.create_topic('t', [[1]] * 4, {'flush.messages': 1})
+    for partition in range(4):
+        disks.brokers.produce('t', wire.batch(), partition)
+    assert any(Path(disks.b).glob('t-*'))
+    kraft.admin(disks.node.address, 'log-dirs', 'drain', '1', disks.b, '--wait')
+    kraft.wait_for('the sync notes', lambda: any(Path(disks.a, '.kraft-synced').read_bytes()[:32]), step=0.02)
+    lose_power(disks.node)
+    assert losses(disks.node.start()) == []
+
+
+def test_a_wait_for_health_ends_at_a_loss(cluster):
+    node, _ = one_node(cluster)
+    remove_the_partition(node)
+    node.start()
+    waited = kraft.admin(node.address, 'health', '--wait', check=False)
+    assert (waited.returncode, 'losses confirm t' in waited.stdout) == (1, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('synced', [False, True])
+def test_a_power_cut_that_lost_nothing_leads_to_no_duplicate_and_with_syncs_to_no_alarm(cluster, synced):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]], {'flush.messages': 1} if synced else {})
+    for _ in range(20):
+        brokers.produce('t', wire.batch([bytes([1]) * 1000]))
+    for node in brokers.nodes if synced else ():
+        wait_for_promises(node)
+    everyone = [*brokers.controllers, *brokers.nodes]
+    for node in everyone:
+        lose_power(node)
+    if not synced:
+        with Path(brokers[11].data, SEGMENT).open('r+b') as segment:
+            os.pwrite(segment.fileno(), bytes(4096), 4096)
+    kraft.start_all(everyone)
+    brokers.wait_isr('t', [11, 12])
+    commands = re.findall(r'(?m)^ +kraft-admin (replay .*)', kraft.admin(brokers[11].address, 'losses').stdout)
+    for command in commands:
+        kraft.admin(brokers[11].address, *shlex.split(command))
+    assert brokers.produce('t', wire.batch()) == 20
+    assert ('unclean election' in Path(brokers.controllers[0].log_path).read_text(), bool(commands)) == (not synced, not synced)
 
 
 @pytest.mark.parametrize('power_cut', [False, True])

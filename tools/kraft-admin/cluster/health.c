@@ -123,7 +123,8 @@ static bool check_quorum(struct health *h)
     return true;
 }
 
-static void ask_controller(struct health *h)
+// Returns whether it has told its problems.
+static bool ask_controller(struct health *h)
 {
     const struct kp_describe_problems_request q = {.cluster = true};
     struct kp_describe_problems_response r = {0};
@@ -138,11 +139,12 @@ static void ask_controller(struct health *h)
                 rc ? "lost records and what else the controllers know, because no broker runs 0.4.0 or later"
                    : "lost records and what else the controllers know, because the active one does not run "
                      "0.4.0 or later");
-        return;
+        return false;
     }
     if (rc != 0 || (r.error_code && r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED))
         miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
     problems_take_response(&h->found, &r);
+    return rc == 0 && r.error_code == KE_NONE;
 }
 
 // Such a broker only counts its damaged replicas, and only for a user with the rights of a node.
@@ -266,9 +268,9 @@ static bool lacks_replica(const struct kp_metadata_response_metadata_response_pa
     return false;
 }
 
-static void check_partitions(struct health *h, const struct kp_metadata_response *m)
+static void check_partitions(struct health *h, const struct kp_metadata_response *m, struct problems *lagging)
 {
-    int64_t total = 0, offline = 0, under_replicated = 0;
+    int64_t total = 0, offline = 0;
     for (int32_t i = 0; i < m->topics_count; i++) {
         struct slice name = m->topics[i].name;
         const char *topic = topic_text(h, name);
@@ -280,14 +282,31 @@ static void check_partitions(struct health *h, const struct kp_metadata_response
                 problems_add_partition(&h->found, PROBLEM_OFFLINE_PARTITIONS, -1, name, p->partition_index);
                 offline++;
             } else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index))) {
-                problems_add_partition(&h->found, PROBLEM_UNDER_REPLICATED, -1, name, p->partition_index);
-                under_replicated++;
+                problems_add_partition(lagging, PROBLEM_UNDER_REPLICATED, -1, name, p->partition_index);
             }
         }
     }
     set_number(h, "partitions", total);
     set_number(h, "offline_partitions", offline);
-    set_number(h, "under_replicated_partitions", under_replicated);
+}
+
+static int64_t count_found(const struct health *h, enum problem problem)
+{
+    int64_t count = 0;
+    for (const struct finding *f = h->found.first; f; f = f->next)
+        count += f->type == &problem_types[problem] ? f->count : 0;
+    return count;
+}
+
+// A broker's metadata and the list of moves are of two moments, between which a move may begin or end. The
+// controller has both of one moment. If only the broker shows a lag, it is given time to catch up.
+static void check_replication(struct health *h, const struct problems *lagging, bool controller_has_told)
+{
+    if (lagging->first && !controller_has_told)
+        problems_merge(&h->found, lagging->first);
+    int64_t count = count_found(h, PROBLEM_UNDER_REPLICATED);
+    h->is_in_doubt |= lagging->first && count == 0;
+    set_number(h, "under_replicated_partitions", count);
 }
 
 static void check_mirrors(struct health *h)
@@ -304,18 +323,10 @@ static void check_mirrors(struct health *h)
                                          field_text(m, "mirror")));
 }
 
-static bool has_found(const struct health *h, enum problem problem)
-{
-    for (const struct finding *f = h->found.first; f; f = f->next)
-        if (f->type == &problem_types[problem])
-            return true;
-    return false;
-}
-
 // Each request to a node that does not answer would take another timeout, and the check has failed already.
 static void check_groups(struct health *h)
 {
-    if (has_found(h, PROBLEM_BROKER_UNREACHABLE) || has_found(h, PROBLEM_NO_CONTROLLER))
+    if (count_found(h, PROBLEM_BROKER_UNREACHABLE) + count_found(h, PROBLEM_NO_CONTROLLER) > 0)
         return;
     int rc = groups_check_health(h->a, &h->found);
     bool has_failed = h->found.first && h->found.first->type->severity != SEVERITY_WARNING;
@@ -375,13 +386,14 @@ static int survey(struct health *h)
             h, "details", -1,
             "controllers, disks and the details of other problems, which need Describe on the cluster");
     check_links(h, &cluster);
-    check_partitions(h, &m);
+    struct problems lagging = {.arena = &a->arena};
+    check_partitions(h, &m, &lagging);
     if (h->may_describe)
         check_mirrors(h);
     // What the nodes repeat of the findings above is left out.
     check_brokers(h, &cluster);
-    if (has_controller || !h->may_describe)
-        ask_controller(h);
+    bool controller_has_told = (has_controller || !h->may_describe) && ask_controller(h);
+    check_replication(h, &lagging, controller_has_told);
     if (h->has_kraft && m.topics_count > 0)
         check_groups(h);
     report_problems(h);
@@ -401,8 +413,11 @@ static enum waiting_outcome check(struct admin *a, void *data, int *status)
         return *status == ADMIN_UNREACHABLE ? WAITING_AGAIN : WAITING_FAILED;
     const json_t *first = field_at(h->report, "problems", 0);
     json_object_set_new(h->report, "healthy", json_boolean(!first));
-    *status = first ? admin_refused(a, "%s", field_text(first, "message")) : ADMIN_OK;
-    return first ? WAITING_AGAIN : WAITING_DONE;
+    if (!first)
+        return WAITING_DONE;
+    *status = admin_refused(a, "%s; next: %s", field_text(first, "message"), field_text(first, "next"));
+    return count_found(h, PROBLEM_RECORDS_LOST) > 0 ? WAITING_FAILED
+                                                    : WAITING_AGAIN; // only a person confirms a loss
 }
 
 #define TOTALS                                                                                               \
@@ -450,7 +465,8 @@ static int health(struct admin *a)
 
 static const struct args_option options[] = {
     {"wait", "[SECONDS]",
-     "wait until the cluster is up and healthy (default limit: --timeout if it is given, else none)"},
+     "wait until the cluster is up and healthy, or lists a loss (default limit: --timeout if it is given, "
+     "else none)"},
     {"brokers", "N", "how many brokers must be up, including those that have never registered (default: 1)"},
     {0},
 };
