@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Elections among real processes: kills, restarts, empty disks, leader balance."""
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -89,6 +90,20 @@ def test_the_last_known_leader_takes_over_after_all_replicas_lost_power(cluster)
     brokers.wait_isr('t', [11, 12])
     assert brokers.produce('t', wire.batch()) == 1
     assert 'unclean election of the last known leader' in brokers.controllers[0].log_tail()
+
+
+def test_one_command_elects_in_all_topics_if_the_last_leader_stays_away(cluster):
+    brokers = start(cluster)
+    brokers.create_topic('u', [[11, 12]])
+    brokers[12].stop()
+    brokers[11].stop()
+    node = brokers[12].start()
+    assert 'down (shutdown)' in kraft.admin(node.address, 'brokers', 'list').stdout
+    command = re.search("'kraft-admin ([^']*)'", kraft.admin(node.address, 'partitions', 'explain', 't', '0').stdout)[1].split()
+    refused = kraft.admin(node.address, *command, check=False)
+    assert (refused.returncode, '--yes for all topics' in refused.stderr, leader(node)) == (2, True, -1)
+    kraft.admin(node.address, *command, '--yes')
+    assert [brokers.wait_leader(topic).id for topic in 'tu'] == [12, 12]
 
 
 def test_a_dry_run_predicts_the_election_and_changes_nothing(cluster):

@@ -27,6 +27,12 @@ static bool is_empty(const struct inventory_broker *b)
     return b->replicas == 0 && b->info.accepts_replicas && !b->info.fenced;
 }
 
+static const char *why_fenced(struct admin *a, const struct inventory_broker *b)
+{
+    struct slice reason = b->info.fence_reason;
+    return reason.len > 0 ? arena_printf(&a->arena, " (" SLICE_FMT ")", SLICE_ARG(reason)) : "";
+}
+
 // What an operator most likely wants to do next with this broker; NULL if nothing.
 static const char *hint_for(struct admin *a, const struct listing *l, const struct inventory_broker *b)
 {
@@ -39,8 +45,10 @@ static const char *hint_for(struct admin *a, const struct listing *l, const stru
             "Broker %d is drained. To remove it, stop it and run: kraft-admin brokers unregister --broker %d",
             id, id);
     if (b->info.fenced && b->replicas > 0)
-        return arena_printf(&a->arena, "Broker %d is down. If it will not return, %s", id,
+        return arena_printf(&a->arena, "Broker %d is down%s. If it will not return, %s", id, why_fenced(a, b),
                             move_advice_drain(a, &l->inv, id));
+    if (b->info.fenced)
+        return arena_printf(&a->arena, "Broker %d is down%s. It has no replicas.", id, why_fenced(a, b));
     if (is_empty(b) && broker_list_has(l->fillable, id))
         return arena_printf(&a->arena, "Broker %d is empty. To fill it: " ADVICE_REBALANCE, id);
     return NULL;

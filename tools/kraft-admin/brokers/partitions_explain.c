@@ -179,7 +179,9 @@ static const char *offline_remedy(struct admin *a, const struct inventory *inv,
         return clean;
     return arena_printf(
         &a->arena,
-        "%s. To continue at the risk of losing records: kraft-admin topics elect --unclean --topic " SLICE_FMT
+        "%s. To continue at the risk of losing records, 'kraft-admin topics elect --unclean' elects in all "
+        "offline "
+        "partitions. For this one alone: kraft-admin topics elect --unclean --topic " SLICE_FMT
         " --partition %d",
         clean, SLICE_ARG(partition->topic->name), p->partition_index);
 }

@@ -53,12 +53,12 @@ static int print_elections(struct admin *a, const struct kp_elect_leaders_respon
     return status;
 }
 
-static bool confirm_unclean(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
-                            int32_t only)
+static bool confirm_unclean(struct admin *a, const struct kp_metadata_response *m, int32_t only)
 {
-    for (int32_t i = 0; i < topic->partitions_count; i++)
-        if (only < 0 || topic->partitions[i].partition_index == only)
-            impact_of_election(a, topic, i, NULL);
+    for (int32_t t = 0; t < m->topics_count; t++)
+        for (int32_t i = 0; i < m->topics[t].partitions_count; i++)
+            if (only < 0 || m->topics[t].partitions[i].partition_index == only)
+                impact_of_election(a, &m->topics[t], i, NULL);
     return impact_report_confirm(a);
 }
 
@@ -74,13 +74,17 @@ static int topics_elect(struct admin *a)
     if (status)
         return status;
     kp_elect_leaders_request_init(&q);
-    q.election_type = args_flag(&a->args, "unclean") ? ELECT_UNCLEAN : ELECT_PREFERRED;
+    bool unclean = args_flag(&a->args, "unclean"), dry_run = args_flag(&a->args, "dry-run");
+    q.election_type = unclean ? ELECT_UNCLEAN : ELECT_PREFERRED;
     q.topic_partitions_count = -1; // all
-    if (!name && (only >= 0 || q.election_type == ELECT_UNCLEAN))
+    if (!name && only >= 0)
         return admin_usage(a, "--topic is needed");
+    // In a script, the name may be missing because a variable is empty.
+    if (!name && unclean && !dry_run && !admin_may_ask(a) && !args_flag(&a->args, "yes"))
+        return admin_usage(a, "--topic is needed, or --yes for all topics");
+    if ((name || unclean) && (status = admin_metadata(a, name, &m)))
+        return status;
     if (name) {
-        if ((status = admin_metadata(a, name, &m)))
-            return status;
         kp_elect_leaders_request_topic_partitions_init(&topic);
         topic.topic = slice_str(name);
         topic.partitions =
@@ -93,9 +97,9 @@ static int topics_elect(struct admin *a)
         q.topic_partitions = &topic;
         q.topic_partitions_count = 1;
     }
-    if (args_flag(&a->args, "dry-run"))
-        return topics_elect_preview(a, name, only, q.election_type == ELECT_UNCLEAN);
-    if (name && q.election_type == ELECT_UNCLEAN && !confirm_unclean(a, m.topics, only))
+    if (dry_run)
+        return topics_elect_preview(a, name, only, unclean);
+    if (unclean && !confirm_unclean(a, &m, only))
         return admin_refused(a, "no leader was elected");
     q.timeout_ms = a->client->opts.timeout_ms;
     int rc = admin_call(a, KP_API_ELECT_LEADERS, &q, &r);
