@@ -27,6 +27,7 @@ groups = [
   'broker_partitions',
   'broker_power',
   'broker_remote_reads',
+  'broker_repair',
   'broker_unpack',
   'broker_write_behind',
   'dead_letters',
