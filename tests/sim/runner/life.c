@@ -21,6 +21,7 @@ static void on_restart(struct run *r, void *data, uint64_t number)
         sim_node_crash_at_call(n, x->start_calls, true);
     }
     x->start_calls = 0;
+    x->told_of_new_disk = n->disk_replaced;
     sim_node_start(n);
 }
 
@@ -64,7 +65,7 @@ static bool has_a_bad_disk(struct run *r, struct sim_node *n, int error)
     // the copy is registered.
     if (n->index >= plan_nodes(r->sim.plan) || has_copy(r, n))
         return true;
-    if (x->wiped && !n->disk_replaced) // its peers knew another disk
+    if (x->wiped && !x->told_of_new_disk) // its peers knew another disk
         return true;
     // A start that finds no room may give up, and a controller that cannot write its vote stops.
     bool starts = error != 0 || !x->served;

@@ -68,6 +68,7 @@ struct run_node {
     int64_t jumped_ms;          // sum of its clock jumps
     bool lost;                  // PLAN_BREAK: its disk was hit and is not whole again
     bool wiped;                 // PLAN_BREAK: other voters refuse it, since nobody told them of its disk
+    bool told_of_new_disk;      // its last start had --disk-replaced
     bool rots;                  // wrong bytes are read now
     bool rotten;                // rot may have stayed on its disk
     bool rotted;                // one of its disks did, which may come back
