@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "core/base/broker_list.h"
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/given_up.h"
@@ -22,6 +23,17 @@ static int32_t min_isr_of(const struct image *image, enum config_resource_type t
     return text.len > 0 && config_read_long(text, &value) ? (int32_t)value : otherwise;
 }
 
+// Unlike Kafka's count, this is not made up for by a move's new replicas.
+static bool lacks_an_original_replica(const struct image_partition *p)
+{
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        broker_id id = partition_replicas(p)[i];
+        if (!partition_in_isr(p, id) && !broker_list_has(PARTITION_LIST(p, adding), id))
+            return true;
+    }
+    return false;
+}
+
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
                           int32_t min_isr, bool has_other_brokers)
 {
@@ -37,7 +49,7 @@ static void examine_topic(struct problems *list, const struct image *image, cons
         }
         if (p->isr_count < min_isr_effective_of(image, p, min_isr))
             problems_add_partition(list, PROBLEM_UNDER_MIN_ISR, -1, topic_name(t), i);
-        if (is_under_replicated(p))
+        if (lacks_an_original_replica(p))
             problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(t), i);
     }
 }

@@ -31,8 +31,10 @@ struct stored_log {
 
 // Something that was taken out of a log and is removed from the disk once its delay is over.
 struct doomed {
-    struct doomed *next;      // list
-    mono_us due;              // when
+    struct doomed *next; // list
+    mono_us due;         // when
+    bool has_failed;     // so `due` holds on a full disk too
+
     struct plog_doomed files; // segments; count 0: a partition's directory instead
     struct log_dir *dir;      // where that is; NULL for segments
     char *topic;              // whose; own copy

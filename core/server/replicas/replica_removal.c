@@ -76,6 +76,7 @@ static void remove_cb(void *data, unsigned thread)
             }
             replica_doomed_free(d);
         } else {
+            d->has_failed = true;
             doom(r->manager, d, REMOVAL_AGAIN_MS);
         }
     }
@@ -109,7 +110,7 @@ void replica_removal_run(struct replica_manager *m)
     mutex_lock(&m->lock);
     for (struct doomed **at = &m->doomed; *at != NULL;) {
         struct doomed *d = *at;
-        if (d->due > now && !is_on_full_disk(m, d)) {
+        if (d->due > now && (d->has_failed || !is_on_full_disk(m, d))) {
             at = &d->next;
         } else {
             *at = d->next;

@@ -3,6 +3,7 @@
 import json
 
 import kraft
+import messages
 import replicated
 import wire
 from kafka_disguise import Disguise, receive_frame
@@ -37,3 +38,18 @@ def test_a_replica_that_is_being_added_is_not_missed_whatever_the_list_of_moves_
         report = json.loads(kraft.admin(f'{kraft.HOST}:{port}', 'health', '--output', 'json', check=False).stdout)
     assert (proxy.asked, len(replicated.partitions(node, 't')[0].isr)) == (True, 1)
     assert (report['problems'], report['under_replicated_partitions']) == ([], 0)
+
+
+def test_a_new_replica_does_not_make_up_for_an_original_one(cluster):
+    brokers = replicated.start(cluster, 4)
+    brokers.create_topic('t', [[11, 12]])
+    for broker in 12, 14:
+        brokers[broker].stop()
+    node = brokers[11]
+    move = {'partitionIndex': 0, 'replicas': [11, 12, 13, 14]}
+    connection = messages.Connection(node.port)
+    connection.call('AlterPartitionReassignments', 0, {'timeoutMs': 10000, 'topics': [{'name': 't', 'partitions': [move]}]})
+    connection.close()
+    brokers.wait_isr('t', [11, 13])
+    report = json.loads(kraft.admin(node.address, 'health', '--output', 'json', check=False).stdout)
+    assert report['under_replicated_partitions'] == 1

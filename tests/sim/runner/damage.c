@@ -406,7 +406,8 @@ static const char *inflict(struct run *r, struct run_damage *d)
     d->in_header = how == PLAN_DAMAGE_FLIP && d->first >= 0 && from < d->pos + BATCH_CRC_START;
     if (d->in_header)
         memcpy(d->header, vfs_faulty_peek(disk, d->path, false).data + d->pos, sizeof d->header);
-    d->raises_epoch = d->in_header && batch_leader_epoch(d->header) > partition_of(r, d->partition)->epoch;
+    d->raises_epoch =
+        d->in_header && d->partition && batch_leader_epoch(d->header) > partition_of(r, d->partition)->epoch;
     return NULL;
 }
 

@@ -334,7 +334,7 @@ static void check_groups(struct health *h)
         return;
     leave_unchecked(h, "commits", -1,
                     arena_printf(&h->a->arena, "the commits of some groups: %s", h->a->err.text));
-    h->is_in_doubt = rc == ERR_AGAIN;
+    h->is_in_doubt |= rc == ERR_AGAIN;
 }
 
 // Those that fail the command are `problems`, and the others `warnings`.

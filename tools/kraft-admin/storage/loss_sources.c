@@ -35,15 +35,16 @@ static void add_quoted(struct strbuf *out, struct slice text)
     }
 }
 
-// The offset below which the partition still has its records, or 0. After an unclean election they may be
-// others.
-static json_int_t intact_below(const json_t *losses)
+// The offset below which the partition still has its records, or 0. After an election they may be others.
+// What a follower has truncated shows that they are; the end that a power cut has torn off does not.
+static json_int_t intact_below(const json_t *losses, const aside_item *item)
 {
     json_int_t lowest = INT64_MAX;
     for (size_t i = 0; i < json_array_size(losses); i++) {
         const json_t *loss = json_array_get(losses, i);
         const char *cause = json_string_value(json_object_get(loss, "cause"));
-        bool is_shorter = strcmp(cause, LOSS_LOG_LOST) == 0 || strcmp(cause, LOSS_UNCLEAN_SHUTDOWN) == 0;
+        bool is_shorter = strcmp(cause, LOSS_LOG_LOST) == 0 || (strcmp(cause, LOSS_UNCLEAN_SHUTDOWN) == 0 &&
+                                                                slice_equal_str(item->reason, "recovery"));
         json_int_t from = is_shorter ? json_integer_value(json_object_get(loss, "from_offset")) : 0;
         lowest = from < lowest ? from : lowest;
     }
@@ -57,8 +58,8 @@ static json_t *source_json(const json_t *losses, broker_id broker, const aside_d
     strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld ",
                   json_string_value(json_object_get(loss, "topic")),
                   (long long)json_integer_value(json_object_get(loss, "partition")));
-    if (item->offset >= 0 && item->offset < intact_below(losses))
-        strbuf_printf(&command, "--from %lld --whole-transactions ", (long long)intact_below(losses));
+    if (item->offset >= 0 && item->offset < intact_below(losses, item))
+        strbuf_printf(&command, "--from %lld --whole-transactions ", (long long)intact_below(losses, item));
     strbuf_add_char(&command, '\'');
     add_quoted(&command, d->path);
     strbuf_add_char(&command, '/');
@@ -82,7 +83,8 @@ static bool is_short_copy(const restore_list *restores, const json_t *losses, br
         if (r->broker_id == broker && slice_equal_str(r->state, restore_state_name(RESTORE_SET_ASIDE)) &&
             r->partition_index == json_integer_value(json_object_get(loss, "partition")) &&
             slice_equal_str(r->topic, json_string_value(json_object_get(loss, "topic"))))
-            return item->offset >= 0 && item->offset < r->end_offset && r->end_offset <= intact_below(losses);
+            return item->offset >= 0 && item->offset < r->end_offset &&
+                   r->end_offset <= intact_below(losses, item);
     }
     return false;
 }

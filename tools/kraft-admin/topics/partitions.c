@@ -62,6 +62,26 @@ static bool confirm_unclean(struct admin *a, const struct kp_metadata_response *
     return impact_report_confirm(a);
 }
 
+// By name, so that the controller elects in no more partitions than were confirmed, and answers for each.
+static void ask_for_leaderless(struct admin *a, const struct kp_metadata_response *m,
+                               struct kp_elect_leaders_request *q)
+{
+    q->topic_partitions =
+        arena_zalloc(&a->arena, sizeof *q->topic_partitions * ((size_t)m->topics_count + 1));
+    q->topic_partitions_count = 0;
+    for (int32_t t = 0; t < m->topics_count; t++) {
+        const struct kp_metadata_response_metadata_response_topic *topic = &m->topics[t];
+        struct kp_elect_leaders_request_topic_partitions asked = {
+            .topic = topic->name,
+            .partitions = arena_alloc(&a->arena, sizeof(int32_t) * ((size_t)topic->partitions_count + 1))};
+        for (int32_t i = 0; i < topic->partitions_count; i++)
+            if (topic->partitions[i].leader_id < 0)
+                asked.partitions[asked.partitions_count++] = topic->partitions[i].partition_index;
+        if (asked.partitions_count > 0)
+            q->topic_partitions[q->topic_partitions_count++] = asked;
+    }
+}
+
 static int topics_elect(struct admin *a)
 {
     struct kp_elect_leaders_request q;
@@ -96,6 +116,8 @@ static int topics_elect(struct admin *a)
             return admin_refused(a, "%s has no partition %d", name, only);
         q.topic_partitions = &topic;
         q.topic_partitions_count = 1;
+    } else if (unclean) {
+        ask_for_leaderless(a, &m, &q);
     }
     if (dry_run)
         return topics_elect_preview(a, name, only, unclean);
