@@ -106,6 +106,7 @@ struct partition_assignment {
     int32_t isr_count;         // number of them
     const broker_id *elr;      // eligible leader replicas
     int32_t elr_count;         // number of them
+    leader_epoch whole_since;  // every leader after this epoch had all committed records
 };
 
 enum partition_change {

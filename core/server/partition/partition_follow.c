@@ -129,13 +129,27 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     return err;
 }
 
-static void report_truncation(const struct partition *p)
+// A leader that has copied a compacted log does not know the epochs of which no record was left. It takes a
+// follower's records of those for diverging, although later ones have only superseded them.
+static bool is_compacted_away(const struct partition *p, const struct follower_action *a)
+{
+    return a->step == FOLLOWER_TRUNCATE && p->rules->log->cleanup_compact && a->epoch >= 0 &&
+           a->epoch >= p->loss.whole_since && a->offset >= p->state.high_watermark;
+}
+
+static bool removes_committed(const struct partition *p, const struct follower_action *a, log_offset from)
+{
+    const struct partition_state *s = &p->state;
+    return from < s->high_watermark && s->log_start < s->high_watermark && !is_compacted_away(p, a);
+}
+
+static void report_truncation(const struct partition *p, const struct follower_action *a)
 {
     const struct partition_state *s = &p->state;
     log_offset end = plog_end_offset(p->log);
     if (p->env == NULL || end == s->log_end)
         return;
-    bool committed = end < s->high_watermark && s->log_start < s->high_watermark;
+    bool committed = removes_committed(p, a, end);
     const char *message = "truncated the log to match the leader";
     if (committed)
         message = "truncated committed records that the leader does not have";
@@ -151,15 +165,16 @@ static void report_truncation(const struct partition *p)
 
 // Whether the records from `offset` on must be kept, and as what. The high watermark lags, so only membership
 // of the ISR proves that the leader has every committed record.
-static bool must_keep(const struct partition_state *s, const struct follower_action *a, log_offset offset,
+static bool must_keep(const struct partition *p, const struct follower_action *a, log_offset offset,
                       enum aside_reason *reason)
 {
+    const struct partition_state *s = &p->state;
     if (a->step == FOLLOWER_RESTART) {
         // Before the first fetch, the leader has not said whether it has the end of this log.
         *reason = s->unchecked_start > 0 ? ASIDE_UNCONFIRMED : ASIDE_REPLACED;
         return a->start_over != NULL;
     }
-    bool committed = offset < s->high_watermark && s->log_start < s->high_watermark;
+    bool committed = removes_committed(p, a, offset);
     *reason = committed ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
     return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
 }
@@ -226,7 +241,7 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
     keep.reason = ASIDE_COMMITTED;
     int err;
     if (keep.whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, &keep)) ||
-        must_keep(&p->state, a, keep.offset, &keep.reason))
+        must_keep(p, a, keep.offset, &keep.reason))
         err = cut_and_keep(p, at, a, &keep, why);
     else if (keep.restart)
         err = plog_truncate_fully(p->log, keep.offset, why);
@@ -239,7 +254,7 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
     if (!keep.restart)
         plog_drop_empty_epochs(p->log);
     if (a->start_over == NULL)
-        report_truncation(p);
+        report_truncation(p, a);
     log_offset copy_end = keep.restart ? 0 : plog_end_offset(p->log);
     if (p->move != NULL && copy_end < p->move->truncated_to)
         p->move->truncated_to = copy_end;

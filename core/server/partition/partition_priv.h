@@ -13,12 +13,13 @@
 
 // Committed records that a replica has lost (partition_loss.h).
 struct partition_loss {
-    log_offset former_end; // where the log ended before the last loss; 0 none
-    uint32_t count;        // of reports so far
-    int32_t taken_epoch;   // partition epoch of the last report that the controller took
-    bool pending;          // the controller may not know yet
-    bool was_short;        // the log was cut already when the loss was reported
-    bool unrefilled;       // no fetch has reached the high watermark since the loss
+    log_offset former_end;    // where the log ended before the last loss; 0 none
+    uint32_t count;           // of reports so far
+    int32_t taken_epoch;      // partition epoch of the last report that the controller took
+    leader_epoch whole_since; // as in partition_assignment
+    bool pending;             // the controller may not know yet
+    bool was_short;           // the log was cut already when the loss was reported
+    bool unrefilled;          // no fetch has reached the high watermark since the loss
 };
 
 // How far the report of a copy has got.

@@ -289,6 +289,11 @@ static bool is_copying(const struct image_partition *p, broker_id self)
     return broker_list_has(PARTITION_LIST(p, adding), self) && !broker_list_has(PARTITION_LIST(p, isr), self);
 }
 
+static leader_epoch whole_since(const struct image_partition *p)
+{
+    return p->unclean_epoch > p->vouched_after ? p->unclean_epoch : p->vouched_after;
+}
+
 static void follow(struct applying *a, const struct delta_partition *d)
 {
     struct replica_manager *m = a->m;
@@ -311,6 +316,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .recovering = d->after->recovery == RECOVERY_RECOVERING,
                                       .elr = partition_elr(d->after),
                                       .elr_count = d->after->elr_count,
+                                      .whole_since = whole_since(d->after),
                                       .copying = is_copying(d->after, m->env->settings->id),
                                       .replicas = partition_replicas(d->after),
                                       .replicas_count = d->after->replicas_count,

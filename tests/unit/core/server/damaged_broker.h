@@ -37,8 +37,9 @@ static size_t batch_bytes;
 static struct repair_history history;
 static struct repair_attempt *attempt;
 static unsigned proposals;
-static unsigned waits, errors; // lines of the repairer
-static bool expects_copy;      // its last error says that another replica may have one
+static unsigned waits, errors;    // lines of the repairer
+static unsigned lost_truncations; // lines of the follower
+static bool expects_copy;         // its last error says that another replica may have one
 
 static inline void configure(struct record_list *l, const char *name, const char *value)
 {
@@ -214,6 +215,7 @@ static inline void count_proposal(struct broker *b, struct partition *p)
 
 static inline void note_line(struct log_sink *sink, const struct log_line *line)
 {
+    lost_truncations += strstr(line->message, "truncated committed records") != NULL;
     waits += strstr(line->message, "waiting for another replica") != NULL;
     errors += strstr(line->message, "cannot repair the log") != NULL;
     if (strstr(line->message, "cannot repair the log") != NULL)

@@ -309,6 +309,31 @@ static void a_compacted_log_is_kept_if_the_leaders_is_damaged_too(void **state)
     assert_int_equal(fetch(CONSUMER, 2)->records.bytes.len, 4 * batch_bytes);
 }
 
+// The follower has one committed batch of epoch 1, and its leader knows only epoch 0, up to `leader_end`.
+static bool truncation_is_reported(leader_epoch whole_since, log_offset leader_end)
+{
+    (void)copy_batch(BATCHES, 1);
+    partition()->loss.whole_since = whole_since;
+    struct follower_position at = {.epoch = 1, .log_end = BATCHES + 1, .last_epoch = 1};
+    struct follower_action cut = {.step = FOLLOWER_TRUNCATE, .epoch = 0, .offset = leader_end};
+    struct wake_list wl = {.count = 0};
+    unsigned before = lost_truncations;
+    (void)partition_follow_blocking(partition(), &at, &cut, 0, &wl, NULL);
+    wake_list_send(&wl);
+    assert_int_equal(at.log_end, BATCHES);
+    return lost_truncations > before;
+}
+
+static void an_epoch_that_compaction_has_emptied_is_no_loss(void **state)
+{
+    fixture_change(&f, follow);
+    assert_true(truncation_is_reported(0, BATCHES + 5));
+    fixture_change(&f, compact);
+    assert_false(truncation_is_reported(0, BATCHES + 5));
+    assert_true(truncation_is_reported(1, BATCHES + 5));
+    assert_true(truncation_is_reported(0, BATCHES));
+}
+
 static void a_follower_appends_a_response_across_a_roll(void **state)
 {
     fixture_change(&f, follow);
@@ -463,6 +488,7 @@ TEST_GROUP("broker_repair")
         DAMAGE_TEST(a_follower_cuts_damage_that_its_leader_has_not_committed),
         DAMAGE_TEST(a_compacted_log_starts_over_after_reading_the_leaders_whole_log),
         DAMAGE_TEST(a_compacted_log_is_kept_if_the_leaders_is_damaged_too),
+        DAMAGE_TEST(an_epoch_that_compaction_has_emptied_is_no_loss),
         DAMAGE_TEST(a_follower_appends_a_response_across_a_roll),
         DAMAGE_TEST(a_new_replica_syncs_a_first_response_that_restarts_its_log),
         DAMAGE_TEST(a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact),
