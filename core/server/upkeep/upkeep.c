@@ -28,10 +28,11 @@
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
 #define REMOVAL_EVERY_MS 1000 // how precisely file.delete.delay.ms is kept
 #define JOURNAL_FILES_EVERY_MS 1000
-#define SPACE_EVERY_MS 1000       // while a directory is full
-#define DESCRIPTORS_EVERY_MS 2000 // how soon connections get back the descriptors that logs have borrowed
-#define IDLE_FILES_LOOKS 150      // a segment that is unused for this many looks is closed
-#define REOPENED_LOOKS 30         // in which REOPENED_WARNING_FROM segments must be reopened for a warning
+#define SPACE_EVERY_MS 1000          // while a directory is full
+#define FULL_RETENTION_EVERY_MS 5000 // the same
+#define DESCRIPTORS_EVERY_MS 2000    // how soon connections get back the descriptors that logs have borrowed
+#define IDLE_FILES_LOOKS 150         // a segment that is unused for this many looks is closed
+#define REOPENED_LOOKS 30            // in which REOPENED_WARNING_FROM segments must be reopened for a warning
 #define REOPENED_WARNING_FROM 100
 #define REOPENED_WARNING_US 600000000
 
@@ -76,6 +77,19 @@ static void work_retention(struct replica_manager *m)
             (void)log_dir_reserve_restore(m->dirs[i].dir, NULL);
         }
     }
+}
+
+static void retain_if_full(void *data, struct partition *p)
+{
+    const struct log_dir *dir = p->dir;
+    if (dir != NULL && log_dir_is_full(dir)) {
+        replica_retain(data, p);
+    }
+}
+
+static void work_retention_for_space(struct replica_manager *m)
+{
+    replica_manager_each(m, retain_if_full, m);
 }
 
 static void expire_producers(void *data, struct partition *p)
@@ -302,6 +316,7 @@ static void start_cb(struct node_task *t)
         {REMOVAL_EVERY_MS, b->pool_long, replica_removal_run, replica_removal_due},
         {REPLICA_ASIDE_REVIEW_MS, b->pool_long, replica_aside_review, replica_aside_review_due},
         {SPACE_EVERY_MS, b->pool_short, work_space, space_due},
+        {FULL_RETENTION_EVERY_MS, b->pool_long, work_retention_for_space, space_due},
         {DESCRIPTORS_EVERY_MS, b->pool_short, work_descriptors, NULL},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {

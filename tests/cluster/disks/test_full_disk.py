@@ -145,7 +145,11 @@ def test_a_full_disk_refuses_produce_and_serves_the_rest(node, disk):
 
 @pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
 @pytest.mark.parametrize('deletion', [('delete', 'filled'), ('trim', 'filled', '--all-partitions', '--before', '-1')])
-def test_a_full_disk_does_not_wait_for_the_delay_of_deletions(node, deletion):
+def test_a_full_disk_waits_for_no_timer_to_delete(cluster, disk, deletion):
+    node = cluster.add(1, extra={'log.segment.bytes': 4 << 20, 'log.retention.check.interval.ms': 3600000})
+    node.data = os.path.join(disk.path, 'data')
+    node.format(cluster.cluster_id, '--standalone')
+    node.start()
     for topic in 'filled', 'other':
         kraft.admin(node.address, 'topics', 'create', topic, '--config', 'file.delete.delay.ms=3600000')
     with wire.Client(node.port) as c:
