@@ -11,6 +11,7 @@ import guarded
 import kraft
 import pytest
 import replicated
+import txn_wire
 import wire
 from test_log_dirs import Disks
 
@@ -209,7 +210,7 @@ def test_a_broker_that_ends_again_before_it_has_registered_loses_nothing(cluster
 def test_missing_segments_of_an_only_replica_are_listed(cluster):
     node = cluster.single()
     brokers = replicated.Brokers([node])
-    brokers.create_topic('t', [[1]], {'segment.bytes': 1 << 20})
+    brokers.create_topic('t', [[1]], {'segment.ms': 1})
     for _ in range(3):
         brokers.produce('t', wire.batch([bytes(600000)]))
     node.stop()
@@ -241,6 +242,31 @@ def test_an_unclean_election_is_listed_and_so_is_the_later_truncation(cluster):
     assert losses(node) == [('t-0', 'truncated', 11, 1, 3)]
     kraft.admin(node.address, 'topics', 'delete', 't')
     assert losses(node) == []
+
+
+@pytest.mark.slow
+def test_the_printed_replay_has_a_transaction_that_spans_segments(cluster):
+    brokers = replicated.start(cluster, 2, extra={'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
+                                                  'transaction.state.log.min.isr': 1})
+    brokers.create_topic('t', [[11, 12]], {'segment.ms': 1})
+    brokers.produce('t', wire.batch([b'kept']))
+    brokers[12].stop()
+    brokers.wait_isr('t', [11])
+    producer = txn_wire.Producer([brokers[11]])
+    for letter in 'abc':
+        assert producer.send('t', letter) == wire.NONE
+    assert producer.end() == wire.NONE
+    kraft.wait_for('the marker', lambda: brokers.produce('t', wire.batch([b'last'])) > 4)
+    brokers[11].stop()
+    node = brokers[12].start()
+    kraft.admin(node.address, 'topics', 'elect', '--topic', 't', '--unclean')
+    brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    command, = re.findall(r'(?m)^ +kraft-admin (replay .*)', kraft.admin(node.address, 'losses').stdout)
+    assert command.count('.cutoff') > 1
+    kraft.admin(node.address, *shlex.split(command))
+    values = kraft.admin(node.address, 'consume', 't', '--from-beginning', '-e', '--committed').stdout.split()
+    assert values[:5] == ['kept', 'a', 'b', 'c', 'last']
 
 
 @pytest.mark.slow

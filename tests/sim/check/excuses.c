@@ -174,7 +174,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .cause = "a share group's partition loses committed records",
             .scope = "their offsets",
             .ends = "at the former end of the log",
-            .row = "The end of a log that a share group",
+            .row = "The end of a log that a group",
             .is_loss = true,
         },
     [EXCUSE_SEQUENCE_LOST] =

@@ -51,24 +51,56 @@ static json_int_t intact_below(const json_t *losses, const aside_item *item)
     return lowest;
 }
 
-static json_t *source_json(const json_t *losses, broker_id broker, const aside_dir *d, const aside_item *item)
+// ".REASON-TIME.cutoff", which the files of one truncation have in common; empty for any other item.
+static struct slice truncation_of(const aside_item *item)
+{
+    if (!slice_equal_str(item->reason, "committed") && !slice_equal_str(item->reason, "unconfirmed"))
+        return SLICE_LIT("");
+    size_t at = partition_of(item, false).len;
+    while (at < item->name.len && item->name.data[at] != '.')
+        at++;
+    return slice_of(item->name.data + at, item->name.len - at);
+}
+
+// The file that follows `after` in its truncation, or the first one if `after` is NULL; NULL: none.
+static const aside_item *next_file(const aside_dir *d, const aside_item *of, const aside_item *after)
+{
+    struct slice truncation = truncation_of(of);
+    if (truncation.len == 0)
+        return after ? NULL : of;
+    const aside_item *next = NULL;
+    for (const aside_item *it = d->items; it < d->items + d->items_count; it++)
+        if ((!after || it->offset > after->offset) && (!next || it->offset < next->offset) &&
+            slice_equal(truncation_of(it), truncation) &&
+            slice_equal(partition_of(it, false), partition_of(of, false)))
+            next = it;
+    return next;
+}
+
+// One command takes all files of a truncation, because a transaction may end in a later one.
+static json_t *source_json(const json_t *losses, broker_id broker, const aside_dir *d,
+                           const aside_item *first)
 {
     const json_t *loss = json_array_get(losses, 0);
     struct strbuf command = {0};
-    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld ",
+    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld",
                   json_string_value(json_object_get(loss, "topic")),
                   (long long)json_integer_value(json_object_get(loss, "partition")));
-    if (item->offset >= 0 && item->offset < intact_below(losses, item))
-        strbuf_printf(&command, "--from %lld --whole-transactions ", (long long)intact_below(losses, item));
-    strbuf_add_char(&command, '\'');
-    add_quoted(&command, d->path);
-    strbuf_add_char(&command, '/');
-    add_quoted(&command, item->name);
-    strbuf_add_str(&command, slice_equal_str(item->reason, "stray") ? "'/*.log" : "'");
+    if (first->offset >= 0 && first->offset < intact_below(losses, first))
+        strbuf_printf(&command, " --from %lld --whole-transactions", (long long)intact_below(losses, first));
+    json_int_t bytes = 0;
+    for (const aside_item *item = first; item; item = next_file(d, first, item)) {
+        strbuf_add_str(&command, " '");
+        add_quoted(&command, d->path);
+        strbuf_add_char(&command, '/');
+        add_quoted(&command, item->name);
+        strbuf_add_str(&command, slice_equal_str(item->reason, "stray") ? "'/*.log" : "'");
+        bytes += item->bytes;
+    }
     json_t *row =
         json_pack("{s:i, s:o, s:o, s:o, s:I, s:o}", "broker", broker, "directory", admin_text(d->path),
-                  "name", admin_text(item->name), "reason", admin_text(item->reason), "bytes",
-                  (json_int_t)item->bytes, "replay", admin_text(strbuf_slice(&command)));
+                  "name", admin_text(first->name), "reason", admin_text(first->reason), "bytes", bytes,
+                  "replay", admin_text(strbuf_slice(&command)));
     strbuf_fini(&command);
     return row;
 }
@@ -90,7 +122,7 @@ static bool is_short_copy(const restore_list *restores, const json_t *losses, br
 }
 
 // `by_name` has the losses of each partition. The first one lists the items.
-// A `found` file never was in the log.
+// A `found` file never was in the log, and a `replaced` one has what the leader has or a drill has written.
 static void add_directory(json_t *by_name, const restore_list *restores, broker_id broker, const aside_dir *d)
 {
     for (int32_t i = 0; i < d->items_count; i++) {
@@ -98,7 +130,9 @@ static void add_directory(json_t *by_name, const restore_list *restores, broker_
         struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
         const json_t *losses =
             name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
-        if (losses && item->bytes > 0 && !slice_equal_str(item->reason, "found") &&
+        bool is_no_source =
+            slice_equal_str(item->reason, "found") || slice_equal_str(item->reason, "replaced");
+        if (losses && item->bytes > 0 && !is_no_source && next_file(d, item, NULL) == item &&
             !is_short_copy(restores, losses, broker, item))
             (void)json_array_append_new(json_object_get(json_array_get(losses, 0), "set_aside"),
                                         source_json(losses, broker, d, item));
