@@ -210,7 +210,7 @@ def test_a_broker_that_ends_again_before_it_has_registered_loses_nothing(cluster
 def test_missing_segments_of_an_only_replica_are_listed(cluster):
     node = cluster.single()
     brokers = replicated.Brokers([node])
-    brokers.create_topic('t', [[1]], {'segment.ms': 1})
+    brokers.create_topic('t', [[1]], {'internal.segment.bytes': 100})
     for _ in range(3):
         brokers.produce('t', wire.batch([bytes(600000)]))
     node.stop()
@@ -248,7 +248,7 @@ def test_an_unclean_election_is_listed_and_so_is_the_later_truncation(cluster):
 def test_the_printed_replay_has_a_transaction_that_spans_segments(cluster):
     brokers = replicated.start(cluster, 2, extra={'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
                                                   'transaction.state.log.min.isr': 1})
-    brokers.create_topic('t', [[11, 12]], {'segment.ms': 1})
+    brokers.create_topic('t', [[11, 12]], {'internal.segment.bytes': 100})
     brokers.produce('t', wire.batch([b'kept']))
     brokers[12].stop()
     brokers.wait_isr('t', [11])
