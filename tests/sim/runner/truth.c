@@ -229,12 +229,11 @@ static void doubt_partitions(struct run *r, const struct sim_node *n)
 static void note_node(struct run *r, const struct sim_note *n)
 {
     struct run_node *x = run_node_of(r, n->node);
-    x->disturbed |= disturbs(n);
     // As on Linux, a failed write-back may be reported to a later process.
     bool is_late_error = n->kind == NOTE_LOG && strstr(n->text, "input/output error") &&
                          vfs_faulty_failed(world_host_disk(n->node->host)) > 0;
-    x->has_failed |=
-        (x->disturbed || is_late_error) && n->kind == NOTE_LOG && strstr(n->text, "log directory is offline");
+    x->disturbed |= disturbs(n) || is_late_error;
+    x->has_failed |= x->disturbed && n->kind == NOTE_LOG && strstr(n->text, "log directory is offline");
     if (n->kind == NOTE_NODE_DOWN) {
         x->has_failed &= n->cause != CAUSE_ORDERLY || x->disturbed;
         x->was_disturbed = x->disturbed || (x->was_disturbed && !x->served);
