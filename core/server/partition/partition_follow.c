@@ -137,10 +137,9 @@ static bool is_compacted_away(const struct partition *p, const struct follower_a
            a->epoch >= p->loss.whole_since && a->offset >= p->state.high_watermark;
 }
 
-static bool removes_committed(const struct partition *p, const struct follower_action *a, log_offset from)
+static bool removes_committed(const struct partition_state *s, log_offset from)
 {
-    const struct partition_state *s = &p->state;
-    return from < s->high_watermark && s->log_start < s->high_watermark && !is_compacted_away(p, a);
+    return from < s->high_watermark && s->log_start < s->high_watermark;
 }
 
 static void report_truncation(const struct partition *p, const struct follower_action *a)
@@ -149,7 +148,7 @@ static void report_truncation(const struct partition *p, const struct follower_a
     log_offset end = plog_end_offset(p->log);
     if (p->env == NULL || end == s->log_end)
         return;
-    bool committed = removes_committed(p, a, end);
+    bool committed = removes_committed(s, end) && !is_compacted_away(p, a);
     const char *message = "truncated the log to match the leader";
     if (committed)
         message = "truncated committed records that the leader does not have";
@@ -174,8 +173,8 @@ static bool must_keep(const struct partition *p, const struct follower_action *a
         *reason = s->unchecked_start > 0 ? ASIDE_UNCONFIRMED : ASIDE_REPLACED;
         return a->start_over != NULL;
     }
-    bool committed = removes_committed(p, a, offset);
-    *reason = committed ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
+    bool committed = removes_committed(s, offset);
+    *reason = committed && !is_compacted_away(p, a) ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
     return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
 }
 

@@ -129,6 +129,17 @@ def test_a_log_that_has_moved_to_another_disk_keeps_its_promise(cluster):
     assert losses(disks.node.start()) == []
 
 
+def test_replaced_records_are_not_offered_after_a_power_cut(cluster):
+    node, brokers = one_node(cluster)
+    lose_power(node)
+    shutil.copy(Path(node.data, SEGMENT), Path(node.data, 't-0', f'{0:020}.replaced-1.cutoff'))
+    assert 'cutoff' not in kraft.admin(node.start().address, 'losses').stdout
+    cut_the_log(node)
+    node.start()
+    brokers.produce('t', wire.batch())
+    kraft.wait_for('the offer', lambda: 'replaced-1.cutoff' in kraft.admin(node.address, 'losses').stdout)
+
+
 def test_a_wait_for_health_ends_at_a_loss(cluster):
     node, _ = one_node(cluster)
     remove_the_partition(node)

@@ -416,8 +416,8 @@ static enum waiting_outcome check(struct admin *a, void *data, int *status)
     if (!first)
         return WAITING_DONE;
     *status = admin_refused(a, "%s; next: %s", field_text(first, "message"), field_text(first, "next"));
-    return count_found(h, PROBLEM_RECORDS_LOST) > 0 ? WAITING_FAILED
-                                                    : WAITING_AGAIN; // only a person confirms a loss
+    bool needs_a_person = count_found(h, PROBLEM_RECORDS_LOST) > 0;
+    return needs_a_person ? WAITING_FAILED : WAITING_AGAIN;
 }
 
 #define TOTALS                                                                                               \

@@ -121,8 +121,20 @@ static bool is_short_copy(const restore_list *restores, const json_t *losses, br
     return false;
 }
 
+// A `found` file never was in the log. A `replaced` one is older than the end that a power cut takes, or has
+// a drill's records.
+static bool may_have_lost_records(const json_t *losses, const aside_item *item)
+{
+    bool only_power_cuts = true;
+    for (size_t i = 0; i < json_array_size(losses); i++) {
+        const char *cause = json_string_value(json_object_get(json_array_get(losses, i), "cause"));
+        only_power_cuts &= strcmp(cause, LOSS_UNCLEAN_SHUTDOWN) == 0;
+    }
+    return item->bytes > 0 && !slice_equal_str(item->reason, "found") &&
+           !(only_power_cuts && slice_equal_str(item->reason, "replaced"));
+}
+
 // `by_name` has the losses of each partition. The first one lists the items.
-// A `found` file never was in the log, and a `replaced` one has what the leader has or a drill has written.
 static void add_directory(json_t *by_name, const restore_list *restores, broker_id broker, const aside_dir *d)
 {
     for (int32_t i = 0; i < d->items_count; i++) {
@@ -130,9 +142,7 @@ static void add_directory(json_t *by_name, const restore_list *restores, broker_
         struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
         const json_t *losses =
             name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
-        bool is_no_source =
-            slice_equal_str(item->reason, "found") || slice_equal_str(item->reason, "replaced");
-        if (losses && item->bytes > 0 && !is_no_source && next_file(d, item, NULL) == item &&
+        if (losses && may_have_lost_records(losses, item) && next_file(d, item, NULL) == item &&
             !is_short_copy(restores, losses, broker, item))
             (void)json_array_append_new(json_object_get(json_array_get(losses, 0), "set_aside"),
                                         source_json(losses, broker, d, item));
