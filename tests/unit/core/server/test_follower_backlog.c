@@ -266,7 +266,7 @@ static void a_large_synced_write_holds_up_no_fetch(void **state)
     produce(leader, "a", 1, MIB / 2);
     while (plog_end_offset(replica_of(follower, "a")->log) < 2)
         world_run(n.world, 1);
-    (void)try_produce(leader, "b", 1, 10, 1);
+    produce(leader, "b", 1, 10);
     world_run(n.world, 10);
     assert_int_equal(plog_end_offset(replica_of(follower, "b")->log), 2);
     nodes_free(&n);
