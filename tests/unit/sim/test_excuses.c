@@ -17,6 +17,7 @@ static const char *const without_excuse[] = {
     "Putting a voter back",
     "A [recovery]",
     "A [restore]",
+    "Creating a topic again",
     "Adding partitions to an internal topic",
     "[Upgrading from the first release]",
     "The source deletes records before they are copied",

@@ -42,6 +42,15 @@ type operation struct {
 	complete bool  // it was answered
 }
 
+// repetitions says how often a broker may have sent the request again. As in Kafka, it does so whenever it loses the controller.
+func repetitions(o *operation) int {
+	const failoverNs = 500e6
+	if o.back-o.call > failoverNs {
+		return 2
+	}
+	return 1
+}
+
 // dropUnseen leaves out settings of unknown outcome whose value nobody ever read: with or without them the history is as legal.
 func dropUnseen(ops []operation) []operation {
 	seen := map[string]bool{}
@@ -96,7 +105,7 @@ func parse(from io.Reader) (map[string][]operation, error) {
 			o.complete, o.back = true, l.Time
 			o.out = answer{outcome: l.Value.Outcome, id: l.Value.ID, parts: l.Value.Partitions, value: l.Value.Value}
 			byKey[l.Key] = append(byKey[l.Key], *o)
-			if l.Repeats && !reads {
+			for n := 0; l.Repeats && !reads && n < repetitions(o); n++ {
 				byKey[l.Key] = append(byKey[l.Key], operation{number: o.number, process: o.process, in: o.in, call: o.call, back: o.back,
 					out: answer{outcome: "info", maybe: true}, extra: true})
 			}
