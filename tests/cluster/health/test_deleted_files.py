@@ -181,8 +181,15 @@ def test_losses_prints_the_replay_of_a_disk_that_was_left_out(cluster):
     first, second = Path(cluster.root, 'first'), Path(cluster.root, "other's disk")
     node = cluster.single(extra={'log.dirs': f'{first},{second}'})
     brokers = replicated.Brokers([node])
+    second_id = base64.urlsafe_b64decode(re.search(r'directory\.id=(.*)', (second / 'meta.properties').read_text())[1] + '==')
+
+    def mentions():
+        return replicated.log_bytes(first, '__cluster_metadata').count(second_id)
+
+    before = mentions()
     brokers.create_topic('t', [[1]])
     kraft.admin(node.address, 'partitions', 'move', 't', '0', '--broker', '1', '--directory', str(second), '--wait')
+    kraft.wait_for("the controller's record of the move", lambda: mentions() > before)
     brokers.produce('t', wire.batch([b'old', b'older']))
     node.extra_arguments = ['--override', f'log.dirs={first}']
     restart(node)

@@ -19,7 +19,7 @@ from test_data_loops import SETTINGS, disks, move_to_disk, scratch_clients, wait
 SERVER = os.environ.get('KRAFT_TSAN_SERVER')
 EXTRA = {**SETTINGS, 'offsets.topic.num.partitions': 4, 'transaction.state.log.num.partitions': 4, 'group.initial.rebalance.delay.ms': 0,
          'log.cleaner.backoff.ms': 200, 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-         'super.users': 'User:ANONYMOUS'}
+         'super.users': 'User:ANONYMOUS', 'kraft.log.journal.bytes': 4 << 20}  # a start reads all of it, which is slow under the sanitizer
 
 
 def start(cluster):
