@@ -8,6 +8,11 @@
 
 #include "core/base/types.h"
 
+#define JOURNAL_NAME "kraft-journal"
+#define JOURNAL_0_4_NAME ".kraft-journal"           // of release 0.4.0
+#define JOURNAL_0_4_README_NAME "kraft-journal.txt" // beside that one
+#define LOG_SYNCED_NAME ".kraft-synced"
+
 #define LAYOUT_PATH_BYTES                                                                                    \
     1024 // longest path that storage makes, with its NUL: log.dirs entry + 255 + file name
 

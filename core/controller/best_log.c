@@ -177,6 +177,12 @@ static const struct log_answer *current_answer(const struct tally *t, broker_id 
     return a && broker && a->registration == broker->epoch ? a : NULL;
 }
 
+static const struct log_answer *readable_answer(const struct tally *t, broker_id id)
+{
+    const struct log_answer *a = current_answer(t, id);
+    return a && !a->unreadable ? a : NULL;
+}
+
 static mono_us later(mono_us a, mono_us b)
 {
     return a > b ? a : b;
@@ -256,9 +262,14 @@ static broker_id choose(const struct tally *t, broker_id usual)
     return unclean ? usual : LEADER_NONE;
 }
 
+static bool may_compare(const struct partition_change *b)
+{
+    return b->c->opts->recovery_wait_ms > 0 && b->replicas_count > 1;
+}
+
 static bool compares_logs(const struct partition_change *b)
 {
-    if (b->c->opts->recovery_wait_ms == 0 || b->replicas_count == 1)
+    if (!may_compare(b))
         return false;
     const struct log_survey *survey =
         log_survey_find(&b->c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
@@ -279,7 +290,7 @@ static leader_epoch survey_epoch(const struct partition_change *b)
     return b->p->epoch + (b->p->leader != LEADER_NONE);
 }
 
-static const struct log_survey *start_survey(const struct partition_change *b)
+static struct log_survey *start_survey(const struct partition_change *b)
 {
     return log_survey_start(&b->c->sessions->surveys, topic_id(b->topic), b->index, survey_epoch(b),
                             b->c->now);
@@ -297,18 +308,85 @@ broker_id best_log_elect(const struct partition_change *b, broker_id usual)
     return LEADER_NONE;
 }
 
+// ---- promises -------------------------------------------------------------------------------------------
+bool best_log_check_promises(const struct partition_change *b)
+{
+    if (!may_compare(b))
+        return false;
+    struct log_survey *survey = start_survey(b);
+    if (!survey->checks_promises)
+        survey->started = b->c->now;
+    survey->checks_promises = true;
+    return true;
+}
+
+// NULL if the election checks none.
+static const struct log_survey *survey_of_promises(const struct partition_change *b)
+{
+    const struct log_survey *survey =
+        log_survey_find(&b->c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
+    return survey && survey->checks_promises && b->p->leader == LEADER_NONE ? survey : NULL;
+}
+
+// A second log is enough to show a snapshot up, so then no absent replica is waited for.
+static mono_us checks_until(const struct tally *t)
+{
+    bool is_alone = t->b->replicas_count - t->silent.count < 2;
+    bool for_absent = !t->b->requested && (is_alone || t->ahead);
+    return later(t->running_until, for_absent ? t->absent_until : 0);
+}
+
+// Whether `a` has every record of `b` that can have been committed, and more. A damaged log can be mended
+// from a shorter one, but its end counts only as far as it is committed.
+static bool continues(const struct tally *t, const struct log_answer *a, const struct log_answer *b)
+{
+    if (is_lost(t->b, a->broker) || is_foreign(t->b, a->broker) || compare_position(t, a, b) <= 0)
+        return false;
+    leader_epoch last = log_answer_last_epoch(b);
+    if (log_answer_last_epoch(a) < last)
+        return false;
+    log_offset fork = last >= 0 && log_answer_last_epoch(a) > last ? divergence(a, b) : b->end;
+    return a->high_watermark > fork ||
+           (a->damaged == 0 && fork >= b->end && (last < 0 || has_epoch(a, last)));
+}
+
+broker_id best_log_confirm(const struct partition_change *b, broker_id eligible)
+{
+    const struct log_survey *survey = survey_of_promises(b);
+    if (!survey)
+        return eligible;
+    struct tally t = tally_of(b, survey);
+    if (b->c->now < checks_until(&t)) {
+        log_surveys_wake_at(&b->c->sessions->surveys, checks_until(&t));
+        return LEADER_NONE;
+    }
+    const struct log_answer *best = readable_answer(&t, eligible);
+    for (int32_t i = 0; best && i < b->replicas_count; i++) {
+        const struct log_answer *a = readable_answer(&t, b->replicas[i]);
+        if (a && partition_change__acceptable(b, a->broker) && continues(&t, a, best))
+            best = a;
+    }
+    return best ? best->broker : eligible;
+}
+
+bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out)
+{
+    const struct log_survey *survey = survey_of_promises(b);
+    const struct log_answer *own = survey ? log_survey_answer(survey, leader) : NULL;
+    if (!own || own->unreadable || own->former_end <= own->end)
+        return false;
+    *out = controller__loss(b->topic, b->index, LOSS_UNCLEAN_SHUTDOWN, leader);
+    out->from = own->end;
+    return true;
+}
+
 bool best_log_ask(const struct partition_change *b)
 {
-    return compares_logs(b) && b->c->now < tally_of(b, start_survey(b)).running_until;
+    return (compares_logs(b) || survey_of_promises(b)) &&
+           b->c->now < tally_of(b, start_survey(b)).running_until;
 }
 
 // ---- what an election costs -----------------------------------------------------------------------------
-static const struct log_answer *readable_answer(const struct tally *t, broker_id id)
-{
-    const struct log_answer *a = current_answer(t, id);
-    return a && !a->unreadable ? a : NULL;
-}
-
 // The offset that the committed records are known to have reached.
 static log_offset known_end(const struct tally *t)
 {
@@ -338,13 +416,11 @@ static const char *cause_of_loss(const struct tally *t, broker_id leader)
     if (own && !is_short && find_apart(b, t->last_leader, &replaced) && replaced.state == RESTORE_WAITING &&
         knows_end && own->end >= replaced.log.former_end && t->silent.count == 0)
         return NULL;
-    if (is_lost(b, t->last_leader))
-        return own && last && last->exact_former_end && makes_up_for_loss(t) && !is_short ? NULL
-                                                                                          : LOSS_LOG_LOST;
-    if (leader != t->last_leader && !last)
-        return LOSS_UNCLEAN_ELECTION;
-    bool is_whole = own && last && last->all_synced && !is_short && compare_position(t, own, last) >= 0;
-    return is_whole ? NULL : LOSS_UNCLEAN_SHUTDOWN;
+    if (is_lost(b, t->last_leader) && (!own || !last || !makes_up_for_loss(t) || is_short))
+        return LOSS_LOG_LOST;
+    if (is_lost(b, t->last_leader) && last->exact_former_end)
+        return NULL;
+    return leader != t->last_leader && !last ? LOSS_UNCLEAN_ELECTION : LOSS_UNCLEAN_SHUTDOWN;
 }
 
 bool best_log_may_lose(const struct partition_change *b, broker_id leader, struct record_loss *out)
@@ -375,14 +451,35 @@ static const char *name_brokers(struct arena *arena, struct broker_list list)
     return text;
 }
 
+static const char *name_wait(const struct tally *t, mono_us until)
+{
+    struct controller *c = t->b->c;
+    return arena_printf(
+        c->arena, "the controller compares the replicas' logs and waits up to %llu s more for %s",
+        (unsigned long long)(until - c->now + 999999) / 1000000, name_brokers(c->arena, t->silent));
+}
+
+static bool has_running_heir(const struct partition_change *b)
+{
+    struct broker_list heirs = b->isr_count > 0 ? BROKER_LIST(b, isr) : BROKER_LIST(b, elr);
+    for (int32_t i = 0; i < heirs.count; i++)
+        if (partition_change__acceptable(b, heirs.ids[i]))
+            return true;
+    return false;
+}
+
 const char *best_log_waits_for(const struct partition_change *b)
 {
     struct controller *c = b->c;
     const struct log_survey *survey =
         log_survey_find(&c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
-    if (!survey || !compares_logs(b))
+    if (!survey)
         return NULL;
     struct tally t = tally_of(b, survey);
+    if (!compares_logs(b)) {
+        bool checks = survey->checks_promises && has_running_heir(b) && c->now < checks_until(&t);
+        return checks && t.silent.count > 0 ? name_wait(&t, checks_until(&t)) : NULL;
+    }
     const char *silent = name_brokers(c->arena, t.silent);
     mono_us until = waits_until(&t);
     // The end of the wait brings a leader only if the last one has answered, or in an unclean election.
@@ -390,9 +487,7 @@ const char *best_log_waits_for(const struct partition_change *b)
     bool ends = b->election == ELECTION_UNCLEAN ||
                 (last && !last->unreadable && (!is_lost(b, t.last_leader) || makes_up_for_loss(&t)));
     if (c->now < until && t.silent.count > 0 && ends)
-        return arena_printf(c->arena,
-                            "the controller compares the replicas' logs and waits up to %llu s more for %s",
-                            (unsigned long long)(until - c->now + 999999) / 1000000, silent);
+        return name_wait(&t, until);
     if (t.ahead)
         return arena_printf(c->arena, "it waits for broker %d, which has the best log (end offset %lld)",
                             t.ahead->broker, (long long)t.ahead->end);

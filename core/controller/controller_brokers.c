@@ -5,13 +5,13 @@
 // unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
 // disk has the directories but no such evidence. A process or machine that has been replaced gets the id
 // back only if the operator reclaims it.
-#include "core/controller/controller_logs.h"
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/intent.h"
 #include "core/controller/node_logins.h"
+#include "core/controller/predecessor.h"
 #include "core/controller/tier_store.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
@@ -138,16 +138,6 @@ static bool same_endpoints(const struct image_broker *b, const struct kp_broker_
     return true;
 }
 
-static bool same_dirs(const struct image_broker *b, const struct kp_broker_registration_request *in)
-{
-    if (b->log_dirs_count == 0)
-        return false;
-    for (int32_t i = 0; i < in->log_dirs_count; i++)
-        if (has_dir(b, in->log_dirs[i]))
-            return true;
-    return false;
-}
-
 // Whether the process that holds the registration has ended, or is given up.
 static bool is_vacant(struct controller *c, const struct kp_broker_registration_request *in,
                       const struct image_broker *old, const struct controller_session *session)
@@ -157,7 +147,7 @@ static bool is_vacant(struct controller *c, const struct kp_broker_registration_
     if (old->in_controlled_shutdown || (old->fenced && !session->contacted) ||
         !controller_session_valid(c->sessions, old->id, old->epoch, c->now, c->opts->session_timeout_ms))
         return true;
-    if (!same_dirs(old, in))
+    if (!predecessor_shares_dirs(in, old))
         return false;
     if (in->previous_broker_epoch == old->epoch)
         return true; // only its end makes that epoch known to a successor
@@ -202,9 +192,9 @@ static const char *address_of(struct controller *c, const struct image_broker *b
 // Other brokers cannot reclaim an id, and Kafka's may send an old epoch after a start that was interrupted.
 static bool was_left_behind(const struct kp_broker_registration_request *in, const struct image_broker *old)
 {
-    return release_asking(in) >= RELEASE_0_4 && same_dirs(old, in) && !same_endpoints(old, in) &&
-           in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
-           !controller__kept_all_records(in, old);
+    return release_asking(in) >= RELEASE_0_4 && predecessor_shares_dirs(in, old) &&
+           !same_endpoints(old, in) && in->previous_broker_epoch >= 0 &&
+           in->previous_broker_epoch < old->epoch && !predecessor_left_all_records(in, old);
 }
 
 static struct refusal check_superseded(struct controller *c, const struct kp_broker_registration_request *in,
@@ -237,7 +227,7 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
     // A registration with the same directories and endpoints may be a late request of a dead predecessor.
     bool replaced = old && kp_tag_has(&in->unknown_tags, KP_TAG_REGISTERS_AGAIN) &&
                     in->previous_broker_epoch < old->epoch &&
-                    !(same_dirs(old, in) && same_endpoints(old, in));
+                    !(predecessor_shares_dirs(in, old) && same_endpoints(old, in));
     if (!replaced) {
         struct refusal no = check_superseded(c, in, old, out);
         if (no.code != KE_NONE || !old)
@@ -252,12 +242,12 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
                 "one a different node.id.",
                 in->broker_id);
     }
-    return send_away(c, in,
-                     arena_printf(c->arena, "Another process is broker %d, at %s, and %s.", old->id,
-                                  address_of(c, old),
-                                  same_dirs(old, in) ? "one of the two runs on a copy of the other's disk"
-                                                     : "has replaced this one"),
-                     out);
+    return send_away(
+        c, in,
+        arena_printf(c->arena, "Another process is broker %d, at %s, and %s.", old->id, address_of(c, old),
+                     predecessor_shares_dirs(in, old) ? "one of the two runs on a copy of the other's disk"
+                                                      : "has replaced this one"),
+        out);
 }
 
 static struct refusal check_registration(struct controller *c,
@@ -325,45 +315,6 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
     }
 }
 
-static void give_up_leaders(struct controller *c, broker_id id, struct record_list *records)
-{
-    struct image_walk w = {0};
-    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
-           image_walk_next(c->image, IMAGE_SET_LEADER, id, &w)) {
-        struct partition_change b;
-        partition_change__init(&b, c, w.topic, w.index, w.partition);
-        b.removed = id;
-        b.election = ELECTION_ONLINE;
-        (void)partition_change__finish(&b, records);
-    }
-}
-
-// Takes away what an earlier process with this id held. One that knows its previous epoch has kept all its
-// records. If this controller never heard from it, the whole cluster may have died at once: it then stays in
-// its ISRs, so that no partition depends on the brokers that have not returned yet.
-static void retire_predecessor(struct controller *c, const struct kp_broker_registration_request *in,
-                               const struct image_broker *old, struct record_list *records)
-{
-    bool clean = old && (same_dirs(old, in) ? controller__kept_all_records(in, old)
-                                            : in->previous_broker_epoch == old->epoch);
-    struct stage stage;
-    controller__stage_begin(c, &stage, records);
-    if (clean && !old->fenced && !controller_session_of(c->sessions, old->id, old->epoch)->contacted)
-        give_up_leaders(c, old->id, records);
-    else
-        controller__remove_from_isrs(c, in->broker_id, controller__elr_enabled(c->image) && !clean, records);
-    if (old && old->log_dirs_count > 0 && !same_dirs(old, in)) {
-        controller__staged(c, &stage, records);
-        controller__lose_unassigned(c, in->broker_id, records);
-    }
-    if (!clean) { // also after an unregistration, which leaves a last ISR member in its place
-        controller__staged(c, &stage, records);
-        controller__mark_returned_logs(c, in, old ? old->epoch : -1, records);
-        controller__note_only_logs(c, in, old, records);
-    }
-    controller__stage_end(c, &stage);
-}
-
 void controller_register_broker(struct controller *c, const struct kp_broker_registration_request *in,
                                 int16_t version, struct kp_broker_registration_response *out,
                                 struct record_list *records)
@@ -377,7 +328,7 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
         return;
     }
     if (!old || !uuid_equal(old->incarnation, in->incarnation_id)) {
-        retire_predecessor(c, in, old, records);
+        predecessor_retire(c, in, old, records);
         if (records->count + FORMER_DIRS_RECORDS_MAX + 2 >= CONTROLLER_RECORDS_MAX) {
             out->error_code = KE_REQUEST_TIMED_OUT; // more may be left: asked again, the next ones follow
             return;
@@ -385,14 +336,12 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
         former_dirs_update(c->image, in->broker_id, in->log_dirs, in->log_dirs_count, registers_dirs(c),
                            records);
     }
-    bool promises_hold = controller__promises_hold(in, old);
     if (release_can(release_asking(in), CAPABILITY_LOGIN_REPORTS))
         node_login_note_caller(c, in->broker_id, records);
     registration_record(c, in, old, records);
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
-    session->promises_hold |= promises_hold;
     struct kp_topic_defaults defaults = {.num_partitions = c->opts->num_partitions,
                                          .replication_factor = c->opts->replication_factor};
     kp_tag_add_topic_defaults(&out->unknown_tags, defaults, c->arena);

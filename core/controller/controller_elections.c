@@ -303,7 +303,7 @@ bool controller_elect_unclean(struct controller *c, struct record_list *records)
         (void)partition_change__finish(&b, records);
     }
     lost_logs_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
-    losses_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
+    losses_sweep(c->image, c->wall, records, CONTROLLER_ELECTIONS_MAX);
     given_up_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
     restores_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
     return records->count >= CONTROLLER_ELECTIONS_MAX;

@@ -237,13 +237,17 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
     while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
            (b = image_broker_next(c->image, &before)) != NULL) {
         before.id = b->id;
-        if (b->fenced ||
+        // A fenced broker may have stayed in its ISRs (predecessor.h), where it keeps the ELR from leading.
+        bool blocks =
+            controller__elr_enabled(c->image) && image_set_count(c->image, IMAGE_SET_ISR, b->id) > 0;
+        if ((b->fenced && !blocks) ||
             controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms))
             continue;
-        (void)fence(c, b,
-                    controller_session_of(c->sessions, b->id, b->epoch)->gone ? FENCE_PROCESS_GONE
-                                                                              : FENCE_SESSION_EXPIRED,
-                    records);
+        bool gone = controller_session_of(c->sessions, b->id, b->epoch)->gone;
+        if (b->fenced)
+            controller__remove_from_isrs(c, b->id, false, records);
+        else
+            (void)fence(c, b, gone ? FENCE_PROCESS_GONE : FENCE_SESSION_EXPIRED, records);
         controller__staged(c, &stage, records);
     }
     controller__stage_end(c, &stage);

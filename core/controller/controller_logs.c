@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// ReportLogs, and what a registration says about a broker's logs.
+// ReportLogs: the losses, adoptions and answers of a broker.
 #include "core/controller/controller_logs.h"
 
-#include "core/base/log_digest.h"
-#include "core/base/broker_list.h"
 #include "core/controller/best_log.h"
 #include "core/controller/controller_adoptions.h"
 #include "core/controller/controller_losses.h"
 #include "core/controller/controller_producer_ids.h"
 #include "core/controller/lost_logs.h"
-#include "core/metadata/fence_reason.h"
 #include "core/metadata/mirrors.h"
-#include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/protocol/gen/report_logs_response.h"
-#include "core/protocol/kraft_tags.h"
 
 // ---- losses ---------------------------------------------------------------------------------------------
 broker_id controller__retire_log(struct controller *c, const struct image_topic *t, partition_id index,
@@ -66,8 +61,12 @@ static void take_removal(struct controller *c, broker_id id, const struct kp_rep
     if (!image_partition(c->image, in->topic_id, in->partition_index) ||
         (in->truncated && mirrored_topic_of(c->image, in->topic_id, &origin)))
         return;
-    struct record_loss loss = controller__loss(image_topic(c->image, in->topic_id), in->partition_index,
-                                               in->truncated ? LOSS_TRUNCATED : LOSS_LOG_LOST, id);
+    const char *cause = in->truncated ? LOSS_TRUNCATED : LOSS_LOG_LOST;
+    if (!in->truncated && in->from_offset >= 0 &&
+        in->to_offset == in->from_offset) // none is known to be gone
+        cause = LOSS_UNCLEAN_SHUTDOWN;
+    struct record_loss loss =
+        controller__loss(image_topic(c->image, in->topic_id), in->partition_index, cause, id);
     loss.from = in->from_offset >= 0 ? in->from_offset : -1;
     loss.to = in->to_offset > loss.from ? in->to_offset : -1;
     controller__note_loss(c, loss, records);
@@ -100,7 +99,6 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
     const struct log_answer *old = log_survey_answer(survey, broker->id);
     if (!old || old->registration != broker->epoch)
         controller_session_of(c->sessions, broker->id, broker->epoch)->answered = c->now;
-    bool promises_hold = controller_session_of(c->sessions, broker->id, broker->epoch)->promises_hold;
     struct log_answer answer = {.broker = broker->id,
                                 .registration = broker->epoch,
                                 .received = c->now,
@@ -109,7 +107,6 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .high_watermark = in->high_watermark,
                                 .former_end = in->former_end,
                                 .exact_former_end = in->exact_former_end,
-                                .all_synced = in->all_synced && promises_hold,
                                 .damaged = in->damaged_offsets};
     read_epochs(in, &answer);
     log_survey_put(survey, &answer);
@@ -146,18 +143,13 @@ static void list_wanted(struct controller *c, const struct image_broker *broker,
     }
 }
 
-static struct slice partition_key(struct controller *c, struct uuid topic, partition_id index)
+// Each decision starts from the same image, so a request may change a partition only once.
+static bool is_repeated(struct controller *c, struct hmap *seen, struct uuid topic, partition_id index)
 {
     uint8_t *key = arena_alloc(c->arena, sizeof topic + sizeof index);
     memcpy(key, &topic, sizeof topic);
     memcpy(key + sizeof topic, &index, sizeof index);
-    return slice_of(key, sizeof topic + sizeof index);
-}
-
-// Each decision starts from the same image, so a request may change a partition only once.
-static bool is_repeated(struct controller *c, struct hmap *seen, struct uuid topic, partition_id index)
-{
-    return controller__seen(seen, partition_key(c, topic, index));
+    return controller__seen(seen, slice_of(key, sizeof topic + sizeof index));
 }
 
 // A new producer with an id from a copy would have its first batches taken for repeats, or refused.
@@ -208,133 +200,4 @@ void controller_report_logs(struct controller *c, const struct kp_report_logs_re
     for (int32_t i = 0; i < in->removals_count; i++)
         take_removal(c, broker->id, &in->removals[i], records);
     list_wanted(c, broker, out);
-}
-
-// ---- registration ---------------------------------------------------------------------------------------
-// Whether the directory's clean mark is from before the broker's previous registration. A replica whose
-// directory is not known may be in any of them.
-static bool is_old_copy(struct slice marks, struct uuid dir, broker_epoch previous)
-{
-    struct uuid marked;
-    broker_epoch epoch;
-    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
-        if (epoch >= 0 && epoch < previous && (uuid_is_reserved(dir) || uuid_equal(marked, dir)))
-            return true;
-    }
-    return false;
-}
-
-void controller__mark_returned_logs(struct controller *c, const struct kp_broker_registration_request *in,
-                                    broker_epoch previous, struct record_list *records)
-{
-    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
-    if (slice_is_null(marks))
-        return;
-    broker_id id = in->broker_id;
-    struct image_walk w = {0};
-    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
-           image_walk_next(c->image, IMAGE_SET_LEADER, LEADER_NONE, &w)) {
-        const struct image_partition *p = w.partition;
-        bool in_isr = partition_in_isr(p, id);
-        if (p->replicas_count == 1 || !(in_isr || broker_list_has(PARTITION_LIST(p, last_elr), id)))
-            continue;
-        enum log_mark mark = in_isr ? LOG_MARK_UNCLEAN : LOG_MARK_NONE;
-        if (is_old_copy(marks, partition_directory_of(p, id), previous))
-            mark = LOG_MARK_LOST;
-        if (mark > log_mark_of(c->image, w.topic, w.index, id))
-            log_mark_set(records, w.topic, w.index, id, mark, p->epoch);
-    }
-}
-
-// Whether the directory is online, but not known to hold all that registration `previous` wrote. A replica
-// whose directory is not known is in doubt if all of them are.
-static bool is_in_doubt(struct slice marks, struct uuid dir, broker_epoch previous)
-{
-    struct uuid marked;
-    broker_epoch epoch;
-    bool online = false;
-    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
-        if (!uuid_is_reserved(dir) && !uuid_equal(marked, dir))
-            continue;
-        if (epoch >= 0 && epoch >= previous)
-            return false;
-        online = true;
-    }
-    return online;
-}
-
-static bool was_never_unfenced(const struct image_broker *b)
-{
-    return b->fenced && (b->fence_reason == FENCE_NONE || b->fence_reason == FENCE_RESTARTED);
-}
-
-// The oldest registration that can vouch for a directory. One that was never unfenced has acknowledged
-// nothing, but what the one before it had not flushed may have gone with it.
-static broker_epoch last_writer_of(const struct image_broker *old)
-{
-    return old && !was_never_unfenced(old) ? old->epoch : 0;
-}
-
-// A process that was stopped while it registered may not have learned its epoch, and hands on the one before.
-bool controller__kept_all_records(const struct kp_broker_registration_request *in,
-                                  const struct image_broker *old)
-{
-    if (in->previous_broker_epoch == old->epoch)
-        return true;
-    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
-    return in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
-           was_never_unfenced(old) && !slice_is_null(marks) && !is_old_copy(marks, UUID_ZERO, old->epoch);
-}
-
-// A broker that has stopped in order leaves a clean mark and no promises, so these are from an older copy.
-bool controller__promises_hold(const struct kp_broker_registration_request *in,
-                               const struct image_broker *old)
-{
-    struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
-    bool hold = rest.len > 0 && !(old && old->fence_reason == FENCE_SHUTDOWN);
-    for (struct kp_synced_log log; hold && kp_tag_next_synced_log(&rest, &log);)
-        hold = log.promised_by >= last_writer_of(old);
-    return hold;
-}
-
-// Adds the partitions whose logs had synced all that they acknowledged.
-static void list_synced(struct controller *c, const struct kp_broker_registration_request *in,
-                        struct hmap *synced)
-{
-    struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
-    struct kp_synced_log log;
-    for (unsigned n = 0; n < KP_SYNCED_LOGS_MAX && kp_tag_next_synced_log(&rest, &log); n++)
-        (void)controller__seen(synced, partition_key(c, log.topic_id, log.partition));
-}
-
-void controller__note_only_logs(struct controller *c, const struct kp_broker_registration_request *in,
-                                const struct image_broker *old, struct record_list *records)
-{
-    broker_epoch previous = old ? old->epoch : 0;
-    if (in->previous_broker_epoch >= previous)
-        return;
-    broker_epoch last_writer = last_writer_of(old);
-    struct hmap synced;
-    hmap_init_for_peers(&synced, HMAP_SLICE);
-    if (controller__promises_hold(in, old))
-        list_synced(c, in, &synced);
-    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
-    struct image_walk w = {0};
-    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
-           image_walk_next(c->image, IMAGE_SET_REPLICA, in->broker_id, &w)) {
-        struct uuid dir = partition_directory_of(w.partition, in->broker_id);
-        if (w.partition->replicas_count > 1 || !is_in_doubt(marks, dir, last_writer))
-            continue;
-        struct uuid digest = log_digest(topic_id(w.topic), w.index, topic_name(w.topic));
-        if (hmap_get(&synced, partition_key(c, topic_id(w.topic), w.index)) ||
-            hmap_get(&synced, partition_key(c, digest, LOG_DIGEST_PARTITION)))
-            continue;
-        bool is_copy = is_old_copy(marks, dir, previous);
-        struct record_loss loss = controller__loss(
-            w.topic, w.index, is_copy ? LOSS_LOG_LOST : LOSS_UNCLEAN_SHUTDOWN, in->broker_id);
-        struct record_loss noted; // by an earlier attempt, whose batch was full
-        if (!loss_find(c->image, loss.topic_id, loss.partition, loss.cause, &noted) || noted.id < previous)
-            controller__note_loss(c, loss, records);
-    }
-    hmap_fini(&synced);
 }

@@ -17,20 +17,5 @@ bool controller_prepare_elections(struct controller *c, const struct kp_elect_le
 // Returns the leader after that.
 broker_id controller__retire_log(struct controller *c, const struct image_topic *t, partition_id index,
                                  broker_id id, struct record_list *records);
-// Marks the logs that a new process of a broker may not have whole, where it was the last to lead. The
-// partitions must have lost it as their leader in c->image.
-void controller__mark_returned_logs(struct controller *c, const struct kp_broker_registration_request *in,
-                                    broker_epoch previous, struct record_list *records);
-// Notes a loss for each partition whose only replica is in a directory that the broker's previous process did
-// not leave whole. `old` is that one's registration; NULL none.
-void controller__note_only_logs(struct controller *c, const struct kp_broker_registration_request *in,
-                                const struct image_broker *old, struct record_list *records);
-
-// Whether a new process on the same directories is known to have all that registration `old` had.
-bool controller__kept_all_records(const struct kp_broker_registration_request *in,
-                                  const struct image_broker *old);
-// Whether the logs that it lists as synced are those of the last process that served, and no older copies.
-bool controller__promises_hold(const struct kp_broker_registration_request *in,
-                               const struct image_broker *old);
 
 #endif

@@ -100,6 +100,7 @@ struct partition_change {
     partition_id index;              // which
     enum election election;          // how a leader is found
     bool requested;                  // an operator has asked for this unclean election
+    bool deposes;                    // the partition gets no leader with this change
     bool intact;                     // a replica that the reassignment keeps has verified its log
     bool zk_epoch_bump;              // metadata.version below 3.6-IV0: a smaller ISR bumps the leader epoch
     broker_id removed;               // broker that must not lead now; -1 none

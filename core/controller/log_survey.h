@@ -26,7 +26,6 @@ struct log_answer {
     log_offset high_watermark; // as far as the replica knows
     log_offset former_end;     // where the log ended before a loss; 0 unknown
     bool exact_former_end;     // no crash can have hidden later records
-    bool all_synced;           // its last crash cannot have taken an acknowledged record
     int64_t damaged;           // offsets in damaged ranges
     int32_t epochs_count;      // 0: the log has no records
     struct {
@@ -40,6 +39,7 @@ struct log_survey {
     partition_id index;         // of the partition
     leader_epoch epoch;         // in which the partition has no leader
     mono_us started;            // the wait for absent replicas counts from here
+    bool checks_promises;       // see best_log_check_promises
     struct log_answer *answers; // the latest of each replica that has answered
     int32_t answers_count;      // of them
 };

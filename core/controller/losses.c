@@ -128,10 +128,17 @@ struct record_loss *losses_list(const struct image *image, struct arena *arena, 
     return list;
 }
 
-void losses_sweep(const struct image *image, struct record_list *records, uint32_t records_max)
+// A doubt from a clock that was far ahead must end too.
+static bool has_ended(const struct record_loss *loss, time_ms now)
+{
+    return loss_is_doubt(loss->cause, loss->to) &&
+           (loss->time <= now - LOSS_DOUBT_MS || loss->time > now + LOSS_DOUBT_MS);
+}
+
+void losses_sweep(const struct image *image, time_ms now, struct record_list *records, uint32_t records_max)
 {
     struct collection all = collect(image, records->arena);
     for (int32_t i = 0; i < all.count && records->count < records_max; i++)
-        if (slice_is_null(all.items[i].topic))
+        if (slice_is_null(all.items[i].topic) || has_ended(&all.items[i].loss, now))
             loss_delete(records, &all.items[i].loss);
 }

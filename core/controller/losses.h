@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The partitions that have, or may have, lost committed records, until an operator confirms that.
+// The partitions that have lost committed records, until an operator confirms that. A crash that proves
+// nothing is stored in the same way, but is only a doubt, which ends by itself.
 //
 // A partition has at most one loss of each cause; a later one takes in the earlier. Losses are private state
 // (private_state.h), so nodes of every release keep them in their snapshots. Those of a deleted topic are
@@ -28,6 +29,13 @@ struct record_loss {
     log_offset to;    // the offset after the last one that is known to be lost; -1 not known
 };
 
+#define LOSS_DOUBT_MS (24LL * 3600 * 1000) // after which a doubt ends
+
+static inline bool loss_is_doubt(struct slice cause, log_offset to)
+{
+    return slice_equal_str(cause, LOSS_UNCLEAN_SHUTDOWN) && to < 0;
+}
+
 // Appends the record of a loss.
 void loss_store(struct record_list *records, const struct image *image, struct record_loss loss);
 // Appends the record that deletes it.
@@ -40,7 +48,7 @@ bool loss_of_record(const struct kp_config_record *r, struct record_loss *out);
 
 // The losses of the partitions that exist, by topic name, partition and id. They point into the image.
 struct record_loss *losses_list(const struct image *image, struct arena *arena, int32_t *count);
-// Appends records that delete the losses of deleted topics, until the list has `records_max`.
-void losses_sweep(const struct image *image, struct record_list *records, uint32_t records_max);
+// Appends records that delete old doubts and the losses of deleted topics, until the list has `records_max`.
+void losses_sweep(const struct image *image, time_ms now, struct record_list *records, uint32_t records_max);
 
 #endif

@@ -8,7 +8,8 @@
 // whole ISR and has to recover. Without ELR the last member never leaves the ISR: the partition goes without
 // a leader and waits for exactly that broker. A replica that lost its log (lost_logs.h) comes last, and only
 // in an unclean election. Where no replica is known to hold every record, a comparison of the logs
-// (best_log.h) may overrule or delay all this, and the election is stored as a loss (losses.h).
+// (best_log.h) may overrule or delay all this, and the election is stored as a loss (losses.h). After a power
+// cut, that comparison may also put a longer log in the place of an eligible one.
 #include <limits.h>
 
 #include "core/base/broker_list.h"
@@ -234,19 +235,21 @@ static broker_id last_resort(const struct partition_change *b)
     return LEADER_NONE;
 }
 
-static broker_id elect(const struct partition_change *b, bool *unclean)
+// The leader among the replicas that hold every committed record. False: none of them can lead.
+static bool elect_whole(const struct partition_change *b, broker_id *out)
 {
-    *unclean = false;
-    if (b->election == ELECTION_PREFERRED && fittest_valid(b) == b->replicas[0])
-        return b->replicas[0];
-    if (valid_leader(b, b->p->leader))
-        return b->p->leader;
-    broker_id leader = fittest_valid(b);
-    if (leader != LEADER_NONE)
-        return leader;
-    leader = best_log_elect(b, last_resort(b));
-    *unclean = !contains(b->isr, b->isr_count, leader);
-    return leader;
+    if (b->deposes)
+        *out = LEADER_NONE;
+    else if (b->election == ELECTION_PREFERRED && b->p->leader != LEADER_NONE &&
+             fittest_valid(b) == b->replicas[0])
+        *out = b->replicas[0];
+    else if (valid_leader(b, b->p->leader))
+        *out = b->p->leader;
+    else if ((*out = fittest_valid(b)) != LEADER_NONE)
+        *out = best_log_confirm(b, *out);
+    else
+        return false;
+    return true;
 }
 
 // An only replica has no rival, so its losses are noted when it registers or reports them.
@@ -254,33 +257,35 @@ static bool may_lose_records(const struct partition_change *b, broker_id leader,
 {
     bool was_whole = (partition_in_isr(b->p, leader) || broker_list_has(PARTITION_LIST(b->p, elr), leader)) &&
                      log_mark_of(b->c->image, b->topic, b->index, leader) == LOG_MARK_NONE;
-    return b->p->replicas_count > 1 && !was_whole && !valid_leader(b, leader) &&
-           best_log_may_lose(b, leader, loss);
+    return b->p->replicas_count > 1 && !was_whole && best_log_may_lose(b, leader, loss);
 }
 
 // Returns the leader for the record, and appends the loss that it may cause.
 static broker_id try_election(struct partition_change *b, struct record_list *records)
 {
-    bool unclean;
-    broker_id leader = elect(b, &unclean);
+    broker_id leader;
+    bool is_whole = elect_whole(b, &leader);
+    if (!is_whole)
+        leader = best_log_elect(b, last_resort(b));
     if (leader == b->p->leader)
         return LEADER_NO_CHANGE;
     if (leader == LEADER_NONE)
         return LEADER_NONE;
     struct record_loss loss;
-    if (may_lose_records(b, leader, &loss))
+    if (is_whole ? best_log_leaves_doubt(b, leader, &loss) : may_lose_records(b, leader, &loss))
         controller__note_loss(b->c, loss, records);
     controller__elect_adopted(b, leader, records);
-    if (unclean) {
-        b->isr[0] = leader;
-        b->isr_count = 1;
+    if (contains(b->isr, b->isr_count, leader))
+        return leader;
+    bool has_isr = b->isr_count > 0;
+    if (!is_whole || !contains(b->elr, b->elr_count, leader))
         b->recovery = RECOVERY_RECOVERING;
-        b->elr_count = 0; // what they have may no longer be what the new leader has
-    } else if (contains(b->elr, b->elr_count, leader)) {
-        b->isr[0] = leader;
-        b->isr_count = 1;
-        b->elr_count = list_without(b->elr, b->elr_count, leader);
-    }
+    b->isr[0] = leader;
+    b->isr_count = 1;
+    // After an unclean election, what the others have may no longer be what the new leader has.
+    b->elr_count = is_whole ? list_without(b->elr, b->elr_count, leader) : 0;
+    if (is_whole && has_isr)
+        populate_elr(b);
     return leader;
 }
 

@@ -28,7 +28,6 @@ struct controller_session {
     struct uuid contender;      // incarnation that was last refused this id
     mono_us contested;          // when it first asked
     bool contacted;             // it sends heartbeats to this controller
-    bool promises_hold;         // see controller__promises_hold
     bool rebalancing;           // a balance run for it was cut short by the batch limit
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
     log_offset

@@ -35,14 +35,18 @@ static bool lacks_an_original_replica(const struct image_partition *p)
 }
 
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
-                          int32_t min_isr, bool has_other_brokers)
+                          int32_t min_isr, int32_t brokers_up)
 {
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
         if (!p)
             continue;
-        if (p->replicas_count == 1 && has_other_brokers)
-            problems_add_partition(list, PROBLEM_SINGLE_REPLICA, -1, topic_name(t), i);
+        // With no more replicas than its minimum, a topic refuses writes when any of them is down.
+        if (p->replicas_count == 1 && brokers_up > min_isr)
+            problems_add(list, PROBLEM_SINGLE_REPLICA,
+                         (struct problem_subject){
+                             .node = -1, .topic = topic_name(t), .partition = i, .replicas = min_isr + 1},
+                         SLICE_FMT "-%d", SLICE_ARG(topic_name(t)), i);
         if (p->leader == LEADER_NONE) {
             problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
             continue;
@@ -59,15 +63,19 @@ static void examine_losses(struct problems *list, const struct image *image)
 {
     int32_t count = 0;
     const struct record_loss *losses = losses_list(image, list->arena, &count);
-    for (int32_t i = 0; i < count; i++) {
-        const struct record_loss *loss = &losses[i];
-        if (i > 0 && uuid_equal(loss[-1].topic_id, loss->topic_id) && loss[-1].partition == loss->partition)
-            continue;
+    const struct record_loss *last = NULL; // that was counted
+    for (const struct record_loss *loss = losses; loss < losses + count; loss++) {
         struct problem_subject subject = {.node = -1,
                                           .topic = topic_name(image_topic(image, loss->topic_id)),
                                           .partition = loss->partition};
-        problems_add(list, PROBLEM_RECORDS_LOST, subject, SLICE_FMT "-%d (" SLICE_FMT ")",
-                     SLICE_ARG(subject.topic), loss->partition, SLICE_ARG(loss->cause));
+        if (loss_is_doubt(loss->cause, loss->to)) {
+            problems_add(list, PROBLEM_UNCLEAN_SHUTDOWN, subject, NULL);
+        } else if (!last || !uuid_equal(last->topic_id, loss->topic_id) ||
+                   last->partition != loss->partition) {
+            problems_add(list, PROBLEM_RECORDS_LOST, subject, SLICE_FMT "-%d (" SLICE_FMT ")",
+                         SLICE_ARG(subject.topic), loss->partition, SLICE_ARG(loss->cause));
+            last = loss;
+        }
     }
 }
 
@@ -154,8 +162,7 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
     int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
         examine_topic(list, image, t,
-                      min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr),
-                      brokers_up > 1);
+                      min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr), brokers_up);
     examine_losses(list, image);
     examine_restores(list, image);
     (void)image_config_each(image, examine_given_up, &(struct examination){list, image});

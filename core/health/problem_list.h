@@ -12,7 +12,7 @@
 //            has {detail}.
 // next step  Its commands, in single quotes, must work whenever the problem is listed, and destroy nothing.
 //
-// The texts may have {count}, {node}, {topic}, {partition} and {mirror}; `many` only the first.
+// The texts may have {count}, {node}, {topic}, {partition}, {replicas} and {mirror}; `many` the first.
 // docs/problems.md is generated from this file, and each row needs a case in tests/cluster/health/.
 
 // clang-format off
@@ -71,13 +71,13 @@ PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
 PROBLEM(LOG_DIR_MISSING, "log_dir_missing", CRITICAL, "disks",
     "a log directory of broker {node} is gone or not mounted", "{count} log directories are gone or not mounted",
     "mount its disk or put it back before the broker restarts, which would take the path for a new disk; "
-    "'kraft-admin log-dirs --broker {node}' shows what it held")
+    "'kraft-admin log-dirs --broker {node}' shows how much it held")
 PROBLEM(OUT_OF_DESCRIPTORS, "out_of_descriptors", CRITICAL, "brokers",
     "broker {node} has no file descriptors left for its logs", "{count} brokers have no file descriptors left for their logs",
     "raise its limit of open files (LimitNOFILE, ulimit -n), or that of the machine (fs.file-max)")
 PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
     "a disk of broker {node} is full", "{count} disks are full",
-    "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+    "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")
 PROBLEM(METADATA_DISK_FULL, "metadata_disk_full", CRITICAL, "quorum",
     "the disk of controller {node}, or those of most voters, are full, so no leader can be elected",
     "the disks of the controllers are full, so no leader can be elected",
@@ -196,6 +196,10 @@ PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
 PROBLEM(LOADING, "loading", WARNING, "brokers",
     "this node is loading its logs", "this node is loading its logs",
     "wait; the log of the node shows the progress")
+PROBLEM(UNCLEAN_SHUTDOWN, "unclean_shutdown", WARNING, "partitions",
+    "a crash may have cost 1 partition its unsynced records", "a crash may have cost {count} partitions their unsynced records",
+    "it left no evidence of that, and this warning ends a day after the crash; 'kraft-admin losses' says when that "
+    "was. With log.flush.interval.messages=1, a crash costs no record")
 PROBLEM(RESTORE_SET_ASIDE, "restore_set_aside", WARNING, "partitions",
     "a restored copy was set aside, because another replica kept the partition's log",
     "{count} restored copies were set aside, because other replicas kept their partitions' logs",
@@ -225,11 +229,11 @@ PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
     "keep the other replicas running until it is repaired, and check the disk")
 PROBLEM(JOURNAL_DAMAGED, "journal_damaged", WARNING, "disks",
     "a journal of broker {node} was damaged or deleted", "{count} journals were damaged or deleted",
-    "'kraft-admin losses' lists what no replica could make up for. Check the disk and what deletes files on it; "
+    "'kraft-admin losses' lists what is known or feared to be lost. Check the disk and what deletes files on it; "
     "the warning ends when the broker restarts")
 PROBLEM(JOURNAL_NOT_REPLAYED, "journal_not_replayed", WARNING, "disks",
-    "other software has run on broker {node} without records that its journal had",
-    "other software has run on {count} log directories without records that their journals had",
+    "a journal of broker {node} had records that do not continue their logs",
+    "{count} journals had records that do not continue their logs",
     "'kraft-admin losses' lists what no other replica had, and how to put it back. Check the offsets of your groups; "
     "the warning ends when the broker restarts")
 PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
@@ -252,7 +256,7 @@ PROBLEM(LOG_DIR_REPLACED, "log_dir_replaced", WARNING, "disks",
     "delete the file .kraft-new-disk on the new one")
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
-    "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+    "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")
 PROBLEM(STANDBY_DISK_FULL, "standby_disk_full", WARNING, "quorum",
     "the disk of standby controller {node} is full, so it cannot take over",
     "the disks of {count} standby controllers are full, so they cannot take over",
@@ -308,7 +312,7 @@ PROBLEM(MIRROR_LAGGING, "mirror_lagging", WARNING, "mirrors",
     "check the link to the source and the rate limit in 'kraft-admin mirror status {mirror}'")
 PROBLEM(SINGLE_REPLICA, "single_replica", WARNING, "partitions",
     "1 partition has only one replica", "{count} partitions have only one replica",
-    "run 'kraft-admin topics alter {topic} --replication-factor 2'")
+    "run 'kraft-admin topics alter {topic} --replication-factor {replicas}'")
 PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
     "1 node runs an older release than others", "{count} nodes run an older release than others",
     "finish the upgrade, and unregister nodes that are gone for good; 'kraft-admin cluster' lists the nodes")

@@ -168,6 +168,8 @@ static const char *fill_in(const char *text, const struct finding *f, struct are
             add_operand(&out, "topic", s->topic.len > 0 ? s->topic : SLICE_LIT("TOPIC"));
         else if (skip(&text, "{partition}"))
             strbuf_printf(&out, "%d", s->partition);
+        else if (skip(&text, "{replicas}"))
+            strbuf_printf(&out, "%d", s->replicas > 0 ? s->replicas : 3);
         else if (skip(&text, "{mirror}"))
             add_operand(&out, "mirror", s->mirror);
         else if (skip(&text, "{detail}"))

@@ -32,6 +32,7 @@ struct problem_subject {
     struct slice mirror;    // its name
     struct slice topic;     // of the first partition that has the problem
     partition_id partition; // and its index
+    int32_t replicas;       // that its topic needs to take writes while one is down; 0 not known
 };
 #define OF_CLUSTER ((struct problem_subject){.node = -1})
 #define OF_NODE(id) ((struct problem_subject){.node = (id)})

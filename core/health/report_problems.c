@@ -47,6 +47,9 @@ void problems_of_stats(struct problems *list, const struct kp_describe_broker_st
         const struct kp_describe_broker_stats_response_dir *d = &stats->dirs[i];
         if (d->state == DISK_OFFLINE)
             problems_add(list, PROBLEM_LOG_DIR_OFFLINE, broker, SLICE_FMT, SLICE_ARG(d->path));
+        else if (d->state == DISK_FULL && d->largest_topics.len > 0)
+            problems_add(list, PROBLEM_LOG_DIR_FULL, broker, SLICE_FMT " (largest topics: " SLICE_FMT ")",
+                         SLICE_ARG(d->path), SLICE_ARG(d->largest_topics));
         else if (d->state == DISK_FULL)
             problems_add(list, PROBLEM_LOG_DIR_FULL, broker, SLICE_FMT, SLICE_ARG(d->path));
         else if (d->state == DISK_LOW)
@@ -140,7 +143,8 @@ static void add_topics(struct problems *list, enum problem problem, const mirror
                        const struct slice *topics, int32_t count)
 {
     for (int32_t i = 0; i < count; i++)
-        problems_add(list, problem, (struct problem_subject){-1, m->name, topics[i], 0}, SLICE_FMT,
+        problems_add(list, problem,
+                     (struct problem_subject){.node = -1, .mirror = m->name, .topic = topics[i]}, SLICE_FMT,
                      SLICE_ARG(topics[i]));
 }
 
@@ -163,7 +167,10 @@ void problems_of_mirror(struct problems *list, const mirror_report *m, bool merg
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
             examine_mirrored_partition(
-                list, (struct problem_subject){-1, m->name, t->name, p->partition_index}, p, merged);
+                list,
+                (struct problem_subject){
+                    .node = -1, .mirror = m->name, .topic = t->name, .partition = p->partition_index},
+                p, merged);
     }
     for (int32_t i = 0; i < m->problems_count; i++)
         problems_add(list, PROBLEM_MIRROR_SYNC, mirror, SLICE_FMT, SLICE_ARG(m->problems[i]));

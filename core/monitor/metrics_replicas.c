@@ -10,6 +10,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/broker/replica_sample.h"
+#include "storage/log/log_journal.h"
 
 #define TOPIC_METRICS "kafka_server_brokertopicmetrics_"
 #define MANAGER "kafka_server_replicamanager_"
@@ -171,6 +172,24 @@ static void write_backlogs(struct exposition *e, struct replica_manager *manager
                           (int64_t)replica_manager_dir_backlog(manager, i));
 }
 
+static void write_journals(struct exposition *e, struct replica_manager *manager)
+{
+    for (int of_size = 0; of_size <= 1; of_size++) {
+        if (of_size)
+            exposition_family(e, "kraft_log_dir_journal_size_bytes", "Size of the journal; 0 without one.");
+        else
+            exposition_family(e, "kraft_log_dir_journal_used_bytes",
+                              "Bytes of the journal that are not freed yet.");
+        for (unsigned i = 0; i < replica_manager_dirs(manager); i++) {
+            uint64_t used = 0, size = 0;
+            if (replica_manager_dir_is_online(manager, i))
+                log_journal_fill(replica_manager_dir(manager, i), &used, &size);
+            exposition_sample(e, LABEL(e, "dir", replica_manager_dir_path(manager, i)),
+                              (int64_t)(of_size ? size : used));
+        }
+    }
+}
+
 static void write_set_aside(struct exposition *e, struct replica_manager *manager)
 {
     exposition_family(e, "kraft_log_dir_set_aside_bytes", "Size of cutoff files and stray directories.");
@@ -209,6 +228,7 @@ static void write_totals(const struct scan *s, struct broker_sample sample)
         exposition_sample(e, LABEL(e, "dir", replica_manager_dir_path(manager, i)),
                           replica_sample_dir_bytes(sample, replica_manager_dir(manager, i)));
     write_backlogs(e, e->monitor->broker->replicas);
+    write_journals(e, e->monitor->broker->replicas);
     write_set_aside(e, e->monitor->broker->replicas);
 }
 

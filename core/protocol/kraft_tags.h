@@ -154,7 +154,6 @@ bool kp_tag_next_clean_mark(struct slice *rest, struct uuid *dir, broker_epoch *
 // Registration request: the logs that had synced all that they acknowledged under registration `promised_by`
 // (storage/log/log_synced.h). The reader works in the same way.
 #define KP_TAG_SYNCED_LOGS 10060
-#define KP_SYNCED_LOGS_MAX 10000 // bounds the request; further logs count as not synced
 struct kp_synced_log {
     struct uuid topic_id;
     partition_id partition;

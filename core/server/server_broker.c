@@ -517,10 +517,15 @@ static void on_id_taken(void *data, const char *reason, bool for_good)
         server_identity_give_up(s, reason);
 }
 
-// Unfencing can make this broker a leader, so the controller must first know which logs it has lost.
+// Unfencing can make this broker a leader, so the controller must first know which logs it has lost. It also
+// voids the promises of earlier registrations.
 static bool may_unfence(void *data)
 {
     struct server *s = data;
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
+        if (replica_manager_dir_is_online(s->broker.replicas, i) &&
+            log_synced_lacks_epoch(replica_manager_dir(s->broker.replicas, i)))
+            return false;
     return !log_reports_has_losses(s->log_reports);
 }
 
@@ -607,22 +612,27 @@ broker_epoch server_previous_epoch(struct server *s)
 
 struct synced_logs {
     struct kp_synced_log *items;
-    size_t count;
+    size_t count, cap;
     broker_epoch promised_by; // of the directory that is being listed
 };
 
 static void add_synced_log(void *data, struct uuid topic, partition_id index)
 {
     struct synced_logs *list = data;
-    if (list->count < KP_SYNCED_LOGS_MAX)
-        list->items[list->count++] = (struct kp_synced_log){topic, index, list->promised_by};
+    if (list->count == list->cap) {
+        list->cap = list->cap ? 2 * list->cap : 64;
+        list->items = mem_realloc(list->items, list->cap * sizeof *list->items);
+    }
+    list->items[list->count++] = (struct kp_synced_log){topic, index, list->promised_by};
 }
 
 // Tells the controller which logs had synced all that they acknowledged.
 static void tag_synced_logs(void *data, struct kp_unknown_tags *tags, struct arena *arena)
 {
     struct server *s = data;
-    struct synced_logs list = {.items = mem_calloc(KP_SYNCED_LOGS_MAX, sizeof *list.items)};
+    if (server_previous_epoch(s) >= 0) // that proves as much for all logs
+        return;
+    struct synced_logs list = {0};
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         if (!replica_manager_dir_is_online(s->broker.replicas, i))
             continue;

@@ -71,6 +71,7 @@ static bool parse_first_entry(struct slice text, struct checkpoint_entry *e)
            parse_entry(first, e);
 }
 
+// Release 0.4.0 tells its checkpoints from those of 0.3.0 by the lowest bit.
 static partition_id partition_of_checksum(uint32_t crc)
 {
     return (partition_id)((crc / 2) ^ 1);
@@ -82,13 +83,6 @@ enum checkpoint_author checkpoint_author_of(struct slice text)
     if (!parse_first_entry(text, &e))
         return CHECKPOINT_BY_UNKNOWN;
     return slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC)) ? CHECKPOINT_BY_KRAFT : CHECKPOINT_BY_OTHER;
-}
-
-bool checkpoint_author_reads_journal(struct slice text)
-{
-    struct checkpoint_entry e;
-    return parse_first_entry(text, &e) && slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC)) &&
-           e.partition == partition_of_checksum((uint32_t)e.offset);
 }
 
 void checkpoint_begin(struct checkpoint_writer *w)

@@ -36,7 +36,6 @@ bool checkpoint_is_valid(struct slice text); // checkpoint_parse would accept it
 // Who wrote a valid text: Kraft adds a checksum, and one without entries shows nothing.
 enum checkpoint_author { CHECKPOINT_BY_UNKNOWN, CHECKPOINT_BY_KRAFT, CHECKPOINT_BY_OTHER };
 enum checkpoint_author checkpoint_author_of(struct slice text);
-bool checkpoint_author_reads_journal(struct slice text); // it is a Kraft later than 0.3.0
 
 struct checkpoint_writer {
     struct strbuf lines; // entries so far

@@ -46,14 +46,15 @@ void journal_record_seal(const struct journal_record *r, uint64_t salt, uint8_t 
     bytes_store_be32(at + 8, crc32c(at + RECORD_CHECKED_FROM, len - RECORD_CHECKED_FROM));
 }
 
-static bool decode_record(struct journal_header header, struct slice ring, size_t at,
+// `rest` begins at byte `at` of the ring.
+static bool decode_record(struct journal_header header, struct slice rest, uint64_t at,
                           struct journal_record *out)
 {
-    const uint8_t *p = ring.data + at;
-    if (ring.len - at < JOURNAL_RECORD_HEADER_BYTES)
+    const uint8_t *p = rest.data;
+    if (rest.len < JOURNAL_RECORD_HEADER_BYTES)
         return false;
     size_t len = bytes_load_be32(p + 12);
-    if (len < JOURNAL_RECORD_HEADER_BYTES || len > ring.len - at)
+    if (len < JOURNAL_RECORD_HEADER_BYTES || len > rest.len)
         return false;
     *out = (struct journal_record){
         .pos = bytes_load_be64(p + 16),
@@ -64,17 +65,19 @@ static bool decode_record(struct journal_header header, struct slice ring, size_
            bytes_load_be32(p + 8) == crc32c(p + RECORD_CHECKED_FROM, len - RECORD_CHECKED_FROM);
 }
 
-bool journal_record_find(struct journal_header header, struct slice ring, size_t *at,
-                         struct journal_record *out)
+bool journal_record_find(struct journal_header header, struct journal_window window, uint64_t *at,
+                         uint64_t limit, struct journal_record *out)
 {
     uint8_t salt[8];
     bytes_store_be64(salt, header.salt);
-    for (const uint8_t *p; *at < ring.len; ++*at) {
-        p = memmem(ring.data + *at, ring.len - *at, salt, sizeof salt);
-        if (p == NULL)
+    const uint8_t *end = window.bytes.data + window.bytes.len;
+    for (; *at < limit; ++*at) {
+        const uint8_t *p = window.bytes.data + (*at - window.at);
+        p = memmem(p, (size_t)(end - p), salt, sizeof salt);
+        *at = p ? window.at + (uint64_t)(p - window.bytes.data) : limit;
+        if (*at >= limit)
             return false;
-        *at = (size_t)(p - ring.data);
-        if (decode_record(header, ring, *at, out)) {
+        if (decode_record(header, slice_of(p, (size_t)(end - p)), *at, out)) {
             *at += JOURNAL_RECORD_HEADER_BYTES + out->entries.len;
             return true;
         }

@@ -33,6 +33,7 @@
 
 #define JOURNAL_BLOCK_BYTES 4096U // the header has one; writes are whole ones
 #define JOURNAL_RECORD_HEADER_BYTES 40U
+#define JOURNAL_RECORD_BYTES_MAX (1U << 20)
 #define JOURNAL_ENTRY_HEADER_BYTES 30U
 
 struct journal_header {
@@ -52,9 +53,15 @@ static inline uint64_t journal_record_end(const struct journal_record *r)
 }
 // Writes the header at `at`, which the entries must follow already.
 void journal_record_seal(const struct journal_record *r, uint64_t salt, uint8_t *at);
-// Finds the first intact record of any lap at or behind byte *at of the ring, and moves *at behind it.
-bool journal_record_find(struct journal_header header, struct slice ring, size_t *at,
-                         struct journal_record *out);
+// A part of the ring.
+struct journal_window {
+    uint64_t at;
+    struct slice bytes;
+};
+// Finds the first intact record of any lap that begins in bytes [*at, limit) of the ring and ends in the
+// window, and moves *at behind it. Without one, *at is at least `limit`.
+bool journal_record_find(struct journal_header header, struct journal_window window, uint64_t *at,
+                         uint64_t limit, struct journal_record *out);
 
 enum journal_entry_kind {
     JOURNAL_BATCHES = 1,

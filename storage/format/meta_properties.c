@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/properties.h"
 #include "storage/layout.h"
+#include "storage/dir_file.h"
 #include "storage/small_file.h"
 
 // A decimal number that fits a node id.
@@ -251,6 +252,20 @@ int meta_dirs_check(const struct meta_dirs *d, const char *metadata_dir, node_id
     return 0;
 }
 
+// `rm -r DIR/*` leaves the hidden files, and these would bring records back or report a journal as missing.
+static int forget_wiped_journal(struct vfs *fs, const char *dir, struct errmsg *msg)
+{
+    static const char *const names[] = {JOURNAL_0_4_NAME, LOG_SYNCED_NAME};
+    if (dir_file_exists(fs, dir, JOURNAL_NAME) || dir_file_exists(fs, dir, JOURNAL_0_4_README_NAME))
+        return 0;
+    int rc = 0;
+    char path[LAYOUT_PATH_BYTES];
+    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++)
+        if (dir_file_exists(fs, dir, names[i]) && layout_join(path, dir, names[i]))
+            rc = small_file_remove(fs, path, msg);
+    return rc;
+}
+
 int meta_dir_format(struct vfs *fs, struct meta_dir *m, const char *cluster_id, node_id id,
                     struct uuid directory_id, struct errmsg *msg)
 {
@@ -258,7 +273,11 @@ int meta_dir_format(struct vfs *fs, struct meta_dir *m, const char *cluster_id, 
     memcpy(m->props.cluster_id, cluster_id, strlen(cluster_id));
     m->props.id = id;
     m->props.directory_id = directory_id;
-    int rc = fs->ops->sync_fs(fs, m->path);
+    int rc = m->state == META_DIR_EMPTY ? forget_wiped_journal(fs, m->path, msg) : 0;
+    if (rc) {
+        return rc;
+    }
+    rc = fs->ops->sync_fs(fs, m->path);
     if (rc) {
         return err_set(msg, rc, "%s cannot be synced: %s", m->path, err_text(rc));
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the journal of the last process when a directory is opened, and replays it once the logs are.
+// Scans the journal of the last process when a directory is opened, and replays it once the logs are.
 #include "storage/log/journal_replay.h"
 
 #include <stdio.h>
@@ -14,43 +14,42 @@
 #include "storage/log/log_salvage.h"
 #include "storage/small_file.h"
 
+// 0.4.0 may have run after a crash of this release, and left its own journal beside that one.
+static const char *const names[] = {JOURNAL_NAME, JOURNAL_0_4_NAME};
+
 struct journal_found {
-    uint8_t *bytes; // the file
+    struct journal_found *next; // a later one
+    struct vfs_file *file;
     time_ms written_at;
     bool unreadable; // a part of it, which may have had the last records
-    bool outdated;   // other software has run since, or Kraft died while it created or removed the journal
-    bool may_be_passed_over; // outdated, or without its tripwire: a short run of 0.3.0 leaves no other trace
     struct journal_scan scan;
 };
 
 // ---- reading ----------------------------------------------------------------------------------------------
-static int read_file(struct log_dir *d, const char *path, struct journal_found *f, size_t *len)
+bool journal_replay__is_due(struct log_dir *d)
 {
-    struct vfs_stat st;
-    struct vfs_file *file;
-    int rc = d->fs->ops->stat(d->fs, path, &st);
+    return dir_file_exists(d->fs, d->path, JOURNAL_NAME) || dir_file_exists(d->fs, d->path, JOURNAL_0_4_NAME);
+}
+
+static int read_part(void *data, uint64_t pos, uint8_t *buf, size_t len)
+{
+    struct journal_found *f = data;
+    size_t got = 0;
+    int rc = log_salvage_read(f->file, buf, len, pos, &got, &f->unreadable);
     if (rc == 0)
-        rc = d->fs->ops->open(d->fs, path, VFS_READ, &file, NULL);
-    if (rc)
-        return rc;
-    size_t size = st.size < JOURNAL_BYTES_MAX ? st.size : JOURNAL_BYTES_MAX;
-    f->written_at = st.mtime;
-    f->bytes = mem_alloc(size + 1);
-    rc = log_salvage_read(file, f->bytes, size, 0, len, &f->unreadable);
-    vfs_file_unref(file);
+        memset(buf + got, 0, len - got);
     return rc;
 }
 
 // A power failure can take a new log's directory, or its topic id.
 static int put_back_directory(struct log_dir *d, const struct journal_log *log, struct errmsg *msg)
 {
-    const struct journal_entry *first = &log->entries[0];
     char path[LAYOUT_PATH_BYTES];
     struct vfs_stat st;
     struct uuid id;
     log_dir__path(d, log->name, path);
     int rc = d->fs->ops->stat(d->fs, path, &st);
-    if (rc == ERR_NOTFOUND && batch_base_offset(first->batches.data) > 0)
+    if (rc == ERR_NOTFOUND && log->base > 0)
         return 0;
     if (rc == ERR_NOTFOUND)
         rc = d->fs->ops->mkdir(d->fs, path);
@@ -58,16 +57,16 @@ static int put_back_directory(struct log_dir *d, const struct journal_log *log, 
         return err_set(msg, rc, "cannot create the directory %s: %s", path, err_text(rc));
     rc = partition_metadata_read(d->fs, path, &id, msg);
     return rc == ERR_NOTFOUND || rc == ERR_CORRUPT
-               ? partition_metadata_write(d->fs, path, first->topic_id, false, msg)
+               ? partition_metadata_write(d->fs, path, log->topic_id, false, msg)
                : rc;
 }
 
-static int put_back_directories(struct log_dir *d, struct errmsg *msg)
+static int put_back_directories(struct log_dir *d, struct journal_found *f, struct errmsg *msg)
 {
-    LIST_FOR_EACH(it, &d->journal_found->scan.logs)
+    LIST_FOR_EACH(it, &f->scan.logs)
     {
         const struct journal_log *log = LIST_ENTRY(it, struct journal_log, link);
-        if (log->count == 0 || log->may_be_void || log->entries[log->doubted].kind != JOURNAL_FIRST_BATCHES)
+        if (log->from == 0 || log->may_be_void || !log->is_new)
             continue;
         int rc = put_back_directory(d, log, msg);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(d))
@@ -78,53 +77,57 @@ static int put_back_directories(struct log_dir *d, struct errmsg *msg)
     return 0;
 }
 
-int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg)
+// Leaves *out NULL if there is no such file.
+static int open_journal(struct log_dir *d, const char *name, struct journal_found **out, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
-    struct journal_found found = {.outdated = !armed || d->was_clean || d->used_by_others};
-    found.may_be_passed_over = found.outdated || !dir_file_exists(d->fs, d->path, MANIFEST_NAME);
-    // This process's checkpoints will hide that other software has run.
-    bool disarms = found.outdated && (armed || dir_file_exists(d->fs, d->path, JOURNAL_README_NAME));
-    int rc = disarms ? log_journal__disarm(d, msg) : 0;
-    if (rc)
-        return rc;
-    size_t len = 0;
-    log_dir__path(d, JOURNAL_NAME, path);
-    rc = read_file(d, path, &found, &len);
-    if (rc == ERR_NOTFOUND && !armed)
+    struct vfs_stat st;
+    struct vfs_file *file;
+    log_dir__path(d, name, path);
+    int rc = d->fs->ops->stat(d->fs, path, &st);
+    if (rc == ERR_NOTFOUND)
         return 0;
-    if (rc && rc != ERR_NOTFOUND) {
-        mem_free(found.bytes);
-        return err_set(msg, rc, "cannot read %s: %s", path, err_text(rc));
+    if (rc == 0)
+        rc = d->fs->ops->open(d->fs, path, VFS_READ, &file, NULL);
+    if (rc == 0) {
+        struct journal_found *f = *out = mem_alloc(sizeof *f);
+        *f = (struct journal_found){.file = file, .written_at = st.mtime};
+        uint64_t size = st.size < JOURNAL_BYTES_MAX ? st.size : JOURNAL_BYTES_MAX;
+        rc = journal_scan_init(&f->scan, (struct journal_file){size, read_part, f}, log_synced__journal(d));
     }
-    struct journal_found *f = d->journal_found = mem_dup(&found, sizeof found);
-    journal_scan_init(&f->scan, slice_of(f->bytes, len), log_synced__journal(d));
     if (rc)
-        (void)err_set(&f->scan.damage, rc, "it was deleted");
-    if (f->unreadable)
-        (void)err_set(&f->scan.damage, ERR_IO, "a part of it cannot be read");
-    return f->outdated ? 0 : put_back_directories(d, msg);
+        return err_set(msg, rc, "cannot read %s: %s", path, err_text(rc));
+    return put_back_directories(d, *out, msg);
+}
+
+int journal_replay__open(struct log_dir *d, struct errmsg *msg)
+{
+    int rc = 0;
+    struct journal_found **last = &d->journal_found;
+    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++) {
+        rc = open_journal(d, names[i], last, msg);
+        last = *last ? &(*last)->next : last;
+    }
+    return rc;
 }
 
 void journal_replay__close(struct log_dir *d)
 {
-    struct journal_found *f = d->journal_found;
-    if (f == NULL)
-        return;
-    journal_scan_fini(&f->scan);
-    mem_free(f->bytes);
-    mem_free(f);
-    d->journal_found = NULL;
+    for (struct journal_found *f; (f = d->journal_found) != NULL;) {
+        d->journal_found = f->next;
+        journal_scan_fini(&f->scan);
+        vfs_file_unref(f->file);
+        mem_free(f);
+    }
 }
 
 // ---- one log ----------------------------------------------------------------------------------------------
 struct replay {
     struct partition_log *log; // NULL: the directory has none of that topic
-    bool may_append;
     time_ms now;
-    uint64_t appended;     // bytes
-    struct strbuf aside;   // the batches that the log lacks and cannot take
-    log_offset missed_end; // behind the last of them
+    uint64_t appended;                  // bytes
+    struct strbuf aside;                // the batches that the log lacks and cannot take
+    log_offset missed_from, missed_end; // the offsets of those that cannot be void; 0 none
 };
 
 static bool has_epoch_at(const struct partition_log *log, log_offset offset, leader_epoch epoch)
@@ -156,7 +159,8 @@ static bool is_damaged(const struct partition_log *log, const uint8_t *batch)
 static bool continues(const struct replay *r, const uint8_t *batch, leader_epoch epoch_before)
 {
     log_offset base = batch_base_offset(batch);
-    return r->may_append && base == plog_end_offset(r->log) && has_epoch_at(r->log, base - 1, epoch_before);
+    return r->log && r->missed_end == 0 && base == plog_end_offset(r->log) &&
+           has_epoch_at(r->log, base - 1, epoch_before);
 }
 
 static int append(struct replay *r, struct slice batch, struct errmsg *msg)
@@ -170,17 +174,18 @@ static int append(struct replay *r, struct slice batch, struct errmsg *msg)
     return rc;
 }
 
-static int replay_entry(struct replay *r, const struct journal_entry *e, struct errmsg *msg)
+static int replay_entry(void *msg, struct journal_log *from, const struct journal_entry *e, bool is_sure)
 {
+    struct replay *r = from->data;
     leader_epoch epoch_before = e->epoch_before;
     int rc = 0;
     for (struct batch_iter it = batch_iter_of(e->batches); rc == 0 && batch_iter_next(&it);) {
-        if (continues(r, it.batch, epoch_before)) {
+        if (is_sure && continues(r, it.batch, epoch_before)) {
             rc = append(r, slice_of(it.batch, it.size), msg);
         } else if (!has_or_deleted(r, it.batch)) {
             strbuf_add(&r->aside, it.batch, it.size);
-            r->may_append = false;
-            r->missed_end = batch_next_offset(it.batch);
+            r->missed_from = r->missed_end > 0 ? r->missed_from : batch_base_offset(it.batch);
+            r->missed_end = is_sure ? batch_next_offset(it.batch) : 0;
         } else if (is_damaged(r->log, it.batch)) {
             strbuf_add(&r->aside, it.batch, it.size);
         }
@@ -193,14 +198,13 @@ static int replay_entry(struct replay *r, const struct journal_entry *e, struct 
 static int keep_as_stray(struct log_dir *d, const struct journal_log *from, struct slice batches,
                          struct errmsg *msg)
 {
-    const struct journal_entry *e = &from->entries[0];
     char suffix[33];
     char name[2 * LOG_DIR_NAME_BYTES];
     char dir[LAYOUT_PATH_BYTES];
     char path[LAYOUT_PATH_BYTES];
     log_offset base = batch_base_offset(batches.data);
     (void)snprintf(suffix, sizeof suffix, "%016llx%016llx",
-                   (unsigned long long)bytes_load_be64(e->topic_id.b), (unsigned long long)base);
+                   (unsigned long long)bytes_load_be64(from->topic_id.b), (unsigned long long)base);
     int rc = log_dir__retired_name(from->name, suffix, LOG_DIR_STRAY, name, msg);
     if (rc)
         return rc;
@@ -209,7 +213,7 @@ static int keep_as_stray(struct log_dir *d, const struct journal_log *from, stru
                                                                 : ERR_TOO_LARGE;
     if (rc && rc != ERR_EXISTS)
         return err_set(msg, rc, "cannot create the directory %s: %s", dir, err_text(rc));
-    rc = partition_metadata_write(d->fs, dir, e->topic_id, true, msg);
+    rc = partition_metadata_write(d->fs, dir, from->topic_id, true, msg);
     return rc ? rc : small_file_replace(d->fs, path, batches, true, msg);
 }
 
@@ -225,22 +229,7 @@ static int set_aside(struct log_dir *d, const struct journal_log *from, const st
     return log_salvage_batches(&at, batches, msg);
 }
 
-bool journal_replay_has_mended(const struct partition_log *log)
-{
-    return plog_end_offset(log) >= log->cut_end;
-}
-
-log_offset journal_replay_missed_end(const struct partition_log *log)
-{
-    return log->unreplayed_end > plog_end_offset(log) ? log->unreplayed_end : 0;
-}
-
-bool journal_replay_was_passed_over(const struct log_dir *d)
-{
-    return d->journal_was_passed_over;
-}
-
-// What recovery has cut or lowered, the journal has put back, or it was never committed.
+// The journal has put back what recovery has cut or lowered.
 static void renew_offsets(struct partition_log *log)
 {
     struct log_dir_saved saved;
@@ -248,54 +237,105 @@ static void renew_offsets(struct partition_log *log)
     if (saved.watermark > plog_high_watermark(log))
         plog__store(&log->watermark,
                     saved.watermark < plog_end_offset(log) ? saved.watermark : plog_end_offset(log));
-    log_synced__opened(log, !journal_replay_has_mended(log));
+    plog__describe_adoption(log);
 }
 
-static int replay_log(struct log_dir *d, const struct journal_log *from, struct partition_log *log,
-                      struct journal_replayed *out, struct errmsg *msg)
+static int finish_log(struct log_dir *d, const struct journal_log *from, struct journal_replayed *out,
+                      struct errmsg *msg)
 {
-    const struct journal_found *f = d->journal_found;
-    int rc = log ? plog_load(log, msg) : 0;
-    struct replay r = {.log = log, .now = f->written_at};
-    strbuf_init(&r.aside);
-    for (unsigned i = 0; i < from->doubted && rc == 0; i++)
-        rc = replay_entry(&r, &from->entries[i], msg);
-    r.may_append = log && !f->outdated && !from->may_be_void && log->adoption.kind == PLOG_NOT_ADOPTED &&
-                   !plog__checkpoint_is_ahead(log);
-    for (unsigned i = from->doubted; i < from->count && rc == 0; i++)
-        rc = replay_entry(&r, &from->entries[i], msg);
-    if (rc == 0 && (r.may_append || r.appended > 0))
+    const struct replay *r = from->data;
+    struct partition_log *log = r->log;
+    if (r->appended > 0) {
         renew_offsets(log);
-    if (rc == 0 && r.appended > 0) {
         out->logs++;
-        out->bytes += r.appended;
+        out->bytes += r->appended;
     }
-    if (rc == 0 && r.aside.len > 0) {
-        rc = set_aside(d, from, &r, msg);
-        if (rc == ERR_NOSPACE && log_dir__give_reserve(d))
-            rc = set_aside(d, from, &r, msg);
-        if (log)
-            log->kept_promise = false;
-        else // its note may say that it never had records
-            log_synced__distrust_promises(d);
-        if (log && f->may_be_passed_over)
-            log->unreplayed_end = r.missed_end;
-        d->journal_was_passed_over |= f->may_be_passed_over;
-        out->aside_logs++;
-        out->aside_bytes += r.aside.len;
+    if (r->aside.len == 0)
+        return 0;
+    out->aside_logs++;
+    out->aside_bytes += r->aside.len;
+    if (log)
+        log->kept_promise = false;
+    else // its note may say that it never had records
+        log_synced__distrust_promises(d);
+    if (log && r->missed_end > 0 && log->adoption.kind != PLOG_COPIED_IN) { // a copy is reported as such
+        log->unreplayed_from = r->missed_from;
+        log->unreplayed_end = r->missed_end;
+        d->journal_was_incomplete = true;
     }
-    strbuf_fini(&r.aside);
-    return rc;
+    int rc = set_aside(d, from, r, msg);
+    return rc == ERR_NOSPACE && log_dir__give_reserve(d) ? set_aside(d, from, r, msg) : rc;
+}
+
+log_offset journal_replay_missed_end(const struct partition_log *log)
+{
+    log_offset end = log->cut_end > log->unreplayed_end ? log->cut_end : log->unreplayed_end;
+    return end > plog_end_offset(log) ? end : 0;
+}
+
+bool journal_replay_missed(const struct partition_log *log, log_offset *from, log_offset *end)
+{
+    *from = log->unreplayed_from;
+    *end = log->unreplayed_end;
+    return *end > 0;
+}
+
+bool journal_replay_was_incomplete(const struct log_dir *d)
+{
+    return d->journal_was_incomplete && !log_journal_was_damaged(d);
 }
 
 // ---- the directory ----------------------------------------------------------------------------------------
 // The log's entries; NULL if it has none.
-static struct journal_log *entries_of(const struct partition_log *log)
+static struct journal_log *entries_of(const struct journal_found *f, const struct partition_log *log)
 {
     char name[LOG_DIR_NAME_BYTES];
     (void)snprintf(name, sizeof name, "%s-%d", log->topic, (int)log->partition);
-    struct journal_log *from = hmap_get(&log->dir->journal_found->scan.by_name, slice_str(name));
-    return from && from->count > 0 && uuid_equal(from->entries[0].topic_id, log->topic_id) ? from : NULL;
+    struct journal_log *from = hmap_get(&f->scan.by_name, slice_str(name));
+    return from && from->from > 0 && uuid_equal(from->topic_id, log->topic_id) ? from : NULL;
+}
+
+static int replay_journal(struct log_dir *d, struct journal_found *f, struct journal_replayed *out,
+                          struct errmsg *msg)
+{
+    size_t count = 0;
+    struct replay *all = mem_calloc(hmap_count(&f->scan.by_name) + 1, sizeof *all);
+    LIST_FOR_EACH(it, &f->scan.logs)
+    {
+        all[count].now = f->written_at;
+        strbuf_init(&all[count].aside);
+        LIST_ENTRY(it, struct journal_log, link)->data = &all[count++];
+    }
+    int rc = 0;
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        struct journal_log *from = entries_of(f, log);
+        if (rc == 0 && from && (rc = plog_load(log, msg)) == 0)
+            ((struct replay *)from->data)->log = log;
+    }
+    if (rc == 0)
+        rc = journal_scan_each(&f->scan, replay_entry, msg);
+    LIST_FOR_EACH(it, &f->scan.logs)
+    {
+        const struct journal_log *from = LIST_ENTRY(it, struct journal_log, link);
+        rc = rc ? rc : finish_log(d, from, out, msg);
+        strbuf_fini(&((struct replay *)from->data)->aside);
+    }
+    mem_free(all);
+    if (f->unreadable)
+        (void)err_set(&out->damage, ERR_IO, "a part of it cannot be read");
+    else if (f->scan.damage.text[0])
+        out->damage = f->scan.damage;
+    return rc;
+}
+
+static bool needs_sync(const struct partition_log *log)
+{
+    bool needs = log->dir->in_doubt && log->loaded;
+    for (const struct journal_found *f = log->dir->journal_found; f; f = f->next)
+        needs |= entries_of(f, log) != NULL;
+    return needs;
 }
 
 // After the death of a process the logs have everything, but in the page cache. Their recovery points rise,
@@ -305,7 +345,7 @@ static int sync_logs(struct log_dir *d, struct errmsg *msg)
     LIST_FOR_EACH(it, &d->logs)
     {
         struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        if (entries_of(log))
+        if (needs_sync(log))
             (void)plog_flush_mark(log);
     }
     int rc = log_dir_sync_all(d, msg);
@@ -316,54 +356,33 @@ static int sync_logs(struct log_dir *d, struct errmsg *msg)
     {
         struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
         plog_flush_to_mark(log, !one_by_one);
-        if (one_by_one && entries_of(log) && (rc = plog_flush_all(log, msg)) != 0)
+        if (one_by_one && needs_sync(log) && (rc = plog_flush_all(log, msg)) != 0)
             return rc;
     }
     return 0;
 }
 
-static int replay_all(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg)
-{
-    struct list *unclaimed = &d->journal_found->scan.logs;
-    struct list claimed;
-    list_init(&claimed);
-    int rc = 0;
-    LIST_FOR_EACH(it, &d->logs)
-    {
-        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        struct journal_log *from = rc == 0 ? entries_of(log) : NULL;
-        if (from == NULL)
-            continue;
-        list_remove(&from->link);
-        list_add_tail(&claimed, &from->link);
-        rc = replay_log(d, from, log, out, msg);
-    }
-    LIST_FOR_EACH(it, unclaimed)
-    {
-        if (rc == 0)
-            rc = replay_log(d, LIST_ENTRY(it, struct journal_log, link), NULL, out, msg);
-    }
-    list_splice_tail(unclaimed, &claimed);
-    return rc;
-}
-
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg)
 {
-    const struct journal_found *f = d->journal_found;
-    *out = (struct journal_replayed){.outdated = f && f->outdated};
-    if (f == NULL)
-        return 0;
-    if (!f->outdated)
-        out->damage = f->scan.damage;
-    if (out->damage.text[0]) {
-        log_synced__distrust_promises(d);
+    *out = (struct journal_replayed){0};
+    if (!d->journal_found && log_synced__journal(d).salt != 0)
+        (void)err_set(&out->damage, ERR_NOTFOUND, "it was deleted");
+    int rc = 0;
+    for (struct journal_found *f = d->journal_found; f && rc == 0; f = f->next)
+        rc = replay_journal(d, f, out, msg);
+    bool has_damage = out->damage.text[0] != 0;
+    if (has_damage)
         atomic_store(&d->journal_was_damaged, true);
-    }
-    int rc = replay_all(d, out, msg);
+    if (has_damage || d->in_doubt)
+        log_synced__distrust_promises(d);
     if (rc == 0)
+        rc = log_synced__settle_promises(d, msg); // while the evidence against them is there
+    if (rc == 0 && (d->journal_found || d->in_doubt))
         rc = sync_logs(d, msg);
-    if (rc == 0)
+    if (rc == 0 && (d->journal_found || has_damage))
         rc = log_journal__remove(d, msg);
+    if (rc == 0)
+        log_dir__end_doubt(d);
     journal_replay__close(d);
     return rc;
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gives the logs of a directory what a crash has left only in its journal (log_journal.h).
 //
-// A replay only appends, to a log that recovery has left at the very offset and leader epoch where an entry
-// goes on. So it can be repeated, and it cannot undo retention or compaction. Batches that a log lacks and
-// cannot take are set aside: the log is a copy, other software has run on it, or damage has left a gap.
+// One rule: a batch is appended if it continues its log, at the log's end and in its last leader epoch. Any
+// other that the log lacks is set aside. So a replay can be repeated, cannot undo retention or compaction,
+// and needs not know what has happened to the directory since the crash.
 #ifndef KRAFT_STORAGE_JOURNAL_REPLAY_H
 #define KRAFT_STORAGE_JOURNAL_REPLAY_H
 
@@ -14,7 +14,6 @@ struct journal_replayed {
     uint64_t bytes;       // appended to them
     unsigned aside_logs;  // whose batches were set aside
     uint64_t aside_bytes; // of those
-    bool outdated;        // other software has used the directory since, so nothing was appended
     struct errmsg damage; // what is wrong with the journal; empty: nothing
 };
 
@@ -22,16 +21,18 @@ struct journal_replayed {
 // After an error the journal stays, and the directory must not be used. Slow.
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg);
 
-// Whether the log has all intact batches again that recovery had cut off. Right after the replay.
-bool journal_replay_has_mended(const struct partition_log *log);
-// Whether other software has run since the crash, without records that the journal had. Any thread.
-bool journal_replay_was_passed_over(const struct log_dir *d);
-// Where those of the log end; 0 if it reaches that far.
+// The end of the intact batches that recovery has cut off the log, or that the journal had; 0 if the log
+// reaches that far. Right after the replay.
 log_offset journal_replay_missed_end(const struct partition_log *log);
+// Whether the journal had batches that the log lacks and could not take, and their offsets.
+bool journal_replay_missed(const struct partition_log *log, log_offset *from, log_offset *end);
+// Whether an undamaged journal had batches that did not continue a log. Any thread.
+bool journal_replay_was_incomplete(const struct log_dir *d);
 
 // ---- inside storage/log -----------------------------------------------------------------------------------
-// Reads the journal into memory, and puts back the directories of new logs. `armed`: its tripwire is there.
-int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg);
+bool journal_replay__is_due(struct log_dir *d); // the directory has a journal
+// Scans the journal, and puts back the directories of new logs.
+int journal_replay__open(struct log_dir *d, struct errmsg *msg);
 void journal_replay__close(struct log_dir *d);
 
 #endif

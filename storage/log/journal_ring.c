@@ -6,8 +6,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "storage/layout.h"
 
-#define BUFFER_BYTES (1U << 20)
 // Beside what the owner keeps spare: an empty record that moves the tail, and the rest of its block.
 #define SLACK_BYTES (2ULL * JOURNAL_BLOCK_BYTES)
 
@@ -23,7 +23,7 @@ static uint64_t round_up(uint64_t n, uint64_t unit)
 
 static size_t buffer_bytes(const struct journal_ring *r)
 {
-    return r->header.ring_bytes < BUFFER_BYTES ? r->header.ring_bytes : BUFFER_BYTES;
+    return r->header.ring_bytes < JOURNAL_RECORD_BYTES_MAX ? r->header.ring_bytes : JOURNAL_RECORD_BYTES_MAX;
 }
 
 static int fill(struct journal_ring *r)
@@ -34,11 +34,14 @@ static int fill(struct journal_ring *r)
     memset(r->buffer, 0, buffer_bytes(r));
     for (uint64_t pos = 0; pos < size && rc == 0; pos += buffer_bytes(r)) {
         size_t len = size - pos < buffer_bytes(r) ? size - pos : buffer_bytes(r);
-        if (pos == 0)
-            journal_header_encode(r->header, r->buffer);
         rc = ops->pwritev(r->file, &(struct iovec){r->buffer, len}, 1, pos);
-        memset(r->buffer, 0, JOURNAL_BLOCK_BYTES);
     }
+    if (rc == 0)
+        rc = ops->sync(r->file);
+    journal_header_encode(r->header, r->buffer); // last, so that a crash leaves no header on half a file
+    if (rc == 0)
+        rc = ops->pwritev(r->file, &(struct iovec){r->buffer, JOURNAL_BLOCK_BYTES}, 1, 0);
+    memset(r->buffer, 0, JOURNAL_BLOCK_BYTES);
     return rc ? rc : ops->sync(r->file);
 }
 
@@ -48,9 +51,11 @@ static void open_record(struct journal_ring *r, uint64_t pos)
     r->added = pos + JOURNAL_RECORD_HEADER_BYTES;
 }
 
-int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *path,
-                        struct journal_header header)
+int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir, struct journal_header header)
 {
+    char path[LAYOUT_PATH_BYTES];
+    if (!layout_join(path, dir, JOURNAL_NAME))
+        return ERR_TOO_LARGE;
     *r = (struct journal_ring){.header = header, .head = header.ring_bytes, .tail = header.ring_bytes};
     open_record(r, r->head);
     int rc = fs->ops->open(fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE | VFS_DIRECT, &r->file, NULL);
@@ -60,6 +65,8 @@ int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *path
     struct vfs_stat st;
     r->inode = fs->ops->stat(fs, path, &st) == 0 ? st.inode : 0;
     rc = fill(r);
+    if (rc == 0)
+        rc = fs->ops->sync_dir(fs, dir);
     if (rc) {
         journal_ring_close(r);
         (void)fs->ops->unlink(fs, path);
@@ -83,10 +90,10 @@ static uint64_t end_of_lap(const struct journal_ring *r, uint64_t pos)
     return round_down(pos, r->header.ring_bytes) + r->header.ring_bytes;
 }
 
-int journal_ring_renew(struct journal_ring *r, const char *path)
+int journal_ring_renew(struct journal_ring *r, const char *dir)
 {
     struct journal_ring fresh;
-    int rc = journal_ring_create(&fresh, r->file->fs, path, r->header);
+    int rc = journal_ring_create(&fresh, r->file->fs, dir, r->header);
     if (rc)
         return rc;
     fresh.head = fresh.tail = end_of_lap(r, r->open);

@@ -20,10 +20,10 @@ struct journal_ring {
 };
 
 // Writes the whole file, so that no later write changes its inode. No file is left after an error. Slow.
-int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *path,
+int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir,
                         struct journal_header header);
 // Goes on in a new, empty file, at later positions. After an error the ring is as it was. Slow.
-int journal_ring_renew(struct journal_ring *r, const char *path);
+int journal_ring_renew(struct journal_ring *r, const char *dir);
 void journal_ring_close(struct journal_ring *r);
 
 // The place of an entry in the open record. ERR_AGAIN: write that first. ERR_NOSPACE: less than `spare` bytes

@@ -1,14 +1,103 @@
 // SPDX-License-Identifier: Apache-2.0
-// Walks the ring twice: for the newest record, and then from its tail on.
+// Walks the whole ring for the newest record, and then the records from its tail on.
 #include "storage/log/journal_scan.h"
 
 #include <stdio.h>
 
+#include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 
 #define NAME_BYTES 264 // "TOPIC-N" with its NUL
 
+// ---- records ----------------------------------------------------------------------------------------------
+typedef int record_visitor(struct journal_scan *s, void *data, const struct journal_record *r);
+
+// Visits the intact records of any lap that begin in bytes [from, to) of the ring.
+static int each_record(struct journal_scan *s, uint64_t from, uint64_t to, record_visitor *visit, void *data)
+{
+    uint64_t size = s->file.size - JOURNAL_BLOCK_BYTES;
+    size_t room = size < 2ULL * JOURNAL_RECORD_BYTES_MAX ? size : 2ULL * JOURNAL_RECORD_BYTES_MAX;
+    uint8_t *bytes = mem_alloc(room + 1);
+    int rc = 0;
+    while (rc == 0 && from < to && from < size) {
+        struct journal_window w = {from, slice_of(bytes, size - from < room ? size - from : room)};
+        // A record that begins in the second half may end behind the window.
+        uint64_t limit = from + w.bytes.len == size ? size : from + JOURNAL_RECORD_BYTES_MAX;
+        limit = limit < to ? limit : to;
+        rc = s->file.read(s->file.data, JOURNAL_BLOCK_BYTES + from, bytes, w.bytes.len);
+        struct journal_record r;
+        while (rc == 0 && journal_record_find(s->header, w, &from, limit, &r))
+            rc = visit(s, data, &r);
+    }
+    mem_free(bytes);
+    return rc;
+}
+
+static int note_newest(struct journal_scan *s, void *data, const struct journal_record *r)
+{
+    if (journal_record_end(r) > s->head) {
+        s->head = journal_record_end(r);
+        s->tail = r->tail;
+    }
+    return 0;
+}
+
+// The records from `pos` on are missing, up to the next one that is taken.
+static void note_damage(struct journal_scan *s, uint64_t pos)
+{
+    if (!s->damage.text[0])
+        (void)err_set(&s->damage, ERR_CORRUPT, "it is damaged at byte %llu",
+                      (unsigned long long)(JOURNAL_BLOCK_BYTES + pos % s->header.ring_bytes));
+}
+
+// A walk along the chain of records.
+struct chain {
+    uint64_t lap;
+    uint64_t next; // where it has come to
+    void (*lacks)(struct journal_scan *s, uint64_t pos);
+    int (*take)(struct journal_scan *s, void *data, const struct journal_entry *e, uint64_t place);
+    void *data;
+};
+
+static int take_record(struct journal_scan *s, void *data, const struct journal_record *r)
+{
+    struct chain *c = data;
+    if (r->pos / s->header.ring_bytes != c->lap || r->pos < c->next)
+        return 0;
+    if (r->follows != c->next)
+        c->lacks(s, c->next);
+    c->next = journal_record_end(r);
+    int rc = 0;
+    struct slice rest = r->entries;
+    for (struct journal_entry e; rc == 0 && journal_entry_next(&rest, &e);)
+        rc = c->take(s, c->data, &e, c->next - rest.len - journal_entry_bytes(&e));
+    if (rc == 0 && rest.len > 0)
+        c->lacks(s, r->pos);
+    return rc;
+}
+
+static int walk_chain(struct journal_scan *s, struct chain *c)
+{
+    if (s->head == 0)
+        return 0;
+    uint64_t ring = s->header.ring_bytes;
+    uint64_t lap = (s->head - 1) / ring;
+    int rc = 0;
+    c->next = s->tail;
+    if (s->tail / ring < lap) {
+        c->lap = lap - 1;
+        rc = each_record(s, s->tail / ring == c->lap ? s->tail % ring : 0, ring, take_record, c);
+    }
+    c->lap = lap;
+    if (rc == 0)
+        rc = each_record(s, s->tail / ring == lap ? s->tail % ring : 0, s->head - lap * ring, take_record, c);
+    if (rc == 0 && c->next < s->head) // the disk has returned other bytes than before
+        c->lacks(s, c->next);
+    return rc;
+}
+
+// ---- the first reading: what is void ----------------------------------------------------------------------
 static void doubt_all(struct journal_scan *s)
 {
     LIST_FOR_EACH(it, &s->logs)
@@ -17,130 +106,113 @@ static void doubt_all(struct journal_scan *s)
     }
 }
 
-// The records from `pos` on are missing, up to the next one that is taken.
-static void note_damage(struct journal_scan *s, uint64_t pos, uint64_t ring_bytes)
+static void note_missing(struct journal_scan *s, uint64_t pos)
 {
     if (s->last_void >= pos)
         doubt_all(s);
-    if (!s->damage.text[0])
-        (void)err_set(&s->damage, ERR_CORRUPT, "it is damaged at byte %llu",
-                      (unsigned long long)(JOURNAL_BLOCK_BYTES + pos % ring_bytes));
+    note_damage(s, pos);
+}
+
+static struct slice name_of(const struct journal_entry *e, char name[NAME_BYTES])
+{
+    int len = snprintf(name, NAME_BYTES, SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
+    return slice_of(name, (size_t)len);
 }
 
 static struct journal_log *obtain_log(struct journal_scan *s, const struct journal_entry *e)
 {
-    char name[NAME_BYTES];
-    size_t len = (size_t)snprintf(name, sizeof name, SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
-    struct journal_log *log = hmap_get(&s->by_name, slice_of(name, len));
+    char text[NAME_BYTES];
+    struct slice name = name_of(e, text);
+    struct journal_log *log = hmap_get(&s->by_name, name);
     if (log)
         return log;
-    log = mem_zalloc(sizeof *log + len + 1);
-    memcpy(log->name, name, len + 1);
+    log = mem_zalloc(sizeof *log + name.len + 1);
+    memcpy(log->name, text, name.len + 1);
     list_add_tail(&s->logs, &log->link);
-    (void)hmap_put(&s->by_name, slice_of(log->name, len), log);
+    (void)hmap_put(&s->by_name, slice_of(log->name, name.len), log);
     return log;
 }
 
-// Logs that have an offset in the same leader epoch are equal up to there.
-static bool continues(const struct journal_entry *before, const struct journal_entry *e)
-{
-    const uint8_t *last = before->batches.data;
-    for (struct batch_iter it = batch_iter_of(before->batches); batch_iter_next(&it);)
-        last = it.batch;
-    return batch_base_offset(e->batches.data) == batch_next_offset(last) &&
-           e->epoch_before == batch_leader_epoch(last);
-}
-
-static void add_entry(struct journal_scan *s, const struct journal_entry *e)
+static int note_entry(struct journal_scan *s, void *data, const struct journal_entry *e, uint64_t place)
 {
     struct journal_log *log = obtain_log(s, e);
-    if (e->kind == JOURNAL_END || (log->count > 0 && !uuid_equal(log->entries[0].topic_id, e->topic_id)))
-        log->count = log->doubted = 0;
-    if (log->may_be_void && log->count > 0 && !continues(&log->entries[log->count - 1], e))
-        log->doubted = log->count;
-    log->may_be_void = false;
-    if (e->kind == JOURNAL_END)
-        return;
-    if (log->count == log->cap) {
-        log->cap = log->cap ? 2 * log->cap : 4;
-        log->entries = mem_realloc(log->entries, log->cap * sizeof *log->entries);
-    }
-    log->entries[log->count++] = *e;
-}
-
-static bool find_newest(struct journal_header header, struct slice ring, struct journal_record *out)
-{
-    bool found = false;
-    struct journal_record r;
-    for (size_t at = 0; journal_record_find(header, ring, &at, &r);)
-        if (!found || r.pos > out->pos) {
-            *out = r;
-            found = true;
-        }
-    return found;
-}
-
-// Takes the records of one lap that lie at or behind *next, which is where the chain has come to.
-static void take_lap(struct journal_scan *s, struct journal_header header, struct slice ring, uint64_t lap,
-                     uint64_t *next)
-{
-    struct journal_record r;
-    for (size_t at = 0; journal_record_find(header, ring, &at, &r);) {
-        if (r.pos / header.ring_bytes != lap || r.pos < *next)
-            continue;
-        if (r.follows != *next)
-            note_damage(s, *next, header.ring_bytes);
-        *next = journal_record_end(&r);
-        struct journal_entry e;
-        while (journal_entry_next(&r.entries, &e))
-            add_entry(s, &e);
-        if (r.entries.len > 0)
-            note_damage(s, r.pos, header.ring_bytes);
-    }
-}
-
-// Returns where the last record ends; 0 if there is none.
-static uint64_t take_records(struct journal_scan *s, struct journal_header header, struct slice ring)
-{
-    struct journal_record newest;
-    if (!find_newest(header, ring, &newest))
+    if (e->kind == JOURNAL_END) {
+        log->from = 0;
         return 0;
-    uint64_t next = newest.tail;
-    uint64_t lap = newest.pos / header.ring_bytes;
-    if (next / header.ring_bytes < lap)
-        take_lap(s, header, ring, lap - 1, &next);
-    take_lap(s, header, ring, lap, &next);
-    return journal_record_end(&newest);
+    }
+    log_offset base = batch_base_offset(e->batches.data);
+    bool begins = log->from == 0 || !uuid_equal(log->topic_id, e->topic_id);
+    // Logs that have an offset in the same leader epoch are equal up to there.
+    bool continues = base == log->end && e->epoch_before == log->last_epoch;
+    if (begins)
+        log->from = place;
+    if (begins || (log->may_be_void && !continues)) {
+        log->sure_from = place;
+        log->is_new = e->kind == JOURNAL_FIRST_BATCHES;
+        log->base = base;
+    }
+    log->topic_id = e->topic_id;
+    log->may_be_void = false;
+    for (struct batch_iter it = batch_iter_of(e->batches); batch_iter_next(&it);) {
+        log->end = batch_next_offset(it.batch);
+        log->last_epoch = batch_leader_epoch(it.batch);
+    }
+    return 0;
 }
 
-void journal_scan_init(struct journal_scan *s, struct slice file, struct journal_note note)
+int journal_scan_init(struct journal_scan *s, struct journal_file file, struct journal_note note)
 {
-    *s = (struct journal_scan){.last_void = note.last_void, .damage = {""}};
+    *s = (struct journal_scan){.file = file, .last_void = note.last_void, .damage = {""}};
     list_init(&s->logs);
     hmap_init(&s->by_name, HMAP_SLICE);
-    struct journal_header header;
-    if (!journal_header_decode(file, &header)) {
+    uint8_t block[JOURNAL_BLOCK_BYTES] = {0};
+    int rc = file.size >= sizeof block ? file.read(file.data, 0, block, sizeof block) : 0;
+    if (rc == 0 && note.salt == 0 && bytes_load_be64(block) == 0) // its creation was cut short
+        return 0;
+    if (rc || !journal_header_decode(slice_of(block, sizeof block), &s->header)) {
         (void)err_set(&s->damage, ERR_CORRUPT, "its header is damaged");
-        return;
+        return rc;
     }
-    struct slice ring = slice_of(file.data + JOURNAL_BLOCK_BYTES, file.len - JOURNAL_BLOCK_BYTES);
-    if (ring.len != header.ring_bytes)
+    if (file.size - JOURNAL_BLOCK_BYTES != s->header.ring_bytes)
         (void)err_set(&s->damage, ERR_CORRUPT, "its size has changed");
-    uint64_t end = take_records(s, header, ring);
-    if (note.salt != 0 && note.salt != header.salt) {
+    rc = each_record(s, 0, s->header.ring_bytes, note_newest, NULL);
+    if (rc == 0)
+        rc = walk_chain(s, &(struct chain){.lacks = note_missing, .take = note_entry});
+    if (note.salt != 0 && note.salt != s->header.salt) {
         (void)err_set(&s->damage, ERR_CORRUPT, "it is not the one that was last in use");
         doubt_all(s);
-    } else if (end < note.head) {
-        note_damage(s, end, header.ring_bytes);
+    } else if (s->head < note.head) {
+        note_missing(s, s->head);
     }
+    return rc;
 }
 
 void journal_scan_fini(struct journal_scan *s)
 {
-    for (struct list_node *n; (n = list_pop(&s->logs)) != NULL;) {
-        struct journal_log *log = LIST_ENTRY(n, struct journal_log, link);
-        mem_free(log->entries);
-        mem_free(log);
-    }
+    for (struct list_node *n; (n = list_pop(&s->logs)) != NULL;)
+        mem_free(LIST_ENTRY(n, struct journal_log, link));
     hmap_fini(&s->by_name);
+}
+
+// ---- the second reading -----------------------------------------------------------------------------------
+struct visit {
+    journal_visitor *visitor;
+    void *data;
+};
+
+static int visit_entry(struct journal_scan *s, void *data, const struct journal_entry *e, uint64_t place)
+{
+    const struct visit *v = data;
+    char name[NAME_BYTES];
+    struct journal_log *log = hmap_get(&s->by_name, name_of(e, name));
+    if (!log || log->from == 0 || place < log->from || e->kind == JOURNAL_END ||
+        !uuid_equal(log->topic_id, e->topic_id))
+        return 0;
+    return v->visitor(v->data, log, e, !log->may_be_void && place >= log->sure_from);
+}
+
+int journal_scan_each(struct journal_scan *s, journal_visitor *visit, void *data)
+{
+    return walk_chain(
+        s, &(struct chain){.lacks = note_damage, .take = visit_entry, .data = &(struct visit){visit, data}});
 }

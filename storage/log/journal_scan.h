@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the entries that a journal still holds, by log.
+// Reads the entries that a journal still holds, through a window of fixed size.
 //
 // The newest intact record names the tail, and the records from there on must form a chain. A bad record
 // behind the newest is a write that was never acknowledged, unless the sync notes know of it. That, and one
@@ -13,24 +13,45 @@
 #include "storage/format/journal_record.h"
 #include "storage/log/log_synced.h"
 
+struct journal_file {
+    uint64_t size;
+    // Fills all of `buf`, with zeros where the file cannot be read.
+    int (*read)(void *data, uint64_t pos, uint8_t *buf, size_t len);
+    void *data;
+};
+
+// What the journal has of one log. The place of an entry is its position in the ring.
 struct journal_log {
     struct list_node link;
-    struct journal_entry *entries; // oldest first, all with batches; none if they were voided
-    unsigned count, cap;
-    bool may_be_void; // all of them, by a record that is missing
-    unsigned doubted; // the first so many may be void too, and the others do not continue them
-    char name[];      // "TOPIC-N"
+    struct uuid topic_id;
+    uint64_t from;           // place of the first entry that is not void; 0: all are
+    uint64_t sure_from;      // a missing record may have voided the entries in front of this place
+    bool is_new;             // the entry at that place is a JOURNAL_FIRST_BATCHES
+    log_offset base;         // of that entry
+    log_offset end;          // of the last entry
+    leader_epoch last_epoch; // the same
+    bool may_be_void;        // all entries, by a missing record
+    void *data;              // the caller's
+    char name[];             // "TOPIC-N"
 };
 
 struct journal_scan {
+    struct journal_file file;
+    struct journal_header header;
+    uint64_t tail, head;  // of the records that count; both 0: none
+    uint64_t last_void;   // as in struct journal_note
     struct list logs;     // in the order of their first entries
     struct hmap by_name;  // the same
-    uint64_t last_void;   // as in struct journal_note
     struct errmsg damage; // the first that was found; empty: none
 };
 
-// The entries point into `file`.
-void journal_scan_init(struct journal_scan *s, struct slice file, struct journal_note note);
+// Only an error of `file.read` fails it. It needs journal_scan_fini also then.
+int journal_scan_init(struct journal_scan *s, struct journal_file file, struct journal_note note);
 void journal_scan_fini(struct journal_scan *s);
+
+// `is_sure`: no missing record can have voided the entry. It is valid during the call.
+typedef int journal_visitor(void *data, struct journal_log *log, const struct journal_entry *e, bool is_sure);
+// Reads the file again, and visits the entries that are not void, oldest first, until one visit fails.
+int journal_scan_each(struct journal_scan *s, journal_visitor *visit, void *data);
 
 #endif

@@ -167,9 +167,9 @@ struct plog_adoption plog_adoption(const struct partition_log *log);
 // Writes the checkpoints after an idle log was adopted. Until then a crash makes the next start adopt it
 // again. Slow.
 void plog_adoption_save(struct partition_log *log);
-// If the log start has risen, writes it into the log's directory and syncs that, so that a copy from before
-// differs from it even after a power failure. `lock` is as in log_prepare.h. After an error, a checkpoint
-// would store a lower start. Slow.
+// If the log start has moved, writes it into the log's directory, so that a copy from before has another
+// stamp (log_adoption.h). `lock` is as in log_prepare.h. After an error, a checkpoint would store a lower
+// start. Slow.
 int plog_note_start(struct partition_log *log, struct mutex *lock);
 
 // The offset below which the leader epochs of a loaded log may fall, and prove nothing; 0 none.

@@ -32,18 +32,6 @@ struct log_notes plog__notes(const struct partition_log *log)
                               .exact = true};
 }
 
-bool plog__withdraw_proven(struct partition_log *log, log_offset start)
-{
-    log_offset proven = plog__load(&log->proven_start);
-    if (start >= proven)
-        return false;
-    plog__store(&log->proven_first, 0);
-    plog__store(&log->proven_start, 0);
-    plog__store(&log->recovery_on_disk, higher(plog__load(&log->recovery_on_disk), proven));
-    log_dir__touch(log->dir, false);
-    return true;
-}
-
 static const struct checksums_segment *line_of(const struct partition_log *log, const struct segment *s)
 {
     return checksums_find(&log->loaded->checksums.recorded, s->base);
@@ -91,29 +79,13 @@ static bool is_other_list(const struct partition_log *log)
     return c->recorded.count > 0 && c->recorded.segments[c->recorded.count - 1].end != log->notes.end;
 }
 
-// No crash undoes a start that was synced. Older releases drop the start from `checksums`, and a full disk
-// takes that file, but not the epoch file.
-static bool starts_below_proven(const struct partition_log *log)
-{
-    const struct segment *first = log->loaded->segments[0];
-    const struct log_checksums *c = &log->loaded->checksums;
-    log_offset start = plog__load(&log->proven_start);
-    if (first->base >= start)
-        return false;
-    if (first->size > 0 && first->base < plog__load(&log->proven_first))
-        return true;
-    if (c->found)
-        return c->recorded.start >= 0 && c->recorded.start < start;
-    return c->written == CHECKSUM_UNKNOWN && !has_file(log, EPOCH_CACHE_NAME);
-}
-
 bool plog__is_copied_in(const struct partition_log *log, const struct log_files *files, bool clean)
 {
     const struct log_loaded *l = log->loaded;
     const struct log_notes *notes = &log->notes;
     if (log->no_producers || log->size == 0)
         return false;
-    if (notes->unexpected || starts_below_proven(log))
+    if (notes->unexpected)
         return true;
     if (!notes->exact)
         return false;
@@ -436,12 +408,11 @@ static int check_topic(struct partition_log *log, const char *dir, struct errmsg
 int plog__adopt(struct partition_log *log, struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES];
-    struct survey v = {
-        .log = log,
-        .held_from = higher(higher(plog_start_offset(log), log->notes.first), plog__load(&log->proven_start)),
-        .held_to = log->notes.end,
-        .epoch = -1,
-        .highest = -1};
+    struct survey v = {.log = log,
+                       .held_from = higher(plog_start_offset(log), log->notes.first),
+                       .held_to = log->notes.end,
+                       .epoch = -1,
+                       .highest = -1};
     plog__place(log, dir, &v.at);
     log_offset start = 0;
     int rc = check_topic(log, dir, msg);
@@ -471,8 +442,6 @@ int plog__adopt(struct partition_log *log, struct errmsg *msg)
     plog__store(&log->recovery, v.end);
     plog__store(&log->clean_offset, 0);
     plog__store(&log->first_base, -1);
-    plog__store(&log->proven_first, 0);
-    plog__store(&log->proven_start, 0);
     log_dir__touch(log->dir, false);
     return 0;
 }

@@ -29,9 +29,8 @@ struct log_notes {
 // The notes for the log's files as they are now.
 struct log_notes plog__notes(const struct partition_log *log);
 
-// Forgets the proven offsets if `start` is below them, and then returns true. The checkpoint is rewritten
-// before the next append.
-bool plog__withdraw_proven(struct partition_log *log, log_offset start);
+// Takes the offsets of an adopted log into its plog_adoption.
+void plog__describe_adoption(struct partition_log *log);
 
 // These are for a load that has listed the segments and read `checksums`.
 bool plog__is_copied_in(const struct partition_log *log, const struct log_files *files, bool clean);

@@ -349,7 +349,8 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     if (rc == 0)
         rc = plog__epochs_before_append(log, batches, count, msg);
     if (rc == 0)
-        rc = plog__sync_before_append(log, NULL, msg);
+        rc = flags & PLOG_ACKNOWLEDGED ? plog__sync_recovered_names(log, NULL, msg)
+                                       : plog__sync_before_append(log, NULL, msg);
     if (rc == 0)
         rc = append_runs(log, batches, count, !(flags & PLOG_NO_ROLL), now, out, msg);
     if (rc) {

@@ -44,6 +44,16 @@ bool log_aside_is_kept(const struct aside_item *stray);
 int log_aside_find_end(struct log_dir *d, const struct aside_item *stray, leader_epoch *epoch,
                        log_offset *end);
 
+// Visits the intact batches of a cutoff file, until a visit fails. Slow.
+typedef int aside_batch_visitor(void *data, struct slice batch);
+int log_aside_each_batch(struct log_dir *d, const struct aside_item *cutoff, aside_batch_visitor *visit,
+                         void *data);
+struct aside_extent {
+    log_offset end;                       // behind the item's last intact batch; 0 none, -1 not known
+    leader_epoch first_epoch, last_epoch; // of the batches that were read; -1 not known
+};
+struct aside_extent log_aside_extent(struct log_dir *d, const struct aside_item *item); // slow
+
 // Removes evictable files of `list` until it has freed `bytes`: by reason, and the oldest first. Reasons
 // after `last` are left alone. Returns the bytes freed.
 uint64_t log_aside_evict(struct log_dir *d, struct aside_list *list, uint64_t bytes, enum aside_reason last);

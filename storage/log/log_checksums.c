@@ -267,32 +267,18 @@ int plog_note_start(struct partition_log *log, struct mutex *lock)
 {
     log_offset start = plog_start_offset(log);
     if (!plog__active(log) || log->no_producers || log_dir_is_offline(log->dir) ||
-        start <= plog__load(&log->proven_start))
+        start == log->loaded->checksums.start)
         return 0;
-    log_offset first = log->loaded->segments[0]->base;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    struct errmsg why = {""};
     int rc = start > plog_recovery_point(log) ? log_journal__flush(log, lock, NULL) : 0;
     if (rc)
         return rc;
+    struct errmsg why = {""};
     plog_prepare_flush(log, lock); // for the epoch file
     rc = bring_up_to_date(log, lock, &why);
-    if (rc == 0) {
-        if (lock)
-            mutex_unlock(lock);
-        rc = plog__checksums_sync(&at, &why);
-        if (lock)
-            mutex_lock(lock);
-    }
-    if (rc == 0) {
-        plog__store(&log->proven_first, first);
-        plog__store(&log->proven_start, start);
-        log_dir__touch(log->dir, false);
-    } else if (rc != ERR_NOSPACE) {
+    if (rc == 0)
+        log->loaded->checksums.start = start;
+    else if (rc != ERR_NOSPACE)
         (void)plog__failed(log, rc, &why, "cannot note the log start");
-    }
     return 0;
 }
 

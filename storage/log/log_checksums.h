@@ -19,6 +19,7 @@ struct log_checksums {
     bool found;                // the log was loaded with a valid file
     int64_t epochs;            // checksum of leader-epoch-checkpoint as it was last read or written
     int64_t written;           // checksum of this file's text
+    log_offset start;          // of the log when plog_note_start last brought the file up to date
     uint32_t names;            // names_changed of the log when the file was last brought up to date
 };
 

@@ -96,6 +96,17 @@ void log_dir__note_failed_sync(struct log_dir *d)
         leave_doubt(d);
 }
 
+void log_dir__end_doubt(struct log_dir *d)
+{
+    if (!d->in_doubt)
+        return;
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
+    (void)small_file_remove(d->fs, path, NULL);
+    if (log_dir__has_failed(d)) // meanwhile, for the metadata log
+        leave_doubt(d);
+}
+
 bool log_dir__has_failed(const struct log_dir *d)
 {
     return atomic_load(&d->reason_set);
@@ -290,28 +301,6 @@ static int make_dirs(struct vfs *fs, const char *path, struct errmsg *msg)
     return 0;
 }
 
-static bool has_journal_file(struct log_dir *d)
-{
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_stat st;
-    log_dir__path(d, JOURNAL_NAME, path);
-    return d->fs->ops->stat(d->fs, path, &st) != ERR_NOTFOUND;
-}
-
-// Whether the last process was a Kraft that did not stop cleanly. Apache Kafka leaves the tripwire in place.
-static bool has_own_tripwire(struct log_dir *d)
-{
-    char path[LAYOUT_PATH_BYTES];
-    char *text = NULL;
-    size_t len = 0;
-    log_dir__path(d, MANIFEST_NAME, path);
-    if (d->used_by_others || !has_journal_file(d) || small_file_read(d->fs, path, &text, &len, NULL) != 0)
-        return false;
-    bool found = slice_equal_str(slice_of(text, len), JOURNAL_TRIPWIRE);
-    mem_free(text);
-    return found;
-}
-
 // Reads and deletes the clean-stop mark: whatever happens from now on is no clean stop until it is written
 // again.
 static int take_mark(struct log_dir *d, struct errmsg *msg)
@@ -324,9 +313,9 @@ static int take_mark(struct log_dir *d, struct errmsg *msg)
     int rc = small_file_read(d->fs, path, &text, &len, &why);
     if (rc && rc != ERR_NOTFOUND)
         return err_set(msg, rc, "%s", why.text);
-    if (rc == 0 && has_own_tripwire(d)) {
+    if (rc == 0 && journal_replay__is_due(d)) {
         mem_free(text);
-        (void)err_set(&d->warning, ERR_STATE, "%s is left from an earlier stop, and is ignored", path);
+        (void)err_set(&d->warning, ERR_STATE, "%s is ignored, because a clean stop leaves no journal", path);
         rc = d->fs->ops->unlink(d->fs, path);
     } else if (rc == 0) {
         struct clean_mark mark;
@@ -369,27 +358,21 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     return 0;
 }
 
-// *armed: a journal is to be replayed, and its tripwire stays.
-static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bool *armed, struct errmsg *msg)
+static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES], *text;
     size_t len;
     struct errmsg why;
     log_dir__path(d, MANIFEST_NAME, path);
     int rc = small_file_read(d->fs, path, &text, &len, &why);
-    if (rc == ERR_NOTFOUND) {
-        *armed = log_dir__last_user_reads_journal(d) && dir_file_exists(d->fs, d->path, JOURNAL_README_NAME);
+    if (rc == ERR_NOTFOUND)
         return 0;
-    }
-    // The tripwire may be damaged. An older release's own manifest comes with its checkpoints.
-    *armed = !d->was_clean && !d->has_older_checkpoint && has_journal_file(d);
     if (rc == ERR_IO) { // the logs tell the same, only more slowly
         (void)err_set(&d->warning, rc, "%s", why.text);
-        return *armed ? 0 : small_file_remove(d->fs, path, msg);
+        return small_file_remove(d->fs, path, msg);
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
-    *armed |= !d->was_clean && slice_equal_str(slice_of(text, len), JOURNAL_TRIPWIRE);
     if (d->was_clean && !d->checkpoint_bad) {
         rc = manifest_parse(slice_of(text, len), sums, note_manifest, d, &why);
         d->has_manifest = rc == 0;
@@ -402,7 +385,7 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bo
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
     }
     mem_free(text);
-    return *armed ? 0 : small_file_remove(d->fs, path, msg);
+    return small_file_remove(d->fs, path, msg);
 }
 
 static void dir_free(struct log_dir *d)
@@ -472,7 +455,6 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
                      path, err_text(rc));
     struct manifest_sums sums;
     struct errmsg why;
-    bool armed = false;
     if (rc == 0)
         rc = log_dir__read_checkpoints(d, &sums);
     if (rc == 0)
@@ -482,7 +464,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     if (rc == 0)
         rc = take_mark(d, msg);
     if (rc == 0)
-        rc = take_manifest(d, &sums, &armed, msg);
+        rc = take_manifest(d, &sums, msg);
     if (rc == 0)
         rc = log_dir__read_losses(d, msg);
     if (rc == 0)
@@ -496,9 +478,11 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->device = st.fs;
     log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
     d->in_doubt = d->fs->ops->stat(d->fs, path, &st) == 0;
+    if (d->in_doubt && d->fs->ops->sync_fs_since) // takes the old error, which would fail the next sync
+        (void)d->fs->ops->sync_fs_since(d->lock);
     log_dir__path(d, LOG_DIR_RESERVE_NAME, path);
     atomic_store(&d->reserve_there, d->fs->ops->stat(d->fs, path, &st) == 0);
-    rc = journal_replay__open(d, armed, msg);
+    rc = journal_replay__open(d, msg);
     if (rc) {
         dir_free(d);
         return rc;
@@ -558,8 +542,6 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->topic_id = log->topic_id;
         s->start = good ? plog__load(&log->start) : log_journal__cap_start(log, plog__load(&log->start));
         s->first_base = plog__load(&log->first_base);
-        s->proven_first = plog__load(&log->proven_first);
-        s->proven_start = plog__load(&log->proven_start);
         s->end = plog__load(&log->end);
         s->watermark = plog__load(&log->watermark);
         s->recovery = plog__load(&log->recovery);
@@ -615,10 +597,6 @@ static int sync_closed(struct log_dir *d, struct errmsg *msg)
         struct log_dir_saved *s = slot->value;
         if (s->manifest)
             s->recovery = s->end;
-        if (s->manifest && s->changed && s->stamp >= 0) {
-            s->proven_first = s->first;
-            s->proven_start = s->start;
-        }
     }
     return rc;
 }
@@ -638,12 +616,10 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
         if (clean && rc == 0)
             rc = write_manifest(d, &sums, msg);
         if (clean && rc == 0)
-            (void)log_synced__unlink(d); // a clean start ignores it anyway
+            log_synced__stop(d);
         char path[LAYOUT_PATH_BYTES], text[96];
-        if (clean && rc == 0 && d->in_doubt) {
-            log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
-            (void)small_file_remove(d->fs, path, NULL);
-        }
+        if (clean && rc == 0)
+            log_dir__end_doubt(d);
         if (clean && rc == 0) {
             log_dir__path(d, CLEAN_MARK_NAME, path);
             struct clean_mark mark = {epoch == LOG_DIR_SAME_EPOCH ? d->previous : epoch, d->last_epoch};

@@ -8,11 +8,6 @@
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 
-// The log start checkpoint also has a log's proven offsets, under names that no topic can have. Other
-// software ignores them, and drops them when it writes the file.
-#define PROVEN_FIRST_PREFIX "#first:"
-#define PROVEN_START_PREFIX "#start:"
-
 // ---- what is known of partitions --------------------------------------------------------------------------
 struct log_dir_saved *log_dir__obtain(struct hmap *map, const char *name, size_t topic_len,
                                       partition_id partition)
@@ -95,30 +90,15 @@ struct reading {
     size_t field; // offset of the log_offset in struct log_dir_saved
 };
 
-static bool strip_prefix(struct slice *topic, const char *prefix)
-{
-    size_t len = strlen(prefix);
-    bool found = topic->len > len && memcmp(topic->data, prefix, len) == 0;
-    if (found)
-        *topic = slice_of(topic->data + len, topic->len - len);
-    return found;
-}
-
 static int note_entry(void *data, const struct checkpoint_entry *e)
 {
     struct reading *r = data;
     char name[LOG_DIR_NAME_BYTES];
-    struct slice topic = e->topic;
-    size_t field = r->field;
-    if (strip_prefix(&topic, PROVEN_FIRST_PREFIX))
-        field = offsetof(struct log_dir_saved, proven_first);
-    else if (strip_prefix(&topic, PROVEN_START_PREFIX))
-        field = offsetof(struct log_dir_saved, proven_start);
-    int n = snprintf(name, sizeof(name), SLICE_FMT "-%d", SLICE_ARG(topic), (int)e->partition);
+    int n = snprintf(name, sizeof(name), SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
     if (n <= 0 || n >= (int)sizeof(name))
         return ERR_CORRUPT;
-    struct log_dir_saved *s = log_dir__obtain(&r->d->saved, name, topic.len, e->partition);
-    *(log_offset *)((char *)s + field) = e->offset;
+    struct log_dir_saved *s = log_dir__obtain(&r->d->saved, name, e->topic.len, e->partition);
+    *(log_offset *)((char *)s + r->field) = e->offset;
     return 0;
 }
 
@@ -141,10 +121,6 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         *sum = crc32c(text, len);
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
         d->used_by_others |= rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER;
-        if (rc == 0 && checkpoint_author_reads_journal(slice_of(text, len)))
-            d->has_own_watermarks |= strcmp(file, CHECKPOINT_HIGH_WATERMARK) == 0;
-        else if (rc == 0)
-            d->has_older_checkpoint |= checkpoint_author_of(slice_of(text, len)) != CHECKPOINT_BY_UNKNOWN;
         mem_free(text);
     } else if (rc != ERR_IO) {
         return rc == ERR_NOTFOUND ? 0 : rc;
@@ -185,27 +161,12 @@ struct texts {
     struct checkpoint_writer recovery, watermark, start, cleaner;
 };
 
-static void add_prefixed(struct checkpoint_writer *w, const char *prefix, const char *topic,
-                         partition_id partition, log_offset offset)
-{
-    char name[LOG_DIR_NAME_BYTES];
-    (void)snprintf(name, sizeof name, "%s%.249s", prefix, topic);
-    checkpoint_add(w, name, partition, offset);
-}
-
 static void add(struct texts *t, const char *topic, partition_id partition, const struct log_dir_saved *s)
 {
     checkpoint_add(&t->recovery, topic, partition, s->recovery);
     checkpoint_add(&t->watermark, topic, partition, s->watermark);
     if (s->start > 0 && s->start != s->first_base)
         checkpoint_add(&t->start, topic, partition, s->start);
-    // The next load may begin at the start that this file has, and write it into `checksums`.
-    log_offset first = s->proven_first < s->start ? s->proven_first : s->start;
-    log_offset start = s->proven_start < s->start ? s->proven_start : s->start;
-    if (first > 0)
-        add_prefixed(&t->start, PROVEN_FIRST_PREFIX, topic, partition, first);
-    if (start > 0 && start > first)
-        add_prefixed(&t->start, PROVEN_START_PREFIX, topic, partition, start);
     if (s->clean_offset > 0)
         checkpoint_add(&t->cleaner, topic, partition, s->clean_offset);
 }
@@ -239,8 +200,6 @@ static void collect(struct log_dir *d, struct texts *t)
                                     .watermark = plog__load(&log->watermark),
                                     .start = plog__load(&log->start),
                                     .clean_offset = plog__load(&log->clean_offset),
-                                    .proven_first = plog__load(&log->proven_first),
-                                    .proven_start = plog__load(&log->proven_start),
                                     .first_base = plog__load(&log->first_base)};
         log_offset ceiling = plog__load(&log->start_ceiling); // read last, because it is stored first
         now.start = log_journal__cap_start(log, now.start < ceiling ? now.start : ceiling);

@@ -24,7 +24,6 @@ struct log_dir_saved {
     partition_id partition;
     log_offset recovery, watermark, start; // -1: not in that file
     log_offset clean_offset;               // of the cleaner checkpoint; 0: not in it
-    log_offset proven_first, proven_start; // as in struct partition_log
     bool damaged;                          // the log was closed with a hole
     bool manifest;                         // the rest is known as well
     bool changed;                          // written to since the directory was opened
@@ -69,8 +68,6 @@ struct log_dir {
     bool has_manifest;          // `saved` has what its partitions hold: no need to look at them
     bool in_doubt;              // the page cache may hold what the disk never got
     bool checkpoint_bad;        // the recovery points could not be read
-    bool has_own_watermarks;    // their checkpoint is of a release that reads journals
-    bool has_older_checkpoint;  // some checkpoint is not
     bool used_by_others;        // Kafka or an older release has written a checkpoint
     bool loaded;                // log_dir_loaded was called
     bool close_unsynced;        // closed logs wrote files that were not synced
@@ -83,7 +80,7 @@ struct log_dir {
     struct synced_file *synced; // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
-    bool journal_was_passed_over;          // see journal_replay.h; constant once all logs are open
+    bool journal_was_incomplete;           // see journal_replay.h; constant once all logs are open
     atomic_bool journal_was_damaged;       // see log_journal.h
     struct vfs_memory *witness_early;      // until all logs are open; may be NULL
     struct errmsg doubt;                   // what log_witness_start has returned
@@ -117,6 +114,8 @@ int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where l
 bool log_dir__has_failed(const struct log_dir *d);
 // After a failed sync or write-back, on its thread. Leaves the doubt file if the directory was abandoned.
 void log_dir__note_failed_sync(struct log_dir *d);
+// Removes the doubt file, once recovery has written the page cache again and that is synced.
+void log_dir__end_doubt(struct log_dir *d);
 void log_dir__note_full(struct log_dir *d);
 // May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes);
@@ -142,10 +141,6 @@ void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PA
 int log_dir__read_checkpoints(struct log_dir *d,
                               struct manifest_sums *sums); // into `saved`; sets warning and checkpoint_bad
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
-static inline bool log_dir__last_user_reads_journal(const struct log_dir *d)
-{
-    return d->has_own_watermarks && !d->has_older_checkpoint;
-}
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);
 int log_dir__write_all(struct log_dir *d, bool force, struct manifest_sums *sums, struct errmsg *msg);

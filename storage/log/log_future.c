@@ -102,7 +102,8 @@ static int rename_into_place(struct partition_log *future, struct errmsg *msg)
         mutex_lock(&future->dir->mutex);
         log_witness__add(future);
         mutex_unlock(&future->dir->mutex);
-        return 0;
+        log_synced__note(future); // its promise must be there before the source's goes
+        return log_synced_sync(future->dir, msg);
     }
     (void)err_set(msg, rc, "cannot rename %s: %s", from, err_text(rc));
     return plog__failed(future, ERR_IO, msg, "cannot complete the move");

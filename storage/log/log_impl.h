@@ -115,8 +115,6 @@ struct partition_log {
     _Atomic int64_t clean_offset;     // compacted below this offset; 0 never
     _Atomic int64_t first_base;       // base offset of the first segment, once its name tells it after a
                                       // crash too; -1 not known
-    _Atomic int64_t proven_first;     // after any crash, no segment with records begins below it; 0 not known
-    _Atomic int64_t proven_start;     // the same for the start that first segment and `checksums` show
     _Atomic int64_t recovery_on_disk; // recovery point that the checkpoint file has
     int64_t recovery_pending;         // the one being written to it (checkpoint writer only)
     uint64_t size;                    // bytes of all segments
@@ -126,22 +124,22 @@ struct partition_log {
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
     struct journaled journaled;       // where its entries are (log_journal.h)
-    log_offset unreplayed_end;        // see journal_replay_missed_end
     log_offset cut_end;               // behind the intact batches that recovery has cut off; 0 none
-    log_offset flushes_each_from;     // the log end when flush.messages last became 1
-    struct witness_slot *stamp;       // notes its stamp; may be NULL
-    bool stamp_held;                  // that keeps the old one until the checkpoints know of an adoption
-    struct list_node link;            // in the directory's list
-    struct log_notes notes;           // until it is loaded
-    struct plog_adoption adoption;    // zero unless this process has adopted it
-    leader_epoch last_epoch;          // while not loaded: of the manifest
-    time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
-    leader_epoch epoch_due;           // begun at the end while the log was not loaded; -1 none
-    _Atomic bool on_disk;             // the partition's directory exists
-    _Atomic bool damaged;             // some segment has a hole above the log start (log_holes.h)
-    bool appends_held;                // see plog_hold_appends
+    log_offset unreplayed_from, unreplayed_end; // see journal_replay_missed
+    log_offset flushes_each_from;               // the log end when flush.messages last became 1
+    struct witness_slot *stamp;                 // notes its stamp; may be NULL
+    bool stamp_held;               // that keeps the old one until the checkpoints know of an adoption
+    struct list_node link;         // in the directory's list
+    struct log_notes notes;        // until it is loaded
+    struct plog_adoption adoption; // zero unless this process has adopted it
+    leader_epoch last_epoch;       // while not loaded: of the manifest
+    time_ms rests_until;           // while not loaded: retention takes nothing before; 0 not known
+    leader_epoch epoch_due;        // begun at the end while the log was not loaded; -1 none
+    _Atomic bool on_disk;          // the partition's directory exists
+    _Atomic bool damaged;          // some segment has a hole above the log start (log_holes.h)
+    bool appends_held;             // see plog_hold_appends
     bool may_promise;       // it has led or followed in this process, or has kept the last one's promise
-    bool kept_promise;      // see log_synced_kept_promise; constant once the log is open
+    bool kept_promise;      // see log_synced_kept_promise; constant once all logs are open
     bool future;            // a copy that is not complete yet (log_future.h)
     bool no_producers;      // metadata log: no producer ids
     bool changed;           // differs from what the manifest or the last close said
@@ -291,6 +289,8 @@ static inline bool plog__checkpoint_is_ahead(const struct partition_log *log)
 }
 // Ends those two states, and that of log_synced__is_ahead.
 int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
+// Only the first. Batches that were acknowledged make the checkpoint and the note true again.
+int plog__sync_recovered_names(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 
 // ---- producer snapshots (log_producers.c) -----------------------------------------------------------------
 // Of the state as it is, which is that of all batches below `end`, if there is none yet.

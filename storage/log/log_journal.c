@@ -18,17 +18,9 @@
 #define KEPT_BYTES_MAX (8U << 10) // beyond that, reading the segment costs little for each byte
 #define FREE_JOURNALS_MIN 2       // the disk must have room for this many
 
-static const char readme[] =
-    "The file " JOURNAL_NAME " is Kraft's journal. While it exists, it may hold acknowledged records\n"
-    "that the segments in this directory lack. A clean stop removes it, and this file.\n"
-    "\n"
-    "After a crash, start Kraft 0.4.0 or later on this directory once and stop it cleanly before you:\n"
-    "  - go back to Apache Kafka or to an older release of Kraft, which do not read the journal;\n"
-    "  - move or copy a partition's directory.\n";
-
 struct log_journal {
-    uint64_t salt;     // the ring's
-    struct mutex lock; // for `ring` and `owed`; held during a write
+    uint64_t salt, ring_bytes; // the ring's
+    struct mutex lock;         // for `ring` and `owed`; held during a write
     struct journal_ring ring;
     uint64_t owed;               // at least the bytes for voiding each log that has entries
     _Atomic uint64_t head, tail; // the ring's, for other threads
@@ -36,7 +28,7 @@ struct log_journal {
     _Atomic uint64_t last_void;  // position of the last record that voids a log; 0 none
     _Atomic uint64_t voided;     // the same, once that and its note are durable
     atomic_bool pinned;          // a log has gone that needed it, so no space is freed any more
-    bool lacks_files;            // so it takes no entries; for the committer
+    bool lacks_file;             // so it takes no entries; for the committer
 };
 
 static struct log_journal *journal_of(const struct log_dir *d)
@@ -44,23 +36,10 @@ static struct log_journal *journal_of(const struct log_dir *d)
     return atomic_load(&d->journal);
 }
 
-// ---- the files --------------------------------------------------------------------------------------------
+// ---- the file ---------------------------------------------------------------------------------------------
 bool log_journal_exists(const struct log_dir *d)
 {
     return journal_of(d) != NULL;
-}
-
-// Until the checkpoints are this release's, a start could think that other software has run since.
-static int announce(struct log_dir *d, struct errmsg *msg)
-{
-    char path[LAYOUT_PATH_BYTES];
-    struct manifest_sums sums;
-    int rc = log_dir__last_user_reads_journal(d) ? 0 : log_dir__write_all(d, true, &sums, msg);
-    log_dir__path(d, JOURNAL_README_NAME, path);
-    if (rc == 0)
-        rc = small_file_replace(d->fs, path, slice_str(readme), true, msg);
-    log_dir__path(d, MANIFEST_NAME, path);
-    return rc ? rc : small_file_replace(d->fs, path, SLICE_LIT(JOURNAL_TRIPWIRE), true, msg);
 }
 
 static bool has_room_for(struct log_dir *d, uint64_t bytes)
@@ -71,63 +50,45 @@ static bool has_room_for(struct log_dir *d, uint64_t bytes)
                                    available >= d->keep_free_bytes + FREE_JOURNALS_MIN * bytes);
 }
 
-static int create_files(struct log_dir *d, struct journal_ring *ring, struct journal_header header,
-                        struct errmsg *msg)
-{
-    char path[LAYOUT_PATH_BYTES];
-    log_dir__path(d, JOURNAL_NAME, path);
-    int rc = journal_ring_create(ring, d->fs, path, header);
-    if (rc)
-        return rc;
-    rc = announce(d, msg);
-    if (rc) {
-        journal_ring_close(ring);
-        (void)log_journal__remove(d, NULL);
-    }
-    return rc;
-}
-
 int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct errmsg *msg)
 {
     if (log_journal_exists(d))
         return 0;
     struct journal_header header = {salt | 1, (bytes / JOURNAL_BLOCK_BYTES - 1) * JOURNAL_BLOCK_BYTES};
     struct journal_ring ring;
-    int rc = log_dir_is_offline(d) ? ERR_OFFLINE : log_synced__forget_journal(d);
+    int rc = log_dir_is_offline(d) ? ERR_OFFLINE : 0;
     if (rc == 0)
-        rc = has_room_for(d, bytes) ? create_files(d, &ring, header, msg) : ERR_NOSPACE;
+        rc = has_room_for(d, bytes) ? journal_ring_create(&ring, d->fs, d->path, header) : ERR_NOSPACE;
     if (rc) {
         if (rc != ERR_NOSPACE && rc != ERR_BUSY)
             log_dir_offline(d, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
         return err_set(msg, rc, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
     }
     struct log_journal *j = mem_alloc(sizeof *j);
-    *j = (struct log_journal){.salt = header.salt, .ring = ring, .head = ring.head, .tail = ring.tail};
+    *j = (struct log_journal){.salt = header.salt,
+                              .ring_bytes = header.ring_bytes,
+                              .ring = ring,
+                              .head = ring.head,
+                              .tail = ring.tail};
     mutex_init(&j->lock, LOCK_JOURNAL);
     atomic_store(&d->journal, j);
-    return 0;
+    return log_synced_sync(d, msg); // from now on, a start notices if it is missing
 }
 
-// `inode` 0: any file will do.
-static bool lacks_file(struct log_dir *d, const char *name, uint64_t size, uint64_t inode)
-{
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_stat st;
-    log_dir__path(d, name, path);
-    int rc = d->fs->ops->stat(d->fs, path, &st);
-    return rc == ERR_NOTFOUND || (rc == 0 && (st.size != size || (inode != 0 && st.inode != inode)));
-}
-
-bool log_journal_check_files(struct log_dir *d)
+bool log_journal_check_file(struct log_dir *d)
 {
     struct log_journal *j = journal_of(d);
-    if (lacks_file(d, JOURNAL_NAME, JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes, j->ring.inode) ||
-        lacks_file(d, MANIFEST_NAME, strlen(JOURNAL_TRIPWIRE), 0) ||
-        lacks_file(d, JOURNAL_README_NAME, strlen(readme), 0)) {
-        j->lacks_files = true;
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    log_dir__path(d, JOURNAL_NAME, path);
+    int rc = d->fs->ops->stat(d->fs, path, &st);
+    bool is_other = rc == 0 && (st.size != JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes ||
+                                (j->ring.inode != 0 && st.inode != j->ring.inode));
+    if (rc == ERR_NOTFOUND || is_other) {
+        j->lacks_file = true;
         atomic_store(&d->journal_was_damaged, true);
     }
-    return !j->lacks_files;
+    return !j->lacks_file;
 }
 
 bool log_journal_was_damaged(const struct log_dir *d)
@@ -135,26 +96,19 @@ bool log_journal_was_damaged(const struct log_dir *d)
     return atomic_load(&d->journal_was_damaged);
 }
 
-static int remove_file(struct log_dir *d, const char *name, struct errmsg *msg)
+int log_journal__remove(struct log_dir *d, struct errmsg *msg)
 {
-    char path[LAYOUT_PATH_BYTES];
-    log_dir__path(d, name, path);
-    int rc = small_file_remove(d->fs, path, msg);
+    static const char *const names[] = {JOURNAL_NAME, JOURNAL_0_4_NAME, JOURNAL_0_4_README_NAME};
+    log_journal__close(d);
+    int rc = log_synced__forget_journal(d, msg); // first, or the missing journal would be damage
+    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++) {
+        char path[LAYOUT_PATH_BYTES];
+        log_dir__path(d, names[i], path);
+        rc = small_file_remove(d->fs, path, msg);
+    }
     if (rc == 0 && (rc = d->fs->ops->sync_dir(d->fs, d->path)) != 0)
         (void)err_set(msg, rc, "cannot sync the directory %s: %s", d->path, err_text(rc));
     return rc;
-}
-
-int log_journal__disarm(struct log_dir *d, struct errmsg *msg)
-{
-    int rc = remove_file(d, MANIFEST_NAME, msg);
-    return rc ? rc : remove_file(d, JOURNAL_README_NAME, msg);
-}
-
-int log_journal__remove(struct log_dir *d, struct errmsg *msg)
-{
-    int rc = log_journal__disarm(d, msg); // first, or the missing journal would be damage
-    return rc ? rc : remove_file(d, JOURNAL_NAME, msg);
 }
 
 void log_journal__close(struct log_dir *d)
@@ -200,7 +154,7 @@ int log_journal_write(struct log_dir *d, struct errmsg *msg)
 struct journal_note log_journal__note(const struct log_dir *d)
 {
     const struct log_journal *j = journal_of(d);
-    if (j == NULL || atomic_load(&j->written) == 0)
+    if (j == NULL)
         return (struct journal_note){0};
     return (struct journal_note){j->salt, atomic_load(&j->written), atomic_load(&j->last_void)};
 }
@@ -332,7 +286,7 @@ static enum journal_step add_log(struct partition_log *log)
     struct log_journal *j = journal_of(log->dir);
     if (j == NULL)
         return JOURNAL_MISSING;
-    if (j->lacks_files || s->size - pos > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN)
+    if (j->lacks_file || s->size - pos > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN)
         return JOURNAL_BYPASS;
     mutex_lock(&j->lock);
     enum journal_step step = add_entry(j, log, from, pos);
@@ -436,6 +390,14 @@ void log_journal__detach(struct partition_log *log)
 }
 
 // ---- freeing ----------------------------------------------------------------------------------------------
+void log_journal_fill(const struct log_dir *d, uint64_t *used, uint64_t *size)
+{
+    const struct log_journal *j = journal_of(d);
+    uint64_t tail = j ? atomic_load(&j->tail) : 0; // first, because both only rise
+    *used = j ? atomic_load(&j->head) - tail : 0;
+    *size = j ? j->ring_bytes : 0;
+}
+
 bool log_journal_is_filling(const struct log_dir *d)
 {
     struct log_journal *j = journal_of(d);
@@ -444,8 +406,8 @@ bool log_journal_is_filling(const struct log_dir *d)
     return atomic_load(&j->head) - atomic_load(&j->tail) + j->owed > j->ring.header.ring_bytes / 2;
 }
 
-// No log needs the old ones. Without room the journal stays out of use.
-static int renew_files(struct log_dir *d, struct errmsg *msg)
+// No log needs the old one. Without room the journal stays out of use.
+static int renew_file(struct log_dir *d, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(d);
     char path[LAYOUT_PATH_BYTES];
@@ -453,15 +415,14 @@ static int renew_files(struct log_dir *d, struct errmsg *msg)
     if (log_dir_is_offline(d) || !log_dir_is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
         return 0;
     mutex_lock(&j->lock);
-    int rc = journal_ring_renew(&j->ring, path);
+    int rc = journal_ring_renew(&j->ring, d->path);
     if (rc == 0) {
         j->owed = 0;
         rc = write_record(d, j->ring.tail, msg); // or it would end in front of its note
     }
     mutex_unlock(&j->lock);
-    if (rc == 0)
-        rc = announce(d, msg);
-    j->lacks_files = rc != 0;
+
+    j->lacks_file = rc != 0;
     if (rc && rc != ERR_NOSPACE && rc != ERR_BUSY)
         log_dir_offline(d, "cannot create %s: %s", path, err_text(rc));
     return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
@@ -489,8 +450,8 @@ int log_journal_review(struct log_dir *d, struct errmsg *msg)
     bool frees = tail > atomic_load(&j->tail) + JOURNAL_BLOCK_BYTES && !atomic_load(&j->pinned);
     is_needed |= atomic_load(&j->pinned);
     mutex_unlock(&d->mutex);
-    if (j->lacks_files)
-        return is_needed ? 0 : renew_files(d, msg);
+    if (j->lacks_file)
+        return is_needed ? 0 : renew_file(d, msg);
     if (!frees)
         return 0;
     mutex_lock(&j->lock);

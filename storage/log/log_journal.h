@@ -12,11 +12,10 @@
 #ifndef KRAFT_STORAGE_LOG_JOURNAL_H
 #define KRAFT_STORAGE_LOG_JOURNAL_H
 
+#include "storage/layout.h"
 #include "storage/log/log.h"
 #include "storage/log/log_synced.h"
 
-#define JOURNAL_NAME ".kraft-journal"
-#define JOURNAL_README_NAME "kraft-journal.txt"
 #define JOURNAL_BYTES_MIN (64U << 10)
 #define JOURNAL_BYTES_MAX (1U << 30)
 #define JOURNAL_COMMIT_BYTES_MAX (256U << 10) // of one log: writing more twice costs more than a sync
@@ -40,14 +39,16 @@ int log_journal_write(struct log_dir *d, struct errmsg *msg);
 // Raises plog_durable_offset if the log's last entry is written. Owner's lock.
 void log_journal_settle(struct partition_log *log);
 
+// The bytes of the journal that are in use, and that it has; both 0 without one. Any thread.
+void log_journal_fill(const struct log_dir *d, uint64_t *used, uint64_t *size);
 // Whether more than half of the journal is in use. To free it, flush the logs that rely on it and review it.
 bool log_journal_is_filling(const struct log_dir *d);
 bool log_journal_is_needed_by(const struct partition_log *log); // no lock
 int log_journal_review(struct log_dir *d, struct errmsg *msg);  // slow
 
-// False: one of its files was deleted, replaced or cut. The journal then takes nothing until it is freed, and
+// False: its file was deleted, replaced or cut. The journal then takes nothing until it is freed, and
 // the review makes it anew. Call it at intervals. Slow.
-bool log_journal_check_files(struct log_dir *d);
+bool log_journal_check_file(struct log_dir *d);
 // Whether that has happened since the directory was opened, or the replay has found damage. Any thread.
 bool log_journal_was_damaged(const struct log_dir *d);
 
@@ -92,12 +93,7 @@ int log_journal__void_later(struct partition_log *log, struct errmsg *msg);
 int log_journal__sync_voids(struct log_dir *d, struct errmsg *msg);
 void log_journal__detach(struct partition_log *log);
 
-// Older releases delete the manifest when they start. So a journal puts this in its place, and is armed
-// for a replay while that is still there, or its README is and no other software has written the checkpoints.
-#define JOURNAL_TRIPWIRE "This directory has a journal: see " JOURNAL_README_NAME "\n"
-// Removes the tripwire and the README, so that no start replays the journal.
-int log_journal__disarm(struct log_dir *d, struct errmsg *msg);
-// Removes the files, once the segments have everything.
+// Removes the journal, also one of 0.4.0, once the segments have everything.
 int log_journal__remove(struct log_dir *d, struct errmsg *msg);
 void log_journal__close(struct log_dir *d);
 struct journal_note log_journal__note(const struct log_dir *d); // any thread

@@ -15,8 +15,6 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     plog__store(&to->recovery, plog__load(&from->recovery));
     plog__store(&to->clean_offset, plog__load(&from->clean_offset));
     plog__store(&to->first_base, plog__load(&from->first_base));
-    plog__store(&to->proven_first, plog__load(&from->proven_first));
-    plog__store(&to->proven_start, plog__load(&from->proven_start));
     to->notes = from->notes;
     to->adoption = from->adoption;
     to->stamp = from->stamp;

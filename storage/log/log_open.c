@@ -162,9 +162,11 @@ static int flush_copy(struct partition_log *log, struct errmsg *msg)
     return plog_flush_all(log, msg);
 }
 
-static void describe_adoption(struct partition_log *log)
+void plog__describe_adoption(struct partition_log *log)
 {
     struct plog_adoption *a = &log->adoption;
+    if (a->kind == PLOG_NOT_ADOPTED)
+        return;
     leader_epoch last = epoch_cache_at(&log->loaded->epochs, plog_end_offset(log) - 1);
     a->start = plog_start_offset(log);
     a->end = plog_end_offset(log);
@@ -183,10 +185,9 @@ static int load_files(struct partition_log *log, bool clean, log_offset intact_b
         if (rc == 0)
             rc = flush_copy(log, msg);
     }
+
     if (rc == 0)
-        (void)plog__withdraw_proven(log, plog_start_offset(log));
-    if (rc == 0 && log->adoption.kind != PLOG_NOT_ADOPTED)
-        describe_adoption(log);
+        plog__describe_adoption(log);
     return rc;
 }
 
@@ -234,11 +235,6 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
         plog__store(&log->recovery, saved.recovery > 0 ? saved.recovery : 0);
         plog__store(&log->recovery_on_disk, plog__load(&log->recovery));
         plog__store(&log->clean_offset, saved.clean_offset > 0 ? saved.clean_offset : 0);
-        if (!dir->used_by_others) {
-            plog__store(&log->proven_first, saved.proven_first);
-            plog__store(&log->proven_start,
-                        saved.proven_start > saved.proven_first ? saved.proven_start : saved.proven_first);
-        }
         if (args->clean && saved.manifest) {
             plog__store(&log->end, saved.end);
             log->size = saved.size;
@@ -271,7 +267,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
         plog__free(log);
         return rc;
     }
-    log_synced__opened(log, report->cut);
+    log_synced__opened(log);
     log_dir__attach(dir, log);
     *out = log;
     return 0;
@@ -403,7 +399,7 @@ static int adopt_for_topic(struct partition_log *log, struct uuid topic_id, stru
     plog__store(&log->end, 0);
     plog__store(&log->recovery, 0);
     plog__store(&log->watermark, 0);
-    (void)plog__withdraw_proven(log, 0);
+
     return plog_load(log, msg);
 }
 

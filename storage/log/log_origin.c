@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells Kraft's traces in a log directory from Kafka's.
 #include "storage/log/log_origin.h"
-#include "storage/log/log_journal.h"
 
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
@@ -56,7 +55,7 @@ enum log_origin log_origin_of(struct vfs *fs, const char *dir)
          clean = dir_file_exists(fs, dir, CLEAN_MARK_NAME);
     if (manifest && manifest_is_current(fs, dir))
         return ORIGIN_KRAFT;
-    manifest = manifest && !dir_file_exists(fs, dir, JOURNAL_NAME); // it is that one's tripwire
+    manifest = manifest && !dir_file_exists(fs, dir, JOURNAL_0_4_NAME); // beside that it is no manifest
     enum checkpoint_author author = last_author(fs, dir);
     if (!manifest && (clean || author != CHECKPOINT_BY_KRAFT) &&
         !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) && !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))

@@ -219,9 +219,7 @@ int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct err
     if (rc || offset >= plog_start_offset(log))
         return rc;
     struct log_loaded *l = log->loaded;
-    if (plog__withdraw_proven(log, 0)) // a repair fills the front without an append
-        rc = log_dir_checkpoint_now(log->dir, msg);
-    if (rc == 0 && offset < l->segments[0]->base)
+    if (offset < l->segments[0]->base)
         rc = add_front(log, offset, msg);
     if (rc)
         return plog__failed(log, rc, msg, "cannot lower the local start");

@@ -168,7 +168,7 @@ int plog__open_active(struct partition_log *log, struct mutex *lock, struct errm
 
 // ---- before the first append after a recovery or truncation -----------------------------------------------
 // Segments that an interrupted truncation had removed must not reappear among new ones after a power failure.
-static int sync_recovered_names(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+int plog__sync_recovered_names(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     if (!plog__names_are_unproven(log->loaded))
         return 0;
@@ -196,7 +196,7 @@ static int lower_saved_recovery_point(struct partition_log *log, struct mutex *l
 
 int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
-    int rc = sync_recovered_names(log, lock, msg);
+    int rc = plog__sync_recovered_names(log, lock, msg);
     if (rc == 0)
         rc = log_synced__lower(log, lock, msg);
     return rc ? rc : lower_saved_recovery_point(log, lock, msg);
@@ -400,7 +400,7 @@ int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct m
     char dir[LAYOUT_PATH_BYTES];
     struct roll r = {.log = log, .base = base};
     plog__place(log, dir, &r.at);
-    int rc = sync_recovered_names(log, lock, msg);
+    int rc = plog__sync_recovered_names(log, lock, msg);
     if (rc == 0)
         rc = log_synced__lower(log, lock, msg);
     if (rc == 0)

@@ -2,7 +2,8 @@
 // The file of sync notes: slots that are overwritten in place.
 //
 // A slot has 32 bytes, so none spans two sectors. One with a wrong checksum is free.
-//    0  16  key: XXH3-128 of topic id, partition and topic name; zero in the first slot
+//    0  16  key: XXH3-128 of topic id, partition and topic name. In the first slot it is 1, and was 0 in
+//           release 0.4.0, which thus trusts no promise that depends on a journal it does not read
 //   16   8  the recovery point; in the first slot, the broker epoch that the promises stand for
 //   24   4  1 if the log has a promise, else 0
 //   28   4  CRC-32C of the bytes before it
@@ -23,6 +24,7 @@
 #define PROMISE_AT 24
 #define CRC_AT 28
 #define OF_JOURNAL 2 // in the place of the promise
+#define FIRST_SLOT (&(struct synced_note){.key.b[15] = 1})
 
 struct slot_value {
     int64_t number;
@@ -44,10 +46,12 @@ struct synced_file {
     struct vfs_file *file; // NULL: it is not needed, or there was no room for it
     struct hmap notes;     // by key
     struct synced_note *free;
-    uint64_t size;                  // with the slots that were handed out
-    broker_epoch promised_by;       // as found at the start
-    _Atomic broker_epoch epoch_due; // for the first slot; -1 none
-    atomic_bool has_promises;       // without any, that slot is not needed
+    uint64_t size;                     // with the slots that were handed out
+    broker_epoch promised_by;          // as found at the start; -1 none, or they are broken
+    bool has_broken_epoch;             // the first slot still has the one of broken promises
+    _Atomic broker_epoch epoch;        // for the first slot; -1 none yet
+    _Atomic broker_epoch epoch_synced; // that this process has put there; -1 none
+    atomic_bool has_promises;          // without any, that slot is not needed
     atomic_bool unsynced;
     struct mutex syncing;          // also guards the next two
     struct journal_note journal;   // as found at the start, or written last
@@ -169,14 +173,12 @@ static void erase_note(struct log_dir *d, struct synced_note *note)
 }
 
 // ---- the file ---------------------------------------------------------------------------------------------
-// Takes the notes into memory, and their promises out of `bytes`: this process must make its own.
 static void take_slots(struct synced_file *f, uint8_t *bytes, size_t len)
 {
     struct uuid key;
     struct slot_value value;
-    if (decode(bytes, &key, &value) && uuid_is_zero(key))
+    if (decode(bytes, &key, &value) && uuid_is_reserved(key))
         f->promised_by = value.number;
-    memset(bytes, 0, SLOT_BYTES);
     for (; f->size + SLOT_BYTES <= len; f->size += SLOT_BYTES) {
         uint8_t *slot = bytes + f->size;
         bool is_intact = decode(slot, &key, &value);
@@ -187,11 +189,11 @@ static void take_slots(struct synced_file *f, uint8_t *bytes, size_t len)
         }
         struct synced_note *note = mem_alloc(sizeof *note);
         if (is_intact && hmap_get_uuid(&f->notes, key) == NULL) {
-            struct slot_value kept = {.number = value.number};
             *note = (struct synced_note){
-                .key = key, .pos = f->size, .written = kept, .ceiling = kept, .found = value};
+                .key = key, .pos = f->size, .written = value, .ceiling = value, .found = value};
             (void)hmap_put_uuid(&f->notes, key, note);
-            encode(slot, key, kept);
+            if (value.promise)
+                atomic_store(&f->has_promises, true);
         } else {
             *note = (struct synced_note){.pos = f->size, .next_free = f->free};
             f->free = note;
@@ -234,14 +236,15 @@ int log_synced__open(struct log_dir *d, struct errmsg *msg)
     mutex_init(&f->syncing, LOCK_LOG_DIR_SYNCED);
     f->size = SLOT_BYTES;
     f->promised_by = -1;
-    f->epoch_due = -1;
+    f->epoch = f->epoch_synced = -1;
     if (d->metadata_only)
         return 0;
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_SYNCED_NAME, path);
     char *bytes = NULL;
     size_t len = 0;
-    bool kept = !d->was_clean && small_file_read(d->fs, path, &bytes, &len, NULL) == 0 && len >= SLOT_BYTES;
+    bool kept =
+        !d->used_by_others && small_file_read(d->fs, path, &bytes, &len, NULL) == 0 && len >= SLOT_BYTES;
     int rc = kept ? keep_old_file(d, path, (uint8_t *)bytes, len) : 0;
     mem_free(bytes);
     if (!kept || rc == ERR_NOSPACE)
@@ -250,23 +253,25 @@ int log_synced__open(struct log_dir *d, struct errmsg *msg)
 }
 
 // A log gets its files with its first records, so one that has promised and is not there has never had any.
-static bool is_of_empty_log(const struct synced_note *note)
+static bool is_of_empty_log(const struct synced_file *f, const struct synced_note *note)
 {
-    return !note->claimed && note->found.promise && note->found.number == 0;
+    return !note->claimed && note->found.promise && note->found.number == 0 && f->promised_by >= 0;
 }
 
-void log_synced__drop_unclaimed(struct log_dir *d)
+static void drop_unclaimed(struct log_dir *d, bool of_empty_logs)
 {
     struct synced_file *f = d->synced;
     struct synced_note *unclaimed = NULL;
     size_t at = 0;
+    mutex_lock(&d->mutex);
     for (const struct hmap_slot *slot; f->file && (slot = hmap_next(&f->notes, &at)) != NULL;) {
         struct synced_note *note = slot->value;
-        if (!note->claimed && !is_of_empty_log(note)) {
+        if (!note->claimed && (of_empty_logs || !is_of_empty_log(f, note))) {
             note->next_free = unclaimed;
             unclaimed = note;
         }
     }
+    mutex_unlock(&d->mutex);
     if (!unclaimed)
         return;
     while (unclaimed) {
@@ -277,14 +282,26 @@ void log_synced__drop_unclaimed(struct log_dir *d)
     (void)log_synced_sync(d, NULL);
 }
 
-static bool is_epoch_due(const struct synced_file *f)
+void log_synced__drop_unclaimed(struct log_dir *d)
 {
-    return atomic_load(&f->has_promises) && atomic_load(&f->epoch_due) >= 0;
+    drop_unclaimed(d, false);
+}
+
+void log_synced_drop_unknown(struct log_dir *d)
+{
+    drop_unclaimed(d, true);
+}
+
+bool log_synced_lacks_epoch(const struct log_dir *d)
+{
+    const struct synced_file *f = d->synced;
+    return f->file && atomic_load(&f->has_promises) &&
+           atomic_load(&f->epoch) != atomic_load(&f->epoch_synced);
 }
 
 bool log_synced_is_due(const struct log_dir *d)
 {
-    return atomic_load(&d->synced->unsynced) || is_epoch_due(d->synced) ||
+    return atomic_load(&d->synced->unsynced) || log_synced_lacks_epoch(d) ||
            log_journal__note(d).head > atomic_load(&d->synced->journal_head);
 }
 
@@ -292,18 +309,20 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg)
 {
     struct synced_file *f = d->synced;
     mutex_lock(&f->syncing); // a sync under way may cover the caller's write
-    if (is_epoch_due(f)) {
-        struct slot_value epoch = {.number = atomic_exchange(&f->epoch_due, -1)};
-        (void)write_note(d, &(struct synced_note){.pos = 0}, epoch);
-    }
+    bool writes_epoch = log_synced_lacks_epoch(d);
+    broker_epoch epoch = atomic_load(&f->epoch);
+    if (writes_epoch)
+        (void)write_note(d, FIRST_SLOT, (struct slot_value){.number = epoch});
     struct journal_note journal = log_journal__note(d);
-    if (journal.salt != 0 && (journal.head != f->journal.head || journal.last_void != f->journal.last_void))
+    if (journal.salt != 0 && memcmp(&journal, &f->journal, sizeof journal) != 0)
         (void)write_journal_note(d, journal);
     int rc = atomic_exchange(&f->unsynced, false) && f->file ? plog__sync(f->file) : 0;
     if (rc) {
         log_dir__note_failed_sync(d);
         log_dir_offline(d, "cannot sync %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc));
     }
+    if (writes_epoch)
+        atomic_store(&f->epoch_synced, epoch);
     mutex_unlock(&f->syncing);
     if (log_dir__has_failed(d))
         return err_set(msg, rc ? rc : ERR_OFFLINE, "%s is offline: %s", d->path, log_dir_offline_reason(d));
@@ -315,20 +334,29 @@ struct journal_note log_synced__journal(const struct log_dir *d)
     return d->synced->journal;
 }
 
-int log_synced__forget_journal(struct log_dir *d)
+int log_synced__forget_journal(struct log_dir *d, struct errmsg *msg)
 {
     struct synced_file *f = d->synced;
     mutex_lock(&f->syncing);
     int rc = f->journal.salt != 0 ? write_journal_note(d, (struct journal_note){0}) : 0;
     mutex_unlock(&f->syncing);
-    return rc ? rc : log_synced_sync(d, NULL);
+    return rc ? err_set(msg, rc, "cannot write %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc))
+              : log_synced_sync(d, msg);
 }
 
-int log_synced__unlink(struct log_dir *d)
+void log_synced__stop(struct log_dir *d)
 {
+    struct synced_file *f = d->synced;
+    bool is_needed = false;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&f->notes, &at)) != NULL;) {
+        const struct synced_note *note = slot->value;
+        is_needed |= note->written.promise;
+    }
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_SYNCED_NAME, path);
-    return small_file_remove(d->fs, path, NULL);
+    if (!is_needed)
+        (void)small_file_remove(d->fs, path, NULL);
 }
 
 void log_synced__close(struct log_dir *d)
@@ -354,22 +382,44 @@ void log_synced__close(struct log_dir *d)
 // ---- promises ---------------------------------------------------------------------------------------------
 void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch)
 {
-    atomic_store(&d->synced->epoch_due, epoch); // the caller must not wait for the disk
+    atomic_store(&d->synced->epoch, epoch); // the caller must not wait for the disk
 }
 
 broker_epoch log_synced_promised_by(const struct log_dir *d)
 {
-    return d->in_doubt ? -1 : d->synced->promised_by;
+    return d->synced->promised_by;
 }
 
 void log_synced__distrust_promises(struct log_dir *d)
 {
+    d->synced->has_broken_epoch |= d->synced->promised_by >= 0;
     d->synced->promised_by = -1;
 }
 
 bool log_synced_kept_promise(const struct partition_log *log)
 {
     return log->kept_promise && log_synced_promised_by(log->dir) >= 0;
+}
+
+int log_synced__settle_promises(struct log_dir *d, struct errmsg *msg)
+{
+    struct synced_file *f = d->synced;
+    bool withdraws = f->has_broken_epoch && f->file;
+    if (withdraws)
+        (void)write_note(d, FIRST_SLOT, (struct slot_value){.number = -1});
+    f->has_broken_epoch = false;
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        log->kept_promise = log_synced_kept_promise(log) && plog_end_offset(log) >= log_synced__found(log) &&
+                            log->adoption.kind == PLOG_NOT_ADOPTED;
+        if (log->may_promise && !log->kept_promise) {
+            log->may_promise = false;
+            log_synced__note(log);
+            withdraws = true;
+        }
+    }
+    return withdraws ? log_synced_sync(d, msg) : 0;
 }
 
 void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uuid topic, partition_id index),
@@ -385,7 +435,7 @@ void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uui
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&d->synced->notes, &at)) != NULL;) {
         const struct synced_note *note = slot->value;
-        if (is_of_empty_log(note) && log_synced_promised_by(d) >= 0)
+        if (is_of_empty_log(d->synced, note))
             each(data, note->key, LOG_DIGEST_PARTITION);
     }
     mutex_unlock(&d->mutex);
@@ -426,19 +476,23 @@ static bool obtain_note(struct partition_log *log, bool create)
     return log->synced != NULL;
 }
 
+static void inherit_promise(struct partition_log *log)
+{
+    log->kept_promise = obtain_note(log, false) && log->synced->found.promise;
+    log->may_promise = log->kept_promise;
+}
+
 void log_synced__claim(struct partition_log *log)
 {
-    if (obtain_note(log, false) && log->synced->written.number > plog__load(&log->recovery))
+    inherit_promise(log);
+    if (log->synced && log->synced->written.number > plog__load(&log->recovery))
         plog__store(&log->recovery, log->synced->written.number);
 }
 
-void log_synced__opened(struct partition_log *log, bool cut)
+void log_synced__opened(struct partition_log *log)
 {
-    const struct synced_note *note = obtain_note(log, false) ? log->synced : NULL;
-    log->flushes_each_from = plog__load(&log->end);
-    log->kept_promise = note && note->found.promise && !cut && log->adoption.kind == PLOG_NOT_ADOPTED &&
-                        plog__load(&log->end) >= note->found.number;
-    log->may_promise = log_synced_kept_promise(log);
+    inherit_promise(log);
+    log->flushes_each_from = log->kept_promise ? 0 : plog__load(&log->end);
 }
 
 log_offset log_synced__found(const struct partition_log *log)
@@ -458,6 +512,8 @@ static bool is_writable(const struct log_dir *d)
 
 void log_synced__note(struct partition_log *log)
 {
+    if (log->flushes_each_from > plog__load(&log->end)) // it was truncated
+        log->flushes_each_from = plog__load(&log->end);
     struct slot_value value = value_of(log);
     bool is_news = value.promise || value.number > plog__load(&log->recovery_on_disk);
     if (!is_writable(log->dir) || !(log->synced || (is_news && obtain_note(log, true))))
@@ -469,7 +525,7 @@ void log_synced__note(struct partition_log *log)
 void log_synced__suspend(struct partition_log *log)
 {
     if (log->synced && is_writable(log->dir))
-        (void)write_note(log->dir, log->synced, (struct slot_value){0});
+        (void)write_note(log->dir, log->synced, (struct slot_value){.promise = log->synced->written.promise});
 }
 
 void log_synced__remove(struct partition_log *log)

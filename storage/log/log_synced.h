@@ -6,7 +6,8 @@
 // keeps it through a crash of the process, and log_synced_sync takes it to the disk soon.
 //
 // A slot may also hold a promise: the log has led or followed with flush.messages=1, and has acknowledged
-// nothing that is not synced. Such a log loses no acknowledged record in a power failure.
+// nothing that is not synced. Such a log loses no acknowledged record in a power failure. The promise
+// outlasts starts and stops, until the config changes or a start finds that the log lacks something.
 //
 // One more slot says how far the journal has come, so that a replay notices if its end is missing.
 //
@@ -17,7 +18,6 @@
 #include "core/base/mutex.h"
 #include "storage/log/log_dir.h"
 
-#define LOG_SYNCED_NAME ".kraft-synced"
 #define LOG_SYNCED_EVERY_MS 200 // between two syncs of the file
 
 // Any thread. A failed sync takes the directory offline.
@@ -26,7 +26,10 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg); // slow
 
 // The broker has registered; the promises stand for this registration. Any thread.
 void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch);
-void log_synced_follows(struct partition_log *log); // a leader has answered its fetch; owner's lock
+bool log_synced_lacks_epoch(const struct log_dir *d); // it has promises, and the disk does not have that yet
+void log_synced_follows(struct partition_log *log);   // a leader has answered its fetch; owner's lock
+// The metadata has named all logs, so the promises of other ones that have no files can go. Slow.
+void log_synced_drop_unknown(struct log_dir *d);
 // The registration that the promises of the last process stood for; -1 none.
 broker_epoch log_synced_promised_by(const struct log_dir *d);
 // Whether the last process left a promise for the log, and recovery found nothing against it.
@@ -46,17 +49,19 @@ struct journal_note {
 int log_synced__open(struct log_dir *d, struct errmsg *msg); // when the clean mark has been read
 void log_synced__drop_unclaimed(struct log_dir *d);          // all logs are open
 void log_synced__distrust_promises(struct log_dir *d);       // the disk is not what the last process wrote
-int log_synced__unlink(struct log_dir *d);                   // the checkpoint has all recovery points
+// Durably withdraws the promises that this start has found broken. All logs are open. Slow.
+int log_synced__settle_promises(struct log_dir *d, struct errmsg *msg);
+void log_synced__stop(
+    struct log_dir *d); // the checkpoint has all recovery points, so only promises need the file
 void log_synced__close(struct log_dir *d);
 struct journal_note log_synced__journal(const struct log_dir *d); // of the last process; only at the start
-int log_synced__forget_journal(struct log_dir *d);                // before another one is created; slow
+int log_synced__forget_journal(struct log_dir *d, struct errmsg *msg); // before it is removed; slow
 
 // The rest is called under the log's lock.
 
 // Before a log is recovered: raises its recovery point to the noted one.
 void log_synced__claim(struct partition_log *log);
-// Any log is open. `cut`: recovery has taken bytes away, which may have been synced.
-void log_synced__opened(struct partition_log *log, bool cut);
+void log_synced__opened(struct partition_log *log); // any log
 // Where the log was synced to before this start; 0 not known.
 log_offset log_synced__found(const struct partition_log *log);
 

@@ -317,11 +317,13 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     txn_index_fini(&l->aborted);
     if (l->producers)
         producer_states_clear(l->producers);
+    // A higher start in the checkpoint would hide the next records after a crash, so it is written first.
+    if (plog__load(&log->start) > plog__load(&log->recovery_on_disk))
+        plog__store(&log->recovery_on_disk, plog__load(&log->start));
     plog__store(&log->start, offset);
     plog__store(&log->end, offset);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
-    (void)plog__withdraw_proven(log, offset);
     l->unflushed_since = -1;
     log->changed = true;
     log_dir__touch(log->dir, false);

@@ -231,6 +231,7 @@ const char *log_witness_start(struct log_dir *d)
         return d->was_clean ? NULL : "/dev/shm cannot be used";
     struct witness_table *t = memory->base;
     const char *doubt = d->was_clean ? NULL : check(d, memory);
+    (void)log_synced__settle_promises(d, NULL); // an error takes the directory offline
     if (!d->was_clean && !doubt)
         d->intact = d->last_epoch = t->epoch;
     empty_table(t, d->intact);

@@ -10,21 +10,28 @@
 
 #define SALT 0x0102030405060708ULL
 
+static int read_part(void *data, uint64_t pos, uint8_t *buf, size_t len)
+{
+    const struct slice *file = data;
+    MUST(pos + len <= file->len);
+    memcpy(buf, file->data + pos, len);
+    return 0;
+}
+
+static int check_entry(void *data, struct journal_log *log, const struct journal_entry *e, bool is_sure)
+{
+    log_offset end;
+    MUST(strchr(log->name, '/') == NULL);
+    MUST(journal_batches_are_sound(e->batches, &end));
+    return 0;
+}
+
 static void scan(struct slice file)
 {
     struct journal_scan s;
-    journal_scan_init(&s, file, (struct journal_note){SALT, file.len, file.len * 2});
-    LIST_FOR_EACH(it, &s.logs)
-    {
-        const struct journal_log *log = LIST_ENTRY(it, struct journal_log, link);
-        MUST(strchr(log->name, '/') == NULL);
-        for (unsigned i = 0; i < log->count; i++) {
-            struct slice batches = log->entries[i].batches;
-            log_offset end;
-            MUST(batches.data + batches.len <= file.data + file.len);
-            MUST(journal_batches_are_sound(batches, &end));
-        }
-    }
+    struct journal_note note = {SALT, file.len, file.len * 2};
+    MUST(journal_scan_init(&s, (struct journal_file){file.len, read_part, &file}, note) == 0);
+    MUST(journal_scan_each(&s, check_entry, NULL) == 0);
     journal_scan_fini(&s);
 }
 

@@ -17,7 +17,7 @@ SECTIONS = {
     'FAILING': ('Warnings that fail `health`', 'Mend these before you restart another node. `health` exits with 1.'),
     'WARNING': ('Other warnings', '`health` lists them, and exits with 0.'),
 }
-NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR'}
+NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR', '{replicas}': 'N'}
 
 
 class Problem(NamedTuple):

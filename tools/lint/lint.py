@@ -96,7 +96,7 @@ RAW_READS = {
         'storage/format/batch_scan.c', 'storage/format/batch_scan.h', 'storage/log/segment_reader.c', 'storage/log/segment_search.c',
         'storage/log/log_read.c',  # locates a range by its headers, which is verified before it is used
         'storage/log/log_foreign.c', 'storage/convert/log_convert.c', 'storage/convert/log_convert_survey.c',  # formats that are no log yet
-        'storage/log/log_stray.c',  # finds the end of what is a log no more, and serves nothing from it
+        'storage/log/log_stray.c', 'storage/log/log_aside_read.c',  # read what is a log no more, and serve nothing from it
         'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',

@@ -56,7 +56,7 @@ static void examine_directories(struct problems *list, struct broker *b)
             problems_add(list, PROBLEM_LOG_DIR_REPLACED, OF_NODE(b->settings.id), "%s", path);
         if (log_journal_was_damaged(b->env.dirs[i].dir))
             problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s", path);
-        if (journal_replay_was_passed_over(b->env.dirs[i].dir))
+        if (journal_replay_was_incomplete(b->env.dirs[i].dir))
             problems_add(list, PROBLEM_JOURNAL_NOT_REPLAYED, OF_NODE(b->settings.id), "%s", path);
     }
 }

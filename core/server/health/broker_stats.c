@@ -9,6 +9,7 @@
 #include "core/group/summary.h"
 #include "core/metadata/mirrors.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/health/largest_topics.h"
 #include "core/health/problems_wire.h"
 #include "core/protocol/gen/apis.h"
 #include "core/server/health/node_problems.h"
@@ -59,6 +60,18 @@ struct collection {
     mirrors_report mirrors;
 };
 
+static struct slice name_largest_topics(struct collection *c, struct broker_sample sample,
+                                        const struct log_dir *dir)
+{
+    if (!c->in.details)
+        sample = replica_sample_all(c->broker, c->image, &c->arena);
+    struct largest_topics top = {0};
+    for (int32_t i = 0; i < sample.count; i++)
+        largest_topics_add(&top, topic_name(sample.topics[i].topic),
+                           replica_sample_dir_bytes((struct broker_sample){&sample.topics[i], 1}, dir));
+    return slice_str(largest_topics_text(&top, &c->arena));
+}
+
 static void list_dirs(struct collection *c, struct broker_sample sample)
 {
     struct replica_manager *m = c->broker->replicas;
@@ -79,8 +92,10 @@ static void list_dirs(struct collection *c, struct broker_sample sample)
             d->total_bytes = (int64_t)total;
             d->state = available < total / 100 * LOW_DISK_PERCENT ? DISK_LOW : DISK_FINE;
         }
-        if (log_dir_is_full(dir))
+        if (log_dir_is_full(dir)) {
             d->state = DISK_FULL;
+            d->largest_topics = name_largest_topics(c, sample, dir);
+        }
     }
 }
 

@@ -8,7 +8,6 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_synced.h"
 #include "storage/log/log_witness.h"
 
 bool partition_has_successor_locked(const struct partition *p)
@@ -195,6 +194,13 @@ void partition_report_only_loss_locked(struct partition *p, log_offset end)
     report_removal(p, false, plog_end_offset(p->log), end == LOG_LOST_WHOLE ? -1 : end);
 }
 
+void partition_report_doubt(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    report_removal(p, false, plog_end_offset(p->log), plog_end_offset(p->log));
+    mutex_unlock(&p->lock);
+}
+
 void partition_report_truncation_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
@@ -223,7 +229,6 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
     out->exact_former_end = out->former_end > 0 && log_witness_intact_epoch(plog_dir(p->log)) >= 0;
-    out->all_synced = log_synced_kept_promise(p->log);
     out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;
          end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {

@@ -32,6 +32,8 @@ struct removal {
 // The only replica's log ended at `end`, or is gone (LOG_LOST_WHOLE). The log directory remembers that until
 // the controller knows.
 void partition_report_only_loss_locked(struct partition *p, log_offset end);
+// The only replica may have lost records at its end, but none is known to be missing (controller/losses.h).
+void partition_report_doubt(struct partition *p);
 // A follower has cut its log below its high watermark. Call it before the state follows the log.
 void partition_report_truncation_locked(const struct partition *p);
 // The segments with the offsets [from, to) have vanished, and the partition goes on without them.

@@ -7,6 +7,7 @@ server_sources += files(
   'replica_commit.c',
   'replica_create.c',
   'replica_flush.c',
+  'replica_held.c',
   'replica_manager.c',
   'replica_open.c',
   'replica_placement.c',

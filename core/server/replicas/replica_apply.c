@@ -28,6 +28,7 @@
 #include "core/server/replicas/topic_needs.h"
 #include "storage/log/log_aside.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_synced.h"
 
 #define NEEDS_NAMED_MAX 10 // warnings for one image
 
@@ -481,6 +482,7 @@ static void settle_losses(struct replica_manager *m)
 {
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i)) {
+            log_synced_drop_unknown(m->dirs[i].dir);
             log_dir_settle_losses(m->dirs[i].dir);
             (void)log_dir_save_losses(m->dirs[i].dir, NULL); // else the next checkpoint does
         }

@@ -1,22 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reviews what is set aside: sums it up, and evicts what exceeds the bound or fills the disk.
+// Reviews what is set aside: sums it up, drops what the logs have got back, and evicts what exceeds the bound
+// or fills the disk.
 #include "core/server/replicas/replica_aside.h"
 
+#include <stdio.h>
+
+#include "core/base/backoff.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/cutoff_limit.h"
 #include "core/controller/losses.h"
 #include "core/controller/restores.h"
 #include "core/server/remote/remote_cache.h"
+#include "core/server/replicas/replica_held.h"
 #include "core/server/replicas/replica_internal.h"
+#include "storage/layout.h"
 #include "storage/log/log_aside.h"
 
 #define ROOM_WHEN_FULL_BYTES (16ULL << 20) // freed beyond the minimum, so that appends can go on
+
+#define COMPARE_MS_MAX 3600000 // between two reviews for a log that may yet get a file's records back
 
 struct replica_aside {
     struct mutex lock;                      // for `image`
     const struct image *image;              // the latest, with a reference; NULL before the first
     atomic_bool sparing;                    // a review has kept files for a loss
+    _Atomic mono_us compare_at;             // of the next of those reviews; 0 none
+    uint32_t comparisons;                   // since the last change
     _Atomic int64_t limit;                  // kraft.log.cutoff.max.bytes
     _Atomic int64_t bytes[][ASIDE_REASONS]; // for each log directory
 };
@@ -80,9 +90,15 @@ static bool can_make_room(const struct replica_manager *m, unsigned dir)
     return false;
 }
 
+static bool is_time_to_compare(const struct replica_manager *m)
+{
+    mono_us at = atomic_load(&m->aside->compare_at);
+    return at != 0 && node_clock(m->env->node) >= at;
+}
+
 bool replica_aside_review_due(struct replica_manager *m)
 {
-    bool due = atomic_load(&m->env->aside_changed);
+    bool due = atomic_load(&m->env->aside_changed) || is_time_to_compare(m);
     for (unsigned i = 0; i < m->dirs_count && !due; i++)
         due = can_make_room(m, i);
     return due;
@@ -102,6 +118,15 @@ static uint64_t shortage_of(struct log_dir *dir)
     return log_dir_is_full(dir) ? log_aside_shortage(dir, ROOM_WHEN_FULL_BYTES) : 0;
 }
 
+// With a reference; NULL before the first.
+static const struct image *latest_image(struct replica_aside *a)
+{
+    mutex_lock(&a->lock);
+    const struct image *image = a->image ? image_ref(a->image) : NULL;
+    mutex_unlock(&a->lock);
+    return image;
+}
+
 static void add_partition(struct hmap *partitions, struct arena *arena, const struct image *image,
                           struct uuid topic, partition_id index)
 {
@@ -113,9 +138,7 @@ static void add_partition(struct hmap *partitions, struct arena *arena, const st
 // Marks the files that may be the only copy of a loss or a restore which nobody has confirmed.
 static void spare_losses(struct replica_aside *a, struct aside_list *list)
 {
-    mutex_lock(&a->lock);
-    const struct image *image = a->image ? image_ref(a->image) : NULL;
-    mutex_unlock(&a->lock);
+    const struct image *image = latest_image(a);
     struct arena arena;
     struct hmap partitions; // "TOPIC-N" of each
     arena_init(&arena);
@@ -172,30 +195,77 @@ static void evict(struct replica_manager *m, unsigned index, struct aside_list *
                       shortage + for_copy > excess ? "the disk is full" : CUTOFF_LIMIT_KEY);
 }
 
-static void review_dir(struct replica_manager *m, unsigned index)
+// With a reference; NULL if this broker has no such replica.
+static struct partition *partition_of(struct replica_manager *m, const struct aside_item *cutoff)
+{
+    char folder[LAYOUT_PATH_BYTES], name[250];
+    partition_id index = 0;
+    enum log_dir_kind kind;
+    (void)snprintf(folder, sizeof folder, "%.*s", (int)strcspn(cutoff->name, "/"), cutoff->name);
+    const struct image *image = latest_image(m->aside);
+    const struct image_topic *t = image && log_dir_parse_name(folder, name, &index, &kind)
+                                      ? image_topic_named(image, slice_str(name))
+                                      : NULL;
+    struct uuid id = t ? topic_id(t) : UUID_ZERO;
+    image_unref(image);
+    return replica_manager_find(m, &id, index);
+}
+
+// Returns whether a later comparison may find more.
+static bool drop_held(struct replica_manager *m, struct log_dir *dir, struct aside_list *list)
+{
+    bool again = false;
+    for (struct aside_item *item = list->items; item < list->items + list->count; item++) {
+        bool was_cut = item->reason == ASIDE_RECOVERY || item->reason == ASIDE_UNCONFIRMED ||
+                       item->reason == ASIDE_COMMITTED;
+        struct partition *p = was_cut && !item->removed ? partition_of(m, item) : NULL;
+        enum held held = p ? replica_holds(p, dir, item) : HELD_NOT;
+        partition_unref(p);
+        again |= held == HELD_NOT_YET;
+        if (held == HELD_WHOLE && log_aside_remove(dir, item, NULL) == 0)
+            log_info(m->env->log, "log", "deleted a cutoff file whose records are in the log again",
+                     "dir=%s name=%s", log_dir_path(dir), item->name);
+    }
+    return again;
+}
+
+// Returns whether to compare again.
+static bool review_dir(struct replica_manager *m, unsigned index, bool compares)
 {
     struct aside_list list;
+    bool again = false;
     if (log_aside_list(m->dirs[index].dir, &list, NULL) == 0) {
         int64_t bytes[ASIDE_REASONS] = {0};
         bool copy_waits = atomic_exchange(&m->dirs[index].copy_lacks_room, false);
         if (list.count > 0)
             evict(m, index, &list, copy_waits);
+        if (list.count > 0 && compares)
+            again = drop_held(m, m->dirs[index].dir, &list);
         for (size_t i = 0; i < list.count; i++)
             bytes[list.items[i].reason] += list.items[i].removed ? 0 : (int64_t)list.items[i].bytes;
         for (int reason = 0; reason < ASIDE_REASONS; reason++)
             atomic_store(&m->aside->bytes[index][reason], bytes[reason]);
     }
     aside_list_fini(&list);
+    return again;
 }
 
 void replica_aside_review(struct replica_manager *m)
 {
     remote_cache_review(m->env->remote); // copies go before records that may have no other
+    struct replica_aside *a = m->aside;
     bool changed = atomic_exchange(&m->env->aside_changed, false);
+    bool compares = changed || is_time_to_compare(m);
+    bool again = false;
     for (unsigned i = 0; i < m->dirs_count; i++) {
         bool is_short =
             can_make_room(m, i) && (m->dirs[i].copy_lacks_room || shortage_of(m->dirs[i].dir) > 0);
-        if (is_short || (changed && replica_manager_dir_is_online(m, i)))
-            review_dir(m, i);
+        if (is_short || (compares && replica_manager_dir_is_online(m, i)))
+            again |= review_dir(m, i, compares);
     }
+    if (!compares)
+        return;
+    a->comparisons = changed ? 1 : a->comparisons + 1;
+    mono_us pause = 1000ULL * backoff_ms(REPLICA_ASIDE_REVIEW_MS, COMPARE_MS_MAX, a->comparisons);
+    atomic_store(&a->compare_at, again ? node_clock(m->env->node) + pause : 0);
 }

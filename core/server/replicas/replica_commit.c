@@ -30,7 +30,7 @@ struct committer {
     mono_us create_at;  // not tried before
     mono_us free_at;    // at the latest
     bool is_freeing;    // until the review, since only that moves the tail
-    bool lacks_files;   // the journal did at the last check
+    bool lacks_file;    // the journal did at the last check
 };
 
 static void unlock_and_start(struct committer *c)
@@ -162,16 +162,15 @@ static void commit(struct committer *c, struct list *wanted)
         start_freeing(c);
 }
 
-static void check_files(struct committer *c)
+static void check_file(struct committer *c)
 {
-    bool lacked_files = c->lacks_files;
-    c->lacks_files = !log_journal_check_files(c->dir);
-    if (c->lacks_files && !lacked_files)
-        log_warn(c->manager->env->log, "log",
-                 "a file of the journal was deleted or replaced; syncing the logs instead", "dir=%s",
-                 log_dir_path(c->dir));
+    bool lacked_file = c->lacks_file;
+    c->lacks_file = !log_journal_check_file(c->dir);
+    if (c->lacks_file && !lacked_file)
+        log_warn(c->manager->env->log, "log", "the journal was deleted or replaced; syncing the logs instead",
+                 "dir=%s", log_dir_path(c->dir));
     mono_us now = node_clock(c->manager->env->node);
-    if (c->lacks_files || now >= c->free_at) {
+    if (c->lacks_file || now >= c->free_at) {
         c->free_at = now + FREE_EVERY_US;
         start_freeing(c);
     }
@@ -187,7 +186,7 @@ static void do_chores(struct committer *c, unsigned chores)
         c->is_freeing = false;
     }
     if (chores & COMMITTER_CHECK)
-        check_files(c);
+        check_file(c);
 }
 
 static void run(struct node_job *j)

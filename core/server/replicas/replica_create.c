@@ -16,8 +16,10 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/known_dirs.h"
 #include "storage/log/log_aside.h"
+#include "storage/log/journal_replay.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_witness.h"
+#include "storage/log/log_synced.h"
 #include "storage/log/log_tiered.h"
 
 void replica_random_hex(struct replica_manager *m, char out[33])
@@ -296,6 +298,25 @@ static void report_only_loss(struct replica_manager *m, struct partition *p, log
     mutex_unlock(&p->lock);
 }
 
+// `former_end` and `cut_end` are those of loss_at_start.
+static void report_at_start(struct replica_manager *m, struct partition *p, bool alone, log_offset former_end,
+                            log_offset cut_end)
+{
+    const struct partition_log *log = p->log;
+    log_offset from = 0, end = 0;
+    if (alone && log != NULL && journal_replay_missed(log, &from, &end) && from < plog_end_offset(log)) {
+        mutex_lock(&p->lock); // other records have taken their offsets
+        partition_report_missing_locked(p, from, end);
+        mutex_unlock(&p->lock);
+    } else if (alone && former_end == 0 && cut_end > 0 && log != NULL && log_synced_kept_promise(log)) {
+        partition_report_doubt(p); // as far as is known, the batches were not acknowledged
+    } else if (alone && (former_end > 0 || cut_end > 0)) {
+        report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
+    } else if (former_end > 0) {
+        report_loss(m, p, former_end);
+    }
+}
+
 // A held replica has no log, like one in a failed directory, and must not start empty in another.
 static bool is_held(const struct replica_manager *m, const char *topic, partition_id index)
 {
@@ -402,11 +423,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
     mutex_unlock(&m->lock);
-    if (alone && (former_end > 0 || cut_end > 0)) {
-        report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
-    } else if (former_end > 0) {
-        report_loss(m, p, former_end);
-    }
+    report_at_start(m, p, alone, former_end, cut_end);
     return p;
 }
 

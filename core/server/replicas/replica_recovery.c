@@ -19,8 +19,7 @@ struct found_log {
     struct uuid topic_id;      // zero unless the manifest has it
     struct log_extent extent;  // of what must be recovered
     struct partition_log *log; // NULL until it is open
-    log_offset cut_end;        // as in stored_log
-    bool has_cut;              // the last attempt to open it has
+    log_offset cut_end;        // of an attempt to open it that has failed; the next finds no trace of it
     bool clean;                // it needs no scan
 };
 
@@ -134,6 +133,7 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
     enum log_dir_kind kind;
     struct log_config defaults;
     log_config_defaults(&defaults); // the image's configuration follows
+    defaults.flush_messages = 1;    // until then, the log keeps a promise that it has made
     struct plog_recovery found = {0};
     struct plog_open_args args = {.topic = topic,
                                   .topic_id = f->topic_id,
@@ -150,8 +150,7 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
         report(d, f->name, &found);
     if (err == 0)
         report_adoption(d, f->log);
-    f->has_cut = found.cut;
-    if (found.cut && found.batches_after > 0)
+    if (err != 0 && found.batches_after > 0)
         f->cut_end = found.end_offset + found.batches_after;
     if (err == 0) {
         disk_stats_recovered(d->m->env, d->index, f->extent);
@@ -188,11 +187,10 @@ static void store(struct dir_recovery *d, struct found_log *f)
 {
     struct replica_manager *m = d->m;
     struct stored_log *s = mem_alloc(sizeof *s);
-    *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index, .cut_end = f->cut_end};
-    if (f->has_cut && journal_replay_has_mended(f->log))
-        s->cut_end = 0;
-    if (journal_replay_missed_end(f->log) > s->cut_end)
-        s->cut_end = journal_replay_missed_end(f->log);
+    *s = (struct stored_log){
+        .name = f->name, .log = f->log, .dir = d->index, .cut_end = journal_replay_missed_end(f->log)};
+    if (f->cut_end > plog_end_offset(f->log) && f->cut_end > s->cut_end)
+        s->cut_end = f->cut_end;
     s->twin = hmap_put(&m->stored, slice_str(s->name), s);
     if (s->twin != NULL) // a directory that was away is back: the image will tell which of them counts
         log_error(m->env->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,
@@ -209,8 +207,8 @@ static void replay_journal(struct dir_recovery *d)
     int err = journal_replay(d->dir, &r, &why);
     if (r.damage.text[0])
         log_error(log, "log",
-                  "the journal cannot be read whole; what it lacks comes from other replicas, or is listed "
-                  "as a loss",
+                  "the journal cannot be read whole; records that only it had are lost unless another "
+                  "replica has them",
                   "dir=%s reason=\"%s\"", path, r.damage.text);
     if (r.logs > 0)
         log_info(log, "log", "replayed the journal", "dir=%s logs=%u bytes=%llu", path, r.logs,
@@ -219,9 +217,7 @@ static void replay_journal(struct dir_recovery *d)
         log_warn(
             log, "log",
             "set aside records of the journal that do not continue their logs; see 'kraft-admin log-dirs'",
-            "dir=%s logs=%u bytes=%llu reason=\"%s\"", path, r.aside_logs, (unsigned long long)r.aside_bytes,
-            r.outdated ? "other software has used the directory since the crash"
-                       : "files were replaced, moved or damaged");
+            "dir=%s logs=%u bytes=%llu", path, r.aside_logs, (unsigned long long)r.aside_bytes);
     if (err != 0) {
         err_prefix(&why, "cannot replay the journal");
         fail(d, err, why.text);

@@ -7,7 +7,7 @@
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/journal_record.h"
-#include "storage/log/log_journal.h"
+#include "storage/layout.h"
 
 #define PATH_BYTES 160
 #define HEADER_EVERY 8 // draws
@@ -69,7 +69,7 @@ static struct chain read_chain(const struct vfs_faulty *disk, const char *root)
 {
     struct slice file = durable_file(disk, root, JOURNAL_NAME);
     struct journal_header header;
-    if (!slice_equal_str(durable_file(disk, root, ".kraft-manifest"), JOURNAL_TRIPWIRE))
+    if (slice_is_null(file))
         return (struct chain){0};
     if (!journal_header_decode(file, &header))
         return (struct chain){.is_broken = true};
@@ -77,7 +77,8 @@ static struct chain read_chain(const struct vfs_faulty *disk, const char *root)
     struct journal_record *all = malloc((ring.len / JOURNAL_RECORD_HEADER_BYTES + 1) * sizeof *all);
     MUST(all != NULL);
     size_t count = 0;
-    for (size_t at = 0; journal_record_find(header, ring, &at, &all[count]);)
+    for (uint64_t at = 0;
+         journal_record_find(header, (struct journal_window){0, ring}, &at, ring.len, &all[count]);)
         count++;
     qsort(all, count, sizeof *all, by_position);
     struct chain c = {.records = all, .ring_bytes = header.ring_bytes};

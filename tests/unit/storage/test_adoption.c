@@ -367,47 +367,6 @@ static void crash_machine(struct broker *b)
     clear_memory(&b->memory);
 }
 
-static void a_backup_returns_deleted_records_after_a_power_failure(void **state)
-{
-    static const log_offset starts[] = {5, 13, 25};
-    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
-        for (enum copying copying = REPLACE; copying < COPYINGS; copying++) {
-            if (starts[i] < PER_SEGMENT && copying == OVERWRITE_LOGS) // changes nothing
-                continue;
-            struct broker b;
-            begin(&b);
-            write_up_to(&b, 25, 1);
-            stop_and_back_up(&b);
-            delete_below(&b, starts[i]);
-            plog_note_start(b.log, NULL);
-            crash_machine(&b);
-            put_back(&b, copying);
-            start(&b);
-            assert_adopted(&b, 0, 25, 25);
-            end(&b);
-        }
-    }
-}
-
-static void a_backup_that_was_not_looked_at_before_a_power_failure_is_adopted(void **state)
-{
-    struct broker b;
-    begin(&b);
-    write_up_to(&b, 25, 1);
-    delete_below(&b, 10);
-    stop_and_back_up(&b);
-    delete_below(&b, 23);
-    stop(&b, STOPPED);
-    put_back(&b, REPLACE);
-    store_open_dir(&b.store);
-    b.log = store_reopen(&b.store, "t", true, NULL);
-    stop(&b, KILLED);
-    clear_memory(&b.memory);
-    start(&b);
-    assert_adopted(&b, 10, 25, 15);
-    end(&b);
-}
-
 static void a_log_that_has_started_over_lower_is_no_copy(void **state)
 {
     struct broker b;
@@ -833,8 +792,6 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_backup_undoes_a_trim_inside_a_segment),
         cmocka_unit_test(a_backup_serves_all_that_its_segments_hold),
         cmocka_unit_test(a_backup_of_a_running_broker_ends_with_its_last_whole_batch),
-        cmocka_unit_test(a_backup_returns_deleted_records_after_a_power_failure),
-        cmocka_unit_test(a_backup_that_was_not_looked_at_before_a_power_failure_is_adopted),
         cmocka_unit_test(a_log_that_has_started_over_lower_is_no_copy),
         cmocka_unit_test(an_older_release_undoes_no_trim),
         cmocka_unit_test(a_list_that_has_lost_its_last_bytes_is_not_that_of_a_copy),

@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/journal_record.h"
+#include "storage/format/clean_mark.h"
 #include "storage/log/journal_replay.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_future.h"
@@ -22,8 +23,6 @@
 #include "tests/unit/test_group.h"
 
 #define JOURNAL "/data/" JOURNAL_NAME
-#define README "/data/" JOURNAL_README_NAME
-#define TRIPWIRE "/data/.kraft-manifest"
 #define SEGMENT "/data/t-0/00000000000000000000.log"
 #define HEX "00112233445566778899aabbccddeeff"
 #define BATCHES 6 // that t has at first: two flushed, and the others only in the journal
@@ -100,7 +99,6 @@ static int try_start(void)
 static void assert_no_journal(void)
 {
     assert_false(vfs_faulty_exists(s.disk, JOURNAL));
-    assert_false(vfs_faulty_exists(s.disk, README));
 }
 
 static void start(void)
@@ -613,54 +611,71 @@ static void assert_set_aside(log_offset end, const char *kept)
     assert_int_equal(vfs_faulty_peek(s.disk, kept, true).len, replayed.aside_bytes);
 }
 
-static void a_copy_that_is_put_in_place_after_the_crash_is_not_continued(void **unused)
+static void a_restored_snapshot_is_continued(void **unused)
 {
     (void)unused;
     cut_power();
     vfs_faulty_add(s.disk, "/data/t-0", "restored", SLICE_LIT(""));
     start();
-    assert_set_aside(2, "/data/t-0/00000000000000000002.cutoff");
+    assert_t_has(BATCHES);
+    assert_int_equal(plog_adoption(t).end, BATCHES);
 }
 
-static void leave_traces_of_0_3(void)
-{
-    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
-    vfs_faulty_replace(s.disk, "/data/" CHECKPOINT_HIGH_WATERMARK, SLICE_LIT("0\n1\n#crc32c 0 0\n"));
-}
-
-static void a_journal_that_other_software_has_outdated_is_not_replayed(void **unused)
+static void a_log_that_is_shorter_than_its_checkpoint_is_continued(void **unused)
 {
     (void)unused;
+    assert_int_equal(plog_flush_all(t, NULL) | log_dir_checkpoint(s.dir, NULL), 0);
     cut_power();
-    leave_traces_of_0_3();
-    start();
-    assert_true(replayed.outdated);
-    assert_set_aside(2, "/data/t-0/00000000000000000002.cutoff");
-}
-
-static void a_journal_stays_outdated_if_the_next_start_dies_after_a_checkpoint(void **unused)
-{
-    (void)unused;
-    cut_power();
-    leave_traces_of_0_3();
-    assert_int_equal(store_try_open_dir(&s, NULL), 0);
-    t = store_reopen(&s, "t", false, NULL);
-    assert_int_equal(log_dir_checkpoint_now(s.dir, NULL), 0);
-    cut_power();
-    start();
-    assert_true(replayed.outdated);
-}
-
-static void a_deleted_tripwire_does_not_outdate_the_journal(void **unused)
-{
-    (void)unused;
-    cut_power();
-    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
+    vfs_faulty_replace(s.disk, SEGMENT, SLICE_LIT(""));
     start();
     assert_t_has(BATCHES);
 }
 
-static void what_a_short_run_of_0_3_has_displaced_is_reported(void **unused)
+static void a_clean_mark_beside_it_does_not_count(void **unused)
+{
+    (void)unused;
+    cut_power();
+    vfs_faulty_add(s.disk, "/data", CLEAN_MARK_NAME, SLICE_LIT("{\"version\":0,\"brokerEpoch\":7}"));
+    start();
+    assert_false(log_dir_was_clean(s.dir));
+    assert_t_has(BATCHES);
+}
+
+static void the_journal_of_0_4_is_replayed(void **unused)
+{
+    (void)unused;
+    cut_power();
+    struct vfs *fs = vfs_faulty_fs(s.disk);
+    assert_int_equal(fs->ops->rename(fs, JOURNAL, "/data/" JOURNAL_0_4_NAME), 0);
+    vfs_faulty_add(s.disk, "/data", JOURNAL_0_4_README_NAME, SLICE_LIT("about it"));
+    vfs_faulty_add(s.disk, "/data", ".kraft-manifest", SLICE_LIT("This directory has a journal"));
+    start();
+    assert_t_has(BATCHES);
+    assert_false(vfs_faulty_exists(s.disk, "/data/" JOURNAL_0_4_NAME));
+    assert_false(vfs_faulty_exists(s.disk, "/data/" JOURNAL_0_4_README_NAME));
+}
+
+// Records begin in one reading of the file, and end in the next.
+static void a_journal_is_replayed_piece_by_piece(void **unused)
+{
+    (void)unused;
+    cut_power();
+    s.config.segment_bytes = 8 * JOURNAL_RECORD_BYTES_MAX;
+    start();
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    assert_int_equal(log_journal_create(s.dir, 3ULL * JOURNAL_RECORD_BYTES_MAX, 42, NULL), 0);
+    for (int i = 0; i < 45; i++) {
+        assert_int_equal(commit_to(t, 1, 99000), 0);
+        if (i == 17)
+            assert_int_equal(free_journal(), 0);
+    }
+    cut_power();
+    start();
+    assert_string_equal(replayed.damage.text, "");
+    assert_t_has(BATCHES + 45);
+}
+
+static void what_other_software_has_displaced_is_reported(void **unused)
 {
     (void)unused;
     cut_power();
@@ -668,30 +683,9 @@ static void what_a_short_run_of_0_3_has_displaced_is_reported(void **unused)
     t = store_reopen(&s, "t", false, NULL);
     assert_int_equal(append(t, 2, 10) | plog_flush_all(t, NULL), 0);
     cut_power();
-    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
     start();
-    assert_true(journal_replay_was_passed_over(s.dir));
+    assert_true(journal_replay_was_incomplete(s.dir));
     assert_int_equal(journal_replay_missed_end(t), BATCHES);
-}
-
-static void a_manifest_of_0_3_is_no_tripwire(void **unused)
-{
-    (void)unused;
-    cut_power();
-    leave_traces_of_0_3();
-    vfs_faulty_add(s.disk, "/data", ".kraft-manifest", SLICE_LIT("of a stop whose mark is gone"));
-    start();
-    assert_true(replayed.outdated);
-}
-
-static void a_copy_without_the_hidden_files_is_reported(void **unused)
-{
-    (void)unused;
-    cut_power();
-    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
-    vfs_faulty_replace(s.disk, JOURNAL, SLICE_NULL);
-    start();
-    assert_string_equal(replayed.damage.text, "it was deleted");
 }
 
 static void the_batches_of_a_directory_that_was_taken_away_become_a_stray(void **unused)
@@ -825,9 +819,9 @@ static void what_recovery_has_cut_counts_as_mended_once_it_is_put_back(void **un
     assert_int_equal(vfs_faulty_overwrite(s.disk, SEGMENT, 5120, SLICE_LIT("a torn sector")), 0);
     assert_int_equal(store_try_open_dir(&s, NULL), 0);
     t = store_reopen(&s, "t", false, NULL);
-    assert_false(journal_replay_has_mended(t));
+    assert_true(journal_replay_missed_end(t) > 0);
     assert_int_equal(journal_replay(s.dir, &replayed, NULL), 0);
-    assert_true(journal_replay_has_mended(t));
+    assert_int_equal(journal_replay_missed_end(t), 0);
     assert_t_has(BATCHES);
 }
 
@@ -837,38 +831,6 @@ static void a_crashed_directory_is_still_known_as_krafts(void **unused)
     assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
     cut_power();
     assert_int_equal(log_origin_of(vfs_faulty_fs(s.disk), "/data"), ORIGIN_KRAFT);
-}
-
-static void an_outdated_journal_keeps_a_log_whose_directory_never_reached_the_disk(void **unused)
-{
-    (void)unused;
-    assert_int_equal(plog_flush_all(t, NULL), 0);
-    struct partition_log *u = store_create(&s, "u");
-    assert_int_equal(commit_to(u, 1, 10), 0);
-    plog_drop(u);
-    cut_power();
-    leave_traces_of_0_3();
-    start();
-    assert_false(vfs_faulty_exists(s.disk, "/data/u-0"));
-    assert_int_equal(replayed.aside_logs, 1);
-}
-
-static void a_damaged_tripwire_does_not_outdate_the_journal(void **unused)
-{
-    (void)unused;
-    cut_power();
-    assert_int_equal(vfs_faulty_corrupt(s.disk, TRIPWIRE, 3, 1), 0);
-    start();
-    assert_t_has(BATCHES);
-}
-
-static void an_unreadable_tripwire_does_not_outdate_the_journal(void **unused)
-{
-    (void)unused;
-    cut_power();
-    assert_int_equal(vfs_faulty_lose_block(s.disk, TRIPWIRE, 0), 0);
-    start();
-    assert_t_has(BATCHES);
 }
 
 static void a_journal_that_is_deleted_after_the_crash_is_reported(void **unused)
@@ -892,29 +854,18 @@ static void delete_file(const char *path)
 static void a_deleted_journal_takes_nothing_until_the_logs_are_flushed_and_it_is_made_anew(void **unused)
 {
     (void)unused;
-    assert_true(log_journal_check_files(s.dir));
+    assert_true(log_journal_check_file(s.dir));
     delete_file(JOURNAL);
-    assert_false(log_journal_check_files(s.dir));
+    assert_false(log_journal_check_file(s.dir));
     assert_int_equal(commit(1), ERR_AGAIN);
     assert_int_equal(log_journal_review(s.dir, NULL), 0);
     assert_false(vfs_faulty_exists(s.disk, JOURNAL));
     assert_int_equal(free_journal() | commit(1), 0);
-    assert_true(log_journal_check_files(s.dir));
+    assert_true(log_journal_check_file(s.dir));
     cut_power();
     start();
     assert_string_equal(replayed.damage.text, "");
     assert_t_has(BATCHES + 2);
-}
-
-static void a_deleted_tripwire_is_put_back(void **unused)
-{
-    (void)unused;
-    delete_file(TRIPWIRE);
-    assert_false(log_journal_check_files(s.dir));
-    assert_int_equal(free_journal() | commit(1), 0);
-    cut_power();
-    start();
-    assert_t_has(BATCHES + 1);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -948,13 +899,12 @@ TEST_GROUP("journal")
         TEST(a_checkpoint_stores_no_start_that_the_segments_may_not_reach),
         TEST(a_log_with_an_unsynced_cut_bypasses_it),
         TEST(retention_keeps_the_segment_that_a_replay_would_continue),
-        TEST(a_copy_that_is_put_in_place_after_the_crash_is_not_continued),
-        TEST(a_journal_that_other_software_has_outdated_is_not_replayed),
-        TEST(a_journal_stays_outdated_if_the_next_start_dies_after_a_checkpoint),
-        TEST(a_deleted_tripwire_does_not_outdate_the_journal),
-        TEST(what_a_short_run_of_0_3_has_displaced_is_reported),
-        TEST(a_manifest_of_0_3_is_no_tripwire),
-        TEST(a_copy_without_the_hidden_files_is_reported),
+        TEST(a_restored_snapshot_is_continued),
+        TEST(a_log_that_is_shorter_than_its_checkpoint_is_continued),
+        TEST(a_clean_mark_beside_it_does_not_count),
+        TEST(the_journal_of_0_4_is_replayed),
+        TEST(a_journal_is_replayed_piece_by_piece),
+        TEST(what_other_software_has_displaced_is_reported),
         TEST(the_batches_of_a_directory_that_was_taken_away_become_a_stray),
         TEST(damage_is_reported_and_the_batches_behind_it_are_kept),
         TEST(an_unreadable_last_block_is_damage),
@@ -966,12 +916,8 @@ TEST_GROUP("journal")
         TEST(the_good_copy_of_a_damaged_batch_is_kept),
         TEST(what_recovery_has_cut_counts_as_mended_once_it_is_put_back),
         TEST(a_crashed_directory_is_still_known_as_krafts),
-        TEST(an_outdated_journal_keeps_a_log_whose_directory_never_reached_the_disk),
-        TEST(a_damaged_tripwire_does_not_outdate_the_journal),
-        TEST(an_unreadable_tripwire_does_not_outdate_the_journal),
         TEST(a_journal_that_is_deleted_after_the_crash_is_reported),
         TEST(a_deleted_journal_takes_nothing_until_the_logs_are_flushed_and_it_is_made_anew),
-        TEST(a_deleted_tripwire_is_put_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

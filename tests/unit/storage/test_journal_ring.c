@@ -8,12 +8,13 @@
 #include <cmocka.h>
 
 #include "core/record/batch.h"
+#include "storage/layout.h"
 #include "storage/log/journal_ring.h"
 #include "storage/log/journal_scan.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 
-#define PATH "/data/ring"
+#define PATH "/data/" JOURNAL_NAME
 #define RING_BYTES (15ULL * JOURNAL_BLOCK_BYTES)
 #define SALT 0x1122334455667701ULL
 
@@ -29,7 +30,7 @@ static int setup(void **unused)
     struct vfs *fs = vfs_faulty_fs(s.disk);
     next = 0;
     note = (struct journal_note){0};
-    assert_int_equal(journal_ring_create(&ring, fs, PATH, (struct journal_header){SALT, RING_BYTES}), 0);
+    assert_int_equal(journal_ring_create(&ring, fs, "/data", (struct journal_header){SALT, RING_BYTES}), 0);
     vfs_faulty_write_back(s.disk);
     return 0;
 }
@@ -84,16 +85,27 @@ struct found {
     bool damaged;
 };
 
+static int read_part(void *data, uint64_t pos, uint8_t *buf, size_t len)
+{
+    memcpy(buf, vfs_faulty_peek(s.disk, PATH, true).data + pos, len);
+    return 0;
+}
+
+static int count_entry(void *data, struct journal_log *log, const struct journal_entry *e, bool is_sure)
+{
+    struct found *f = data;
+    f->last = batch_base_offset(e->batches.data);
+    f->first = f->count++ == 0 ? f->last : f->first;
+    return 0;
+}
+
 static struct found scan(void)
 {
     struct journal_scan scanned;
-    journal_scan_init(&scanned, vfs_faulty_peek(s.disk, PATH, true), note);
-    const struct journal_log *log = hmap_get(&scanned.by_name, SLICE_LIT("t-0"));
-    struct found f = {.count = log ? log->count : 0, .damaged = scanned.damage.text[0] != 0};
-    if (f.count > 0) {
-        f.first = batch_base_offset(log->entries[0].batches.data);
-        f.last = batch_base_offset(log->entries[f.count - 1].batches.data);
-    }
+    struct journal_file file = {.size = vfs_faulty_peek(s.disk, PATH, true).len, .read = read_part};
+    assert_int_equal(journal_scan_init(&scanned, file, note), 0);
+    struct found f = {.damaged = scanned.damage.text[0] != 0};
+    assert_int_equal(journal_scan_each(&scanned, count_entry, &f), 0);
     journal_scan_fini(&scanned);
     return f;
 }

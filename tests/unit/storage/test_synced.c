@@ -9,6 +9,8 @@
 
 #include "core/base/log_digest.h"
 #include "storage/log/log_damage.h"
+#include "storage/layout.h"
+#include "storage/log/journal_replay.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
 #include "tests/unit/storage/fixture.h"
@@ -17,7 +19,7 @@
 #define SEGMENT "/data/t-0/00000000000000000000.log"
 #define EPOCH 7 // of the broker
 
-enum stop { KILL, POWER_CUT };
+enum stop { KILL, POWER_CUT, CLEAN_STOP };
 
 static struct store s;
 static struct partition_log *t;
@@ -57,9 +59,8 @@ static void sync_notes(void)
 
 static void set_flush_messages(int64_t count)
 {
-    struct log_config values = s.config;
-    values.flush_messages = count;
-    struct log_config *config = log_config_new(&values);
+    s.config.flush_messages = count; // also for the next start
+    struct log_config *config = log_config_new(&s.config);
     plog_set_config(t, config);
     log_config_unref(config);
 }
@@ -68,13 +69,19 @@ static void set_flush_messages(int64_t count)
 static void restart(enum stop how, log_offset spoiled)
 {
     uint64_t batch_bytes = plog_size(t) / (uint64_t)plog_end_offset(t);
-    plog_drop(t);
-    store_drop_dir(&s);
+    if (how == CLEAN_STOP) {
+        assert_int_equal(plog_close(t, NULL), 0);
+        assert_int_equal(log_dir_close(s.dir, LOG_DIR_SAME_EPOCH, NULL), 0);
+    } else {
+        plog_drop(t);
+        store_drop_dir(&s);
+    }
     (how == KILL ? vfs_faulty_kill : vfs_faulty_crash_hard)(s.disk);
     if (spoiled >= 0)
         assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT, (uint64_t)spoiled * batch_bytes + 70, 3), 0);
     store_open_dir(&s);
-    t = store_reopen(&s, "t", false, &report);
+    t = store_reopen(&s, "t", how == CLEAN_STOP, &report);
+    assert_int_equal(journal_replay(s.dir, &(struct journal_replayed){0}, NULL), 0);
     log_dir_find_losses(s.dir);
     log_dir_loaded(s.dir);
 }
@@ -192,16 +199,52 @@ static void the_first_append_under_another_config_withdraws_it(void **state)
     assert_false(log_synced_kept_promise(t));
 }
 
-// The notes have missed the last flush, so recovery cannot tell this damage from an unfinished write.
-static void a_cut_breaks_it(void **state)
+static void starts_stops_and_truncations_keep_it(void **state)
+{
+    set_flush_messages(1);
+    append_and_flush(3);
+    assert_true(log_synced_lacks_epoch(s.dir));
+    sync_notes();
+    assert_false(log_synced_lacks_epoch(s.dir));
+    static const enum stop stops[] = {POWER_CUT, POWER_CUT, CLEAN_STOP, POWER_CUT, KILL};
+    for (size_t i = 0; i < sizeof stops / sizeof *stops; i++) {
+        restart(stops[i], -1);
+        assert_true(log_synced_kept_promise(t));
+        assert_int_equal(log_synced_promised_by(s.dir), EPOCH);
+    }
+    assert_int_equal(plog_truncate_to(t, 2, NULL), 0);
+    sync_notes();
+    restart(POWER_CUT, -1);
+    assert_true(log_synced_kept_promise(t));
+}
+
+static void a_log_that_is_shorter_than_its_note_has_broken_it_for_good(void **state)
 {
     set_flush_messages(1);
     append_and_flush(3);
     sync_notes();
+    struct slice segment = vfs_faulty_peek(s.disk, SEGMENT, true);
+    vfs_faulty_replace(s.disk, SEGMENT, slice_of(segment.data, segment.len / 3));
+    for (int starts = 0; starts < 2; starts++) {
+        restart(POWER_CUT, -1);
+        assert_false(log_synced_kept_promise(t));
+    }
+}
+
+static void a_failed_write_breaks_it_only_once(void **state)
+{
+    set_flush_messages(1);
     append_and_flush(3);
-    restart(POWER_CUT, 5);
-    assert_true(report.cut);
+    sync_notes();
+    log_dir_offline(s.dir, "a write has failed");
+    restart(KILL, -1);
     assert_false(log_synced_kept_promise(t));
+    log_synced_set_epoch(s.dir, EPOCH + 1);
+    log_synced_follows(t);
+    sync_notes();
+    vfs_faulty_write_back(s.disk);
+    restart(POWER_CUT, -1);
+    assert_true(log_synced_kept_promise(t));
 }
 
 static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
@@ -266,7 +309,9 @@ TEST_GROUP("synced")
         TEST(a_leader_that_flushes_each_record_keeps_its_promise),
         TEST(there_is_none_until_the_records_from_before_the_config_are_synced),
         TEST(the_first_append_under_another_config_withdraws_it),
-        TEST(a_cut_breaks_it),
+        TEST(starts_stops_and_truncations_keep_it),
+        TEST(a_log_that_is_shorter_than_its_note_has_broken_it_for_good),
+        TEST(a_failed_write_breaks_it_only_once),
         TEST(a_log_in_doubt_makes_none_until_it_is_elected),
         TEST(a_log_in_doubt_makes_one_once_it_follows),
         TEST(a_log_that_never_had_files_keeps_it),

@@ -37,6 +37,8 @@ static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item
 {
     struct errmsg why;
     bool removes = op->in->remove && !op->in->validate_only;
+    struct aside_extent extent =
+        op->in->with_extents ? log_aside_extent(dir, item) : (struct aside_extent){-1, -1, -1};
     bool failed = removes && log_aside_remove(dir, item, &why) != 0;
     item_answer *a = &d->items[d->items_count++];
     *a = (item_answer){.name = copy_text(op, item->name),
@@ -44,6 +46,9 @@ static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item
                        .bytes = (int64_t)item->bytes,
                        .offset = item->offset,
                        .time_ms = item->time,
+                       .end_offset = extent.end,
+                       .first_epoch = extent.first_epoch,
+                       .last_epoch = extent.last_epoch,
                        .problem = failed ? copy_text(op, why.text) : SLICE_NULL};
     if (item->removed)
         audit_change(op->broker->log, op->rq->ctx, "set-aside data removed",

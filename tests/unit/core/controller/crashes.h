@@ -22,7 +22,6 @@ struct log {
     leader_epoch epoch;     // a second one; 0 none
     log_offset epoch_start; // of that
     int16_t error;
-    bool all_synced;
 };
 
 static inline const struct image_partition *partition(void)
@@ -106,6 +105,15 @@ static inline void restart(broker_id first, broker_id last)
         join(new_process(id, CRASHED));
 }
 
+// After a power cut, with a log that had synced all that it acknowledged under registration `promised_by`.
+static inline void restart_synced(broker_id id, const char *name, broker_epoch promised_by)
+{
+    struct kp_broker_registration_request *in = new_process(id, CRASHED);
+    struct kp_synced_log log = {topic_id(image_topic_named(k->img, slice_str(name))), 0, promised_by};
+    kp_tag_add_synced_logs(&in->unknown_tags, &log, 1, &k->arena);
+    join(in);
+}
+
 static inline struct kp_report_logs_response report(broker_id id, struct kp_report_logs_request in)
 {
     struct kp_report_logs_response out;
@@ -133,7 +141,6 @@ static inline void answer_at(broker_id id, leader_epoch asked_epoch, struct log 
                                             .high_watermark = log.committed,
                                             .former_end = log.former_end,
                                             .damaged_offsets = log.damaged,
-                                            .all_synced = log.all_synced,
                                             .epochs = epochs,
                                             .epochs_count = log.epoch_start > 0 ? 2 : 1};
     (void)report(id, (struct kp_report_logs_request){.logs = &in, .logs_count = 1});

@@ -16,6 +16,7 @@ groups = [
   'lockout',
   'given_up',
   'losses',
+  'promises',
   'min_isr',
   'mirror_switches',
   'move_plan',

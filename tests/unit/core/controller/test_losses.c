@@ -67,15 +67,6 @@ static void restart_whole(broker_id id)
     join(new_process(id, image_broker(k->img, id)->epoch));
 }
 
-// After a power cut, with a log that had synced all that it acknowledged under registration `promised_by`.
-static void restart_synced(broker_id id, const char *name, broker_epoch promised_by)
-{
-    struct kp_broker_registration_request *in = new_process(id, CRASHED);
-    struct kp_synced_log log = {topic_id(image_topic_named(k->img, slice_str(name))), 0, promised_by};
-    kp_tag_add_synced_logs(&in->unknown_tags, &log, 1, &k->arena);
-    join(in);
-}
-
 // ---- what is a loss -------------------------------------------------------------------------------------
 static void crashes_that_keep_every_record_are_no_loss(void **state)
 {
@@ -181,31 +172,6 @@ static void not_if_it_had_synced_them_and_is_no_old_copy(void **state)
     cluster_gone(k, 3);
     restart_synced(3, "alone", first);
     assert_string_equal(listed(), "alone-0 unclean_shutdown 3 -1 -1;");
-}
-
-static void power_fails_and_the_last_leader_promises(broker_epoch registrations_ago)
-{
-    all_die();
-    restart(1, 2);
-    restart_synced(3, "t", image_broker(k->img, 3)->epoch - registrations_ago);
-    for (broker_id id = 1; id <= 3; id++)
-        answer(id, (struct log){.end = id == 2 ? 100 : 90, .all_synced = id == 3});
-    assert_int_equal(leader(), 2);
-}
-
-static void nor_may_replicas_whose_last_leader_had_synced_them(void **state)
-{
-    power_fails_and_the_last_leader_promises(0);
-    assert_string_equal(listed(), "");
-}
-
-static void unless_that_leader_returns_with_an_old_copy(void **state)
-{
-    cluster_gone(k, 3);
-    restart_whole(3);
-    assert_int_equal(set_isr(k, "t", ON(1, 2, 3)), KE_NONE);
-    power_fails_and_the_last_leader_promises(1);
-    assert_string_equal(listed(), "t-0 unclean_shutdown 3 100 -1;");
 }
 
 static void a_process_that_dies_before_it_learns_its_epoch_loses_nothing(void **state)
@@ -319,8 +285,6 @@ TEST_GROUP("losses")
         BOTH(the_last_in_sync_replica_loses_what_no_other_has),
         BOTH(an_only_replica_may_lose_records_in_a_power_failure),
         BOTH(not_if_it_had_synced_them_and_is_no_old_copy),
-        BOTH(nor_may_replicas_whose_last_leader_had_synced_them),
-        BOTH(unless_that_leader_returns_with_an_old_copy),
         BOTH(a_process_that_dies_before_it_learns_its_epoch_loses_nothing),
         BOTH(so_it_may_in_a_power_failure_between_a_kill_and_its_return),
         BOTH(an_only_replica_loses_records_with_an_old_copy_of_its_disk),

@@ -54,6 +54,34 @@ static void appends_win_over_what_followers_kept_but_not_over_what_recovery_kept
     fixture_stop(&f);
 }
 
+static void a_cutoff_file_goes_once_the_log_has_its_records(void **state)
+{
+    enum { WHOLE, TORN, OTHER, FILES };
+    static const char *const names[] = {"t-0/00000000000000000000.cutoff",
+                                        "t-0/00000000000000000000.cutoff.1",
+                                        "t-0/00000000000000000000.cutoff.2"};
+    char paths[FILES][LAYOUT_PATH_BYTES], segment[LAYOUT_PATH_BYTES];
+    fixture_start(&f, 1);
+    struct vfs_faulty *disk = world_host_disk(f.host);
+    (void)fixture_connect(&f, 0);
+    assert_int_equal(produce(), KE_NONE);
+    assert_int_equal(produce(), KE_NONE);
+    assert_true(layout_join(segment, f.broker.settings.log_dirs[0], "t-0/00000000000000000000.log"));
+    struct slice bytes = vfs_faulty_peek(disk, segment, false);
+    for (int i = 0; i < FILES; i++) {
+        assert_true(layout_join(paths[i], f.broker.settings.log_dirs[0], names[i]));
+        assert_int_equal(
+            small_file_write(f.broker.vfs, paths[i], slice_of(bytes.data, i == TORN ? 30 : bytes.len), NULL),
+            0);
+    }
+    assert_int_equal(vfs_faulty_corrupt(disk, paths[OTHER], bytes.len / 2 + 15, 1), 0); // the second epoch
+    replica_aside_changed(f.broker.replicas);
+    world_run(f.world, 2 * REPLICA_ASIDE_REVIEW_MS);
+    for (int i = 0; i < FILES; i++)
+        assert_int_equal(vfs_faulty_exists(disk, paths[i]), i == OTHER);
+    fixture_stop(&f);
+}
+
 static void a_copy_that_waits_for_room_takes_only_replaced_files(void **state)
 {
     char kept[LAYOUT_PATH_BYTES], replaced[LAYOUT_PATH_BYTES];
@@ -79,6 +107,7 @@ TEST_GROUP("broker_aside")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_win_over_what_followers_kept_but_not_over_what_recovery_kept),
         cmocka_unit_test(a_copy_that_waits_for_room_takes_only_replaced_files),
+        cmocka_unit_test(a_cutoff_file_goes_once_the_log_has_its_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+// Takes a broker's earlier process out of leaderships, ISRs and ELRs, and notes what it may have lost.
+#include "core/controller/predecessor.h"
+
+#include "core/base/broker_list.h"
+#include "core/base/log_digest.h"
+#include "core/controller/best_log.h"
+#include "core/controller/controller_losses.h"
+#include "core/controller/lost_logs.h"
+#include "core/metadata/fence_reason.h"
+#include "core/protocol/gen/broker_registration_request.h"
+#include "core/protocol/kraft_tags.h"
+
+// ---- what the registration proves -----------------------------------------------------------------------
+// Whether the directory's clean mark is from before the broker's previous registration. A replica whose
+// directory is not known may be in any of them.
+static bool is_old_copy(struct slice marks, struct uuid dir, broker_epoch previous)
+{
+    struct uuid marked;
+    broker_epoch epoch;
+    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
+        if (epoch >= 0 && epoch < previous && (uuid_is_reserved(dir) || uuid_equal(marked, dir)))
+            return true;
+    }
+    return false;
+}
+
+// Whether the directory is online, but not known to hold all that registration `previous` wrote. A replica
+// whose directory is not known is in doubt if all of them are.
+static bool is_in_doubt(struct slice marks, struct uuid dir, broker_epoch previous)
+{
+    struct uuid marked;
+    broker_epoch epoch;
+    bool online = false;
+    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
+        if (!uuid_is_reserved(dir) && !uuid_equal(marked, dir))
+            continue;
+        if (epoch >= 0 && epoch >= previous)
+            return false;
+        online = true;
+    }
+    return online;
+}
+
+static bool was_never_unfenced(const struct image_broker *b)
+{
+    return b->fenced && (b->fence_reason == FENCE_NONE || b->fence_reason == FENCE_RESTARTED);
+}
+
+// The oldest registration that can vouch for a directory. One that was never unfenced has acknowledged
+// nothing, but what the one before it had not flushed may have gone with it.
+static broker_epoch last_writer_of(const struct image_broker *old)
+{
+    return old && !was_never_unfenced(old) ? old->epoch : 0;
+}
+
+bool predecessor_shares_dirs(const struct kp_broker_registration_request *in, const struct image_broker *old)
+{
+    for (int32_t i = 0; i < in->log_dirs_count; i++)
+        for (int32_t k = 0; k < old->log_dirs_count; k++)
+            if (uuid_equal(in->log_dirs[i], old->log_dirs[k]))
+                return true;
+    return false;
+}
+
+// A process that was stopped while it registered may not have learned its epoch, and hands on the one before.
+bool predecessor_left_all_records(const struct kp_broker_registration_request *in,
+                                  const struct image_broker *old)
+{
+    if (in->previous_broker_epoch == old->epoch)
+        return true;
+    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
+    return in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
+           was_never_unfenced(old) && !slice_is_null(marks) && !is_old_copy(marks, UUID_ZERO, old->epoch);
+}
+
+static bool has_other_dirs(const struct kp_broker_registration_request *in, const struct image_broker *old)
+{
+    return old && old->log_dirs_count > 0 && !predecessor_shares_dirs(in, old);
+}
+
+// A broker that returns without proof for all of its logs.
+struct crash {
+    struct controller *c;
+    broker_id broker;
+    const struct image_broker *old; // NULL none
+    broker_epoch previous;          // its epoch; 0 none
+    struct slice marks;             // KP_TAG_CLEAN_MARKS
+    struct hmap promises;           // the keys of the logs that have kept theirs
+};
+
+struct log_key {
+    struct uuid topic;
+    partition_id index;
+};
+
+// A promise of an earlier registration is that of an older copy of the disk.
+static void take_promises(struct crash *x, const struct kp_broker_registration_request *in)
+{
+    struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
+    if (!x->old || has_other_dirs(in, x->old))
+        return;
+    for (struct kp_synced_log log; kp_tag_next_synced_log(&rest, &log);) {
+        struct log_key key = {log.topic_id, log.partition};
+        if (log.promised_by >= last_writer_of(x->old))
+            (void)controller__seen(&x->promises, arena_dup_slice(x->c->arena, slice_of(&key, sizeof key)));
+    }
+}
+
+static bool has_old_copy(const struct crash *x, const struct image_walk *w)
+{
+    return is_old_copy(x->marks, partition_directory_of(w->partition, x->broker), x->previous);
+}
+
+static bool has_kept_promise(const struct crash *x, const struct image_walk *w)
+{
+    struct log_key with_files = {topic_id(w->topic), w->index};
+    struct log_key without = {log_digest(topic_id(w->topic), w->index, topic_name(w->topic)),
+                              LOG_DIGEST_PARTITION};
+    return !has_old_copy(x, w) && (hmap_get(&x->promises, slice_of(&with_files, sizeof with_files)) ||
+                                   hmap_get(&x->promises, slice_of(&without, sizeof without)));
+}
+
+// ---- the partitions -------------------------------------------------------------------------------------
+static bool walk_next(struct controller *c, enum image_set set, broker_id id, struct image_walk *w,
+                      const struct record_list *records)
+{
+    return records->count + 1 < CONTROLLER_RECORDS_MAX && image_walk_next(c->image, set, id, w);
+}
+
+static bool is_heard(struct controller *c, broker_id id)
+{
+    const struct image_broker *b = image_broker(c->image, id);
+    return b && controller_session_of(c->sessions, b->id, b->epoch)->contacted;
+}
+
+static void give_up_leaders(struct controller *c, broker_id id, struct record_list *records)
+{
+    for (struct image_walk w = {0}; walk_next(c, IMAGE_SET_LEADER, id, &w, records);) {
+        struct partition_change b;
+        partition_change__init(&b, c, w.topic, w.index, w.partition);
+        b.removed = id;
+        b.election = ELECTION_ONLINE;
+        (void)partition_change__finish(&b, records);
+    }
+}
+
+// Unless another leader is known to run, all replicas may have lost power at once. One that has kept its
+// promise then stays where it is, so that the partition depends on no broker that has yet to return.
+static void retire_replica(const struct crash *x, const struct image_walk *w, struct record_list *records)
+{
+    broker_id leader = w->partition->leader;
+    struct partition_change b;
+    partition_change__init(&b, x->c, w->topic, w->index, w->partition);
+    if (!has_kept_promise(x, w)) {
+        partition_change__retire(&b, x->broker, controller__elr_enabled(x->c->image));
+    } else if (leader != x->broker && is_heard(x->c, leader)) {
+        partition_change__retire(&b, x->broker, false);
+    } else {
+        b.removed = x->broker;
+        b.election = ELECTION_ONLINE;
+        b.deposes = best_log_check_promises(&b);
+    }
+    (void)partition_change__finish(&b, records);
+}
+
+static void retire_replicas(const struct crash *x, struct record_list *records)
+{
+    for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_ISR, x->broker, &w, records);)
+        retire_replica(x, &w, records);
+    if (!controller__elr_enabled(x->c->image))
+        return;
+    for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_ELR, x->broker, &w, records);)
+        if (!partition_in_isr(w.partition, x->broker))
+            retire_replica(x, &w, records);
+}
+
+// Marks the logs that may not be whole, where the broker was the last to lead.
+static void mark_logs(const struct crash *x, struct record_list *records)
+{
+    for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_LEADER, LEADER_NONE, &w, records);) {
+        const struct image_partition *p = w.partition;
+        bool in_isr = partition_in_isr(p, x->broker);
+        if (p->replicas_count == 1 || !(in_isr || broker_list_has(PARTITION_LIST(p, last_elr), x->broker)))
+            continue;
+        enum log_mark mark = in_isr && !has_kept_promise(x, &w) ? LOG_MARK_UNCLEAN : LOG_MARK_NONE;
+        if (has_old_copy(x, &w))
+            mark = LOG_MARK_LOST;
+        if (mark > log_mark_of(x->c->image, w.topic, w.index, x->broker))
+            log_mark_set(records, w.topic, w.index, x->broker, mark, p->epoch);
+    }
+}
+
+// An only replica has no rival, so no election finds what it may have lost. If its broker was seen to stop in
+// order, a promise without the clean mark may be that of a snapshot, and leaves a doubt.
+static void note_only_replicas(const struct crash *x, struct record_list *records)
+{
+    bool has_stopped = x->old && x->old->fence_reason == FENCE_SHUTDOWN;
+    for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_REPLICA, x->broker, &w, records);) {
+        struct uuid dir = partition_directory_of(w.partition, x->broker);
+        if (w.partition->replicas_count > 1 || !is_in_doubt(x->marks, dir, last_writer_of(x->old)) ||
+            (has_kept_promise(x, &w) && !has_stopped))
+            continue;
+        struct record_loss loss = controller__loss(
+            w.topic, w.index, has_old_copy(x, &w) ? LOSS_LOG_LOST : LOSS_UNCLEAN_SHUTDOWN, x->broker);
+        struct record_loss noted; // by an earlier attempt, whose batch was full
+        if (!loss_find(x->c->image, loss.topic_id, loss.partition, loss.cause, &noted) ||
+            noted.id < x->previous)
+            controller__note_loss(x->c, loss, records);
+    }
+}
+
+// If this controller never heard from a process that has kept all records, the whole cluster may have died at
+// once. It then stays in its ISRs, as in retire_replica.
+void predecessor_retire(struct controller *c, const struct kp_broker_registration_request *in,
+                        const struct image_broker *old, struct record_list *records)
+{
+    bool clean = old && (predecessor_shares_dirs(in, old) ? predecessor_left_all_records(in, old)
+                                                          : in->previous_broker_epoch == old->epoch);
+    struct crash x = {.c = c,
+                      .broker = in->broker_id,
+                      .old = old,
+                      .previous = old ? old->epoch : 0,
+                      .marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS)};
+    hmap_init_for_peers(&x.promises, HMAP_SLICE);
+    struct stage stage;
+    controller__stage_begin(c, &stage, records);
+    if (!clean) {
+        take_promises(&x, in);
+        retire_replicas(&x, records);
+    } else if (!old->fenced && !is_heard(c, old->id)) {
+        give_up_leaders(c, old->id, records);
+    } else {
+        controller__remove_from_isrs(c, old->id, false, records);
+    }
+    if (has_other_dirs(in, old)) {
+        controller__staged(c, &stage, records);
+        controller__lose_unassigned(c, in->broker_id, records);
+    }
+    if (!clean && !slice_is_null(x.marks)) { // also after an unregistration, which leaves a last ISR member
+        controller__staged(c, &stage, records);
+        mark_logs(&x, records);
+        if (in->previous_broker_epoch < x.previous)
+            note_only_replicas(&x, records);
+    }
+    controller__stage_end(c, &stage);
+    hmap_fini(&x.promises);
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads the intact batches of a cutoff file, and tells which offsets an item has.
+#include "core/record/batch.h"
+#include "storage/format/batch_scan.h"
+#include "storage/log/log_aside.h"
+#include "storage/log/log_dir_impl.h"
+
+static int scan_file(struct batch_scan *scan, aside_batch_visitor *visit, void *data)
+{
+    int rc = 0;
+    while (rc == 0 && scan->pos < scan->end) {
+        const uint8_t *batch = NULL;
+        size_t size = 0;
+        rc = batch_scan_checked(scan, &batch, &size);
+        if (rc == 0 && batch_base_offset(batch) >= 0 && batch_base_offset(batch) <= INT64_MAX / 2) {
+            rc = visit(data, slice_of(batch, size));
+            batch_scan_skip(scan, size);
+        } else if (rc == 0 || rc == ERR_CORRUPT || rc == ERR_AGAIN) {
+            batch_scan_skip(scan, 1);
+            if (!batch_scan_find_header(scan, scan->end))
+                return 0;
+            rc = 0;
+        }
+    }
+    return rc;
+}
+
+int log_aside_each_batch(struct log_dir *d, const struct aside_item *cutoff, aside_batch_visitor *visit,
+                         void *data)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_file *file = NULL;
+    log_dir__path(d, cutoff->name, path);
+    int rc = d->fs->ops->open(d->fs, path, VFS_READ, &file, NULL);
+    if (rc)
+        return rc;
+    struct batch_scan scan;
+    batch_scan_init(&scan, file, 0, cutoff->bytes, NULL, BATCH_SCAN_LONG_BYTES);
+    rc = scan_file(&scan, visit, data);
+    batch_scan_fini(&scan);
+    vfs_file_unref(file);
+    return rc;
+}
+
+static int extend(void *data, struct slice batch)
+{
+    struct aside_extent *extent = data;
+    extent->last_epoch = batch_leader_epoch(batch.data);
+    if (extent->end == 0)
+        extent->first_epoch = extent->last_epoch;
+    extent->end = batch_next_offset(batch.data);
+    return 0;
+}
+
+struct aside_extent log_aside_extent(struct log_dir *d, const struct aside_item *item)
+{
+    struct aside_extent extent = {.end = 0, .first_epoch = -1, .last_epoch = -1};
+    int rc = item->reason == ASIDE_STRAY ? log_aside_find_end(d, item, &extent.last_epoch, &extent.end)
+                                         : log_aside_each_batch(d, item, extend, &extent);
+    if (rc != 0 && rc != ERR_NOTFOUND)
+        extent.end = -1;
+    return extent;
+}
