@@ -86,6 +86,7 @@ admin_sources = files(
   'kraft-admin/storage/log_dirs_retry.c', 'kraft-admin/storage/replay.c', 'kraft-admin/storage/tier_adopt.c',
   'kraft-admin/storage/tier_check.c', 'kraft-admin/storage/tier_restore.c', 'kraft-admin/storage/tier_status.c',
   'kraft-admin/mirror/mirror_drill.c', 'kraft-admin/mirror/mirror_plan.c', 'kraft-admin/mirror/mirror_switch.c',
+  'kraft-admin/storage/replay_held.c',
   'kraft-admin/storage/replay_tail.c',
   'kraft-admin/mirror/mirror.c', 'kraft-admin/mirror/mirror_promote.c', 'kraft-admin/mirror/mirror_reverse.c',
   'kraft-admin/mirror/mirror_status.c', 'kraft-admin/mirror/mirror_survey.c', 'kraft-admin/mirror/mirror_takeover.c',

@@ -40,6 +40,8 @@ def test_the_first_request_sees_the_copy(cluster, end):
         shutil.copytree(Path(node.data, 'source-0'), home)
         if name != 'foreign':
             (home / 'partition.metadata').unlink()
+        if end == 'reboot':  # nothing else tells a copy then
+            (home / 'restored').touch()
     node.start()
 
     with wire.Client(node.port) as c:

@@ -55,7 +55,7 @@ PARTITION_FILES = {
 DIRECTORY_FILES = {name: (name, FIRST) for name in (
     'recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint', 'cleaner-offset-checkpoint',
     '.kafka_cleanshutdown', '.kraft-manifest', '.kraft-reserve', '.kraft-scrub', '.kraft-applied-metadata', '.lock', *DIRECTORY_LEFTOVERS)}
-JOURNAL_FILES = {name: (name, FIRST) for name in ('.kraft-journal', 'kraft-journal.txt', '.kraft-manifest')}
+JOURNAL_FILES = {'kraft-journal': ('kraft-journal', FIRST)}
 # test_damage.py has the first and test_synced.c the second; the tables have one example of the others or of their effect.
 NOT_IN_THE_TABLES = ['meta.properties', '.kraft-synced', '*.cutoff', '*.deleted', '*.cleaned', '*.swap', '*.tmp']
 
@@ -357,7 +357,7 @@ def sizes_of_active_segments(node):
 def test_no_fault_in_the_files_of_a_journal_loses_a_committed_record_or_exposes_an_aborted_one(cluster, monkeypatch, role):
     """The victim loses its power, and with it the two transactions that only its journals have."""
     monkeypatch.setitem(SETTINGS, 'log.flush.interval.messages', 1)
-    cells = [(kind, fault) for kind in JOURNAL_FILES for fault in (*FAULTS, zeroed)] + [('.kraft-journal', first_block_of_the_ring)]
+    cells = [(kind, fault) for kind in JOURNAL_FILES for fault in (*FAULTS, zeroed)] + [('kraft-journal', first_block_of_the_ring)]
     brokers, load = loaded_cluster(cluster, len(cells), len(cells), role)
     victim = brokers[VICTIM]
     sizes = sizes_of_active_segments(victim)
@@ -368,7 +368,7 @@ def test_no_fault_in_the_files_of_a_journal_loses_a_committed_record_or_exposes_
     for path, size in sizes.items():
         os.truncate(path, size)
     assert_tables_are_complete(victim)
-    assert len(list(Path(victim.data).glob('*/.kraft-journal'))) == len(cells)
+    assert len(list(Path(victim.data).glob('*/kraft-journal'))) == len(cells)
     assert_all_is_served(load, down, apply_faults(victim, JOURNAL_FILES, cells))
 
 

@@ -11,6 +11,7 @@ import committed
 import confluent_kafka
 import hosts
 import kraft
+import monitoring
 import moving
 import pytest
 import quorum
@@ -19,9 +20,9 @@ import replicated
 import txn_wire
 import wire
 from test_hung_node import hung, library  # noqa: F401
-from test_losses import health, losses, wait_for_promises
+from test_losses import doubts, health, losses, wait_for_promises
 
-JOURNAL, README = '.kraft-journal', 'kraft-journal.txt'
+JOURNAL = 'kraft-journal'
 JOURNAL_BYTES = 1 << 20
 SMALL = {'kraft.log.journal.bytes': JOURNAL_BYTES}
 SYNCING = {**replicated.SETTINGS, **SMALL, 'log.flush.interval.messages': 1, 'offsets.topic.num.partitions': 1,
@@ -165,7 +166,7 @@ def files(node):
 
 
 def test_the_journal_exists_only_while_it_is_used_and_keeps_its_size(cluster):
-    node = cluster.single(extra={'kraft.log.journal.bytes': 65536})
+    node = monitoring.single(cluster, {'kraft.log.journal.bytes': 65536})
     brokers = replicated.Brokers([node])
     brokers.create_topic('unsynced', [[1]])
     brokers.produce('unsynced', wire.batch())
@@ -175,9 +176,10 @@ def test_the_journal_exists_only_while_it_is_used_and_keeps_its_size(cluster):
         for offset in range(brokers.produce('t', wire.batch()) + 1, 100):
             assert client.produce('t', wire.batch([bytes(2000)])) == (wire.NONE, offset)
     assert Path(node.data, JOURNAL).stat().st_size == 65536
+    (used,), (size,) = (monitoring.Metrics(node).values(f'kraft_log_dir_journal_{name}_bytes') for name in ('used', 'size'))
+    assert 0 < used < size == 65536 - 4096
     node.kill()
-    assert files(node) == {JOURNAL, README}
-    assert 'stop it cleanly' in Path(node.data, README).read_text()
+    assert files(node) == {JOURNAL}
     node.start()
     assert brokers.produce('t', wire.batch()) == 100
     node.stop()
@@ -241,14 +243,44 @@ def test_other_software_takes_the_directory_after_a_clean_stop(cluster, disk, so
 
 
 @OTHERS
-def test_a_journal_is_not_replayed_once_other_software_has_run(cluster, disk, software):
+def test_records_that_other_software_has_displaced_are_set_aside_and_offered(cluster, disk, software):
     node, had = run_other(cluster, disk, software, lambda node: cut_power(disk, node))
     assert had == [b'0']
-    assert 'other software has used the directory since the crash' in node.log_tail(200)
-    assert ('t-0', 'log_lost') in [row[:2] for row in losses(node)]
-    assert 'other software has run on broker 1 without records' in health(node).stdout
+    assert ('t-0', 'log_lost', 1, 1, 3) in losses(node)
+    assert 'had records that do not continue their logs' in health(node).stdout
+    assert '.cutoff' in kraft.admin(node.address, 'losses').stdout
     kept, = Path(node.data, 't-0').glob('*.cutoff')
     assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'1', b'2']
+
+
+@pytest.mark.slow
+def test_the_journal_of_the_last_release_is_replayed(cluster, disk):
+    node = cluster.add(1, extra=SMALL)
+    node.data, node.program = f'{disk.path}/data', releases.release_tools(releases.FIFTH_RELEASE) / 'kraft-server'
+    node.format(cluster.cluster_id, '--standalone')
+    brokers = replicated.Brokers([node.start()])
+    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    brokers.produce('t', wire.batch([b'0']))
+    wait_for_promises(node)
+    with Path(node.data, '.kraft-synced').open('rb') as notes:
+        os.fsync(notes.fileno())
+    cut_power(disk, node)
+    assert files(node) == {'.kraft-journal', 'kraft-journal.txt'}
+    last, node.program = node.program, kraft.tool('kraft-server')
+    node.start()
+    assert (values(brokers, 't'), losses(node), doubts(node)) == ([b'0'], [], 0)
+    releases.restart_as(node, last)
+    assert (values(brokers, 't'), losses(node)) == ([b'0'], [])
+
+
+@pytest.mark.parametrize('name', [JOURNAL, '.kraft-journal'])
+def test_a_directory_that_is_wiped_and_formatted_again_keeps_nothing_of_its_journal(cluster, name):
+    node, _ = single(cluster)
+    node.kill()
+    Path(node.data, JOURNAL).rename(Path(node.data, name))
+    subprocess.run('rm -r -- *', shell=True, cwd=node.data, check=True)
+    node.format(cluster.cluster_id, '--standalone')
+    assert ('journal' in health(node.start()).stdout, list(Path(node.data).glob('t-*'))) == (False, [])
 
 
 def test_a_slow_sync_delays_no_unsynced_topic(cluster, library):  # noqa: F811
@@ -283,9 +315,10 @@ def test_a_power_cut_lists_a_loss_only_if_the_journal_is_damaged(cluster, disk, 
         fault(Path(node.data, JOURNAL))
     node.start()
     assert brokers.produce('t', wire.batch()) == (0 if fault else 3)
-    assert [row[0] for row in losses(node)] == (['t-0'] if fault else [])
+    has_evidence = fault is flip_the_first_record  # the records behind it are set aside
+    assert ([row[0] for row in losses(node)], doubts(node)) == (['t-0'] * has_evidence, int(bool(fault)))
     report = health(node)
-    assert (report.returncode, 'journal of broker 1 was damaged' in report.stdout) == (bool(fault), bool(fault))
+    assert (report.returncode, 'journal of broker 1 was damaged' in report.stdout) == (has_evidence, bool(fault))
 
 
 def test_a_second_power_cut_without_a_write_in_between_lists_no_loss(cluster, disk):
@@ -296,10 +329,10 @@ def test_a_second_power_cut_without_a_write_in_between_lists_no_loss(cluster, di
             os.fsync(notes.fileno())
         cut_power(disk, node)
         node.start()
-    assert (values(brokers, 't'), losses(node)) == ([b'0', b'1', b'2'], [])
+    assert (values(brokers, 't'), losses(node), doubts(node)) == ([b'0', b'1', b'2'], [], 0)
 
 
-def test_a_snapshot_that_is_put_back_after_a_clean_stop_is_a_loss(cluster, tmp_path):
+def test_a_snapshot_that_is_put_back_after_a_clean_stop_is_in_doubt(cluster, tmp_path):
     controllers, (node,) = quorum.build(cluster, 1, 1, False, SYNCING)
     kraft.start_all([*controllers, node])
     brokers = replicated.Brokers([node])
@@ -312,7 +345,7 @@ def test_a_snapshot_that_is_put_back_after_a_clean_stop_is_a_loss(cluster, tmp_p
     shutil.rmtree(node.data)
     shutil.move(snapshot, node.data)
     node.start()
-    assert [row[0] for row in losses(node)] == ['t-0']
+    assert doubts(node) == 1
 
 
 def test_a_journal_that_is_replaced_under_the_broker_is_made_anew(cluster, disk):
@@ -326,11 +359,10 @@ def test_a_journal_that_is_replaced_under_the_broker_is_made_anew(cluster, disk)
     assert values(brokers, 't') == [b'0', b'1', b'2', b'3']
 
 
-@pytest.mark.parametrize('name', [JOURNAL, '.kraft-manifest', 'kraft-journal.txt'])
-def test_a_file_of_the_journal_that_is_deleted_under_the_broker_is_made_anew(cluster, disk, name):
+def test_a_journal_that_is_deleted_under_the_broker_is_made_anew(cluster, disk):
     node, brokers = single(cluster, f'{disk.path}/data')
-    Path(node.data, name).unlink()
-    kraft.wait_for('the new file', Path(node.data, name).exists)
+    Path(node.data, JOURNAL).unlink()
+    kraft.wait_for('the new file', Path(node.data, JOURNAL).exists)
     brokers.produce('t', wire.batch([b'3']))
     cut_power(disk, node)
     node.start()

@@ -32,6 +32,12 @@ def health(node):
     return kraft.admin(node.address, 'health', check=False)
 
 
+def doubts(node):
+    """The number of partitions that a crash may have cost records, by the warning of health."""
+    problems = json.loads(kraft.admin(node.address, 'health', '--output', 'json', check=False).stdout)['warnings']
+    return sum(problem['count'] for problem in problems if problem['problem'] == 'unclean_shutdown')
+
+
 def one_node(cluster):
     """Its only replica of t-0 has three batches of one record."""
     node = cluster.single(extra={'metadata.log.dir': os.path.join(cluster.root, 'metadata')})
@@ -74,8 +80,7 @@ def lose_power(node):
     (remove_the_partition, 0, ('log_lost', 1, 0, None)),
     (empty_the_directory, 0, ('log_lost', 1, 0, None)),
     (replace_the_directory, 0, ('log_lost', 1, 0, None)),
-    (cut_the_log, 1, ('log_lost', 1, 1, 3)),
-    (lose_power, 3, ('unclean_shutdown', 1, None, None))])
+    (cut_the_log, 1, ('log_lost', 1, 1, 3))])
 def test_an_only_replica_that_returns_with_less_is_listed_until_that_is_confirmed(cluster, fault, next_offset, loss):
     node, brokers = one_node(cluster)
     fault(node)
@@ -93,12 +98,23 @@ def test_an_only_replica_that_returns_with_less_is_listed_until_that_is_confirme
     assert losses(node) == [] and health(node).returncode == 0
 
 
+def test_a_crash_that_proves_nothing_is_one_warning(cluster):
+    node, brokers = one_node(cluster)
+    brokers.create_topic('u', [[1]] * 3)
+    lose_power(node)
+    report = health(node.start())
+    assert (report.returncode, report.stdout.count('warning:'), doubts(node), losses(node)) == (0, 1, 4, [])
+    assert 'may have cost unsynced records of 4 partitions' in kraft.admin(node.address, 'losses').stdout
+    kraft.admin(node.address, 'losses', 'confirm', '--all')
+    assert doubts(node) == 0
+
+
 def wait_for_promises(node):
     """The notes of syncs stand for a registration once their first slot names it."""
     kraft.wait_for('the sync notes', lambda: any(Path(node.data, '.kraft-synced').read_bytes()[:32]), step=0.02)
 
 
-def test_a_power_cut_is_listed_only_for_topics_that_may_have_had_unsynced_records(cluster):
+def test_a_power_cut_leaves_a_doubt_only_for_topics_that_may_have_had_unsynced_records(cluster):
     node, brokers = one_node(cluster)
     for topic in 'flushed', 'no-longer':
         brokers.create_topic(topic, [[1]], {'flush.messages': 1})
@@ -114,7 +130,7 @@ def test_a_power_cut_is_listed_only_for_topics_that_may_have_had_unsynced_record
     lose_power(node)
     node.start()
     assert brokers.produce('flushed', wire.batch()) == 1
-    assert [row[0] for row in losses(node)] == ['no-longer-0', 't-0']
+    assert [row['topic'] for row in json.loads(kraft.admin(node.address, 'losses', 'confirm', '--all', '-o', 'json').stdout)['losses']] == ['no-longer', 't']
 
 
 def test_a_log_that_has_moved_to_another_disk_keeps_its_promise(cluster):
@@ -126,18 +142,40 @@ def test_a_log_that_has_moved_to_another_disk_keeps_its_promise(cluster):
     kraft.admin(disks.node.address, 'log-dirs', 'drain', '1', disks.b, '--wait')
     kraft.wait_for('the sync notes', lambda: any(Path(disks.a, '.kraft-synced').read_bytes()[:32]), step=0.02)
     lose_power(disks.node)
-    assert losses(disks.node.start()) == []
+    assert doubts(disks.node.start()) == 0
 
 
-def test_replaced_records_are_not_offered_after_a_power_cut(cluster):
+def test_a_file_is_offered_only_for_records_that_the_log_lacks(cluster):
     node, brokers = one_node(cluster)
     lose_power(node)
     shutil.copy(Path(node.data, SEGMENT), Path(node.data, 't-0', f'{0:020}.replaced-1.cutoff'))
     assert 'cutoff' not in kraft.admin(node.start().address, 'losses').stdout
     cut_the_log(node)
     node.start()
-    brokers.produce('t', wire.batch())
-    kraft.wait_for('the offer', lambda: 'replaced-1.cutoff' in kraft.admin(node.address, 'losses').stdout)
+    brokers.produce('t', wire.batch([b'later']))
+    kraft.wait_for('the offer', lambda: '--from 1 ' in kraft.admin(node.address, 'losses').stdout)
+    command, = re.findall(r'(?m)^ +kraft-admin (replay .*)', kraft.admin(node.address, 'losses').stdout)
+    assert 'Produced 2 records' in kraft.admin(node.address, *shlex.split(command)).stdout
+
+
+def test_the_printed_replay_leaves_out_what_was_sent_again(cluster):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch([b'same']))
+    brokers[12].stop()
+    brokers.wait_isr('t', [11])
+    brokers.produce('t', wire.batch([b'same', b'twin', b'twin', b'retried']))
+    brokers[11].stop()
+    node = brokers[12].start()
+    kraft.admin(node.address, 'topics', 'elect', '--topic', 't', '--unclean')
+    brokers.produce('t', wire.batch([b'twin', b'retried']))
+    brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    command, = re.findall(r'(?m)^ +kraft-admin (replay .*)', kraft.admin(node.address, 'losses').stdout)
+    for sent, present in (2, 2), (0, 4):
+        report = json.loads(kraft.admin(node.address, *shlex.split(command), '--output', 'json').stdout)
+        assert (report['records'], report['present']) == (sent, present)
+    assert kraft.admin(node.address, 'consume', 't', '--from-beginning', '-e').stdout.split() == ['same', 'twin', 'retried', 'same', 'twin']
 
 
 def test_a_wait_for_health_ends_at_a_loss(cluster):
@@ -150,7 +188,7 @@ def test_a_wait_for_health_ends_at_a_loss(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize('synced', [False, True])
-def test_a_power_cut_that_lost_nothing_leads_to_no_duplicate_and_with_syncs_to_no_alarm(cluster, synced):
+def test_a_power_cut_that_lost_nothing_needs_no_person_and_leaves_no_file(cluster, synced):
     brokers = replicated.start(cluster, 2)
     brokers.create_topic('t', [[11, 12]], {'flush.messages': 1} if synced else {})
     for _ in range(20):
@@ -165,11 +203,9 @@ def test_a_power_cut_that_lost_nothing_leads_to_no_duplicate_and_with_syncs_to_n
             os.pwrite(segment.fileno(), bytes(4096), 4096)
     kraft.start_all(everyone)
     brokers.wait_isr('t', [11, 12])
-    commands = re.findall(r'(?m)^ +kraft-admin (replay .*)', kraft.admin(brokers[11].address, 'losses').stdout)
-    for command in commands:
-        kraft.admin(brokers[11].address, *shlex.split(command))
-    assert brokers.produce('t', wire.batch()) == 20
-    assert ('unclean election' in Path(brokers.controllers[0].log_path).read_text(), bool(commands)) == (not synced, not synced)
+    assert (losses(brokers[11]), doubts(brokers[11]), health(brokers[11]).returncode) == ([], int(not synced), 0)
+    assert 'unclean election' not in Path(brokers.controllers[0].log_path).read_text()
+    kraft.wait_for('the end of the cutoff file', lambda: not list(Path(brokers[11].data).glob('t-0/*.cutoff')), step=0.05)
 
 
 @pytest.mark.parametrize('power_cut', [False, True])
@@ -197,7 +233,7 @@ def test_a_kill_is_no_loss_for_topics_with_similar_names(cluster):
     node.kill()
     node.start()
     assert brokers.produce('eu1', wire.batch(), 1) == 1
-    assert losses(node) == []
+    assert (losses(node), doubts(node)) == ([], 0)
 
 
 @pytest.mark.parametrize(('first', 'second'), [(kraft.Node.kill, kraft.Node.stop), (kraft.Node.stop, kraft.Node.kill)])
@@ -215,7 +251,7 @@ def test_a_broker_that_ends_again_before_it_has_registered_loses_nothing(cluster
     second(node)
     kraft.start_all([*brokers.controllers, node])
     assert brokers.produce('t', wire.batch()) == 1
-    assert losses(node) == []
+    assert (losses(node), doubts(node)) == ([], 0)
 
 
 def test_missing_segments_of_an_only_replica_are_listed(cluster):

@@ -107,7 +107,8 @@ def test_replay_leaves_out_damage_and_what_was_not_committed(shared_node, tmp_pa
     for mistake in ([second, first], [tmp_path], [tmp_path / 'missing'], [tmp_path / 'text'], [], ['--from', '3', '--to', '2', first]):
         assert kraft.admin(shared_node.address, *command, *mistake, check=False).returncode == 2
     assert admin_json(shared_node, *command, first, second) == {
-        'topic': 'replayed', 'dry_run': False, 'records': 2, 'aborted': 1, 'undecided': 2, 'damaged_bytes': len(marker(5, 3, 0)), 'replaced': 0}
+        'topic': 'replayed', 'dry_run': False, 'records': 2, 'aborted': 1, 'undecided': 2, 'damaged_bytes': len(marker(5, 3, 0)), 'replaced': 0,
+        'present': 0}
     assert kraft.admin(shared_node.address, 'consume', '--topic', 'replayed', '--from-beginning', '--exit-eof').stdout.split() == ['committed', 'after']
 
 

@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import shlex
 import shutil
 import struct
 import subprocess
@@ -476,7 +475,7 @@ def test_a_copy_is_not_compacted_while_it_waits_for_the_other_replicas(cluster):
 
 
 @pytest.mark.slow
-def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
+def test_no_replay_is_advised_for_a_shorter_copy(cluster):
     site = Site(cluster, 2)
     site.hand_out(site.fill_and_back_up())
     site.write(SINCE[:10])
@@ -493,12 +492,9 @@ def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
     kraft.wait_for('the decision', lambda: 'restore_set_aside' in site.health(), step=0.05)
     assert [loss['set_aside'] for loss in json.loads(site.admin('losses', '-o', 'json'))] == [[]]
     site.keep_all()
-    site.admin('restores', 'confirm', 'orders')  # the copy's end is not known any more
+    site.admin('restores', 'confirm', 'orders')
     (loss,) = json.loads(site.admin('losses', '-o', 'json'))
-    assert loss['offsets'] == '310 to 319' and loss['set_aside']
-    for source in loss['set_aside']:
-        site.admin(*shlex.split(source['replay'])[1:])
-    assert site.read() == SAVED + SINCE[:10]
+    assert (loss['offsets'], loss['set_aside']) == ('310 to 319', [])
 
 
 @pytest.mark.slow

@@ -89,7 +89,7 @@ def test_the_last_known_leader_takes_over_after_all_replicas_lost_power(cluster)
         node.start()
     brokers.wait_isr('t', [11, 12])
     assert brokers.produce('t', wire.batch()) == 1
-    assert 'unclean election of the last known leader' in brokers.controllers[0].log_tail()
+    assert 'a crash may have cost unsynced records' in brokers.controllers[0].log_tail()
 
 
 def test_one_command_elects_in_all_topics_if_the_last_leader_stays_away(cluster):

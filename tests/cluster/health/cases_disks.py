@@ -2,6 +2,7 @@
 """Problems of disks and logs."""
 import json
 import os
+import re
 
 import kraft
 import replicated
@@ -97,11 +98,12 @@ def node_on_a_small_disk(cluster, stack):
 @case('log_dir_full')
 def full_disk(cluster, operator, stack):
     node, disk = node_on_a_small_disk(cluster, stack)
+    replicated.Brokers([node]).produce('t', wire.batch())
     ballast = disk.fill()
     with wire.Client(node.port) as client:
         assert client.produce('t', wire.batch([bytes(100000)]))[0] == wire.STORAGE_ERROR
-    operator.sees(node)
-    assert disk.path in operator.follows()
+    assert '(largest topics: t ' in operator.sees(node)
+    assert re.search(rf'{disk.path}/data .* t \d', operator.follows())
     os.remove(ballast)
 
 
@@ -140,6 +142,15 @@ def vanished_only_copy(cluster, operator):
     test_losses.remove_the_partition(node)
     assert operator.sees(node.start()).endswith(': t-0 (log_lost)')
     assert 'kraft-admin replay' in operator.follows()
+
+
+@case('unclean_shutdown', slow=False)
+def power_cut_without_syncs(cluster, operator):
+    node, _ = test_losses.one_node(cluster)
+    test_losses.lose_power(node)
+    assert operator.sees(node.start()) == 'a crash may have cost 1 partition its unsynced records'
+    assert 'A crash before 2' in operator.follows()
+    kraft.admin(node.address, 'losses', 'confirm', '--all')  # instead of a day's wait
 
 
 @case('damaged_replicas')

@@ -82,7 +82,7 @@ def journal_deleted_under_a_running_broker(cluster, operator):
     brokers = replicated.Brokers([node])
     brokers.create_topic('t', [[1]])
     brokers.produce('t', wire.batch())
-    Path(node.data, '.kraft-journal').unlink()
+    Path(node.data, 'kraft-journal').unlink()
     assert operator.sees(node).endswith(node.data)
     operator.follows()
     node.stop()
@@ -96,12 +96,14 @@ def other_software_has_run_without_the_journal(cluster, operator):
     brokers.create_topic('t', [[1]])
     brokers.produce('t', wire.batch())
     node.kill()
-    os.truncate(next(Path(node.data, 't-0').glob('*.log')), 0)
-    Path(node.data, '.kraft-manifest').unlink()  # the traces of 0.3.0
-    Path(node.data, 'replication-offset-checkpoint').write_text('0\n1\n#crc32c 0 0\n')
+    node.reboot()
+    with next(Path(node.data, 't-0').glob('*.log')).open('r+b') as segment:  # its own record, in a later leader epoch
+        os.pwrite(segment.fileno(), (1).to_bytes(4, 'big'), 12)
+    for name in 'leader-epoch-checkpoint', 'checksums':
+        Path(node.data, 't-0', name).unlink(missing_ok=True)
     node.start()
     assert operator.sees(node).endswith(node.data)
-    operator.follows()
+    assert '.cutoff' in operator.follows()
     node.stop()
     node.start()
 

@@ -63,6 +63,15 @@ def topic_with_one_replica(cluster, operator):
     operator.follows()
 
 
+@case('single_replica')
+def topic_with_one_replica_and_a_higher_minimum(cluster, operator):
+    brokers = replicated.start(cluster, 3)
+    brokers.create_topic('lone', [[11]], {'min.insync.replicas': 2})
+    operator.sees(brokers[11])
+    operator.follows()
+    brokers.wait_isr('lone', [11, 12, 13])
+
+
 @case('no_controller')
 def stopped_quorum(cluster, operator):
     brokers = replicated.start(cluster, 1)

@@ -276,8 +276,7 @@ static void check_partitions(struct health *h, const struct kp_metadata_response
         const char *topic = topic_text(h, name);
         for (int32_t k = 0; k < m->topics[i].partitions_count; k++, total++) {
             const struct kp_metadata_response_metadata_response_partition *p = &m->topics[i].partitions[k];
-            if (p->replica_nodes_count == 1 && m->brokers_count > 1)
-                problems_add_partition(&h->found, PROBLEM_SINGLE_REPLICA, -1, name, p->partition_index);
+
             if (p->leader_id < 0) {
                 problems_add_partition(&h->found, PROBLEM_OFFLINE_PARTITIONS, -1, name, p->partition_index);
                 offline++;
@@ -307,6 +306,21 @@ static void check_replication(struct health *h, const struct problems *lagging, 
     int64_t count = count_found(h, PROBLEM_UNDER_REPLICATED);
     h->is_in_doubt |= lagging->first && count == 0;
     set_number(h, "under_replicated_partitions", count);
+}
+
+// For a controller that lists no problems. Three replicas suit the usual values of min.insync.replicas.
+static void check_single_replicas(struct health *h, const struct kp_metadata_response *m)
+{
+    for (int32_t i = 0; i < m->topics_count && m->brokers_count > 1; i++) {
+        struct problem_subject s = {
+            .node = -1, .topic = m->topics[i].name, .replicas = m->brokers_count > 2 ? 3 : 2};
+        for (int32_t k = 0; k < m->topics[i].partitions_count; k++) {
+            s.partition = m->topics[i].partitions[k].partition_index;
+            if (m->topics[i].partitions[k].replica_nodes_count == 1)
+                problems_add(&h->found, PROBLEM_SINGLE_REPLICA, s, SLICE_FMT "-%d", SLICE_ARG(s.topic),
+                             s.partition);
+        }
+    }
 }
 
 static void check_mirrors(struct health *h)
@@ -394,6 +408,8 @@ static int survey(struct health *h)
     check_brokers(h, &cluster);
     bool controller_has_told = (has_controller || !h->may_describe) && ask_controller(h);
     check_replication(h, &lagging, controller_has_told);
+    if (!controller_has_told)
+        check_single_replicas(h, &m);
     if (h->has_kraft && m.topics_count > 0)
         check_groups(h);
     report_problems(h);

@@ -83,5 +83,8 @@ bool consumer_only_follows(const struct consumer *c); // nothing ends it, so it 
 
 // consumer_seek.c: fills `sources`.
 int consumer_seek(struct consumer *c, const struct consumer_range *range);
+// One partition from `from`, or from its start if that is higher, to its present end. Set `committed` only
+// afterwards: the end is then the high watermark, and a run that an open transaction holds up stops short.
+int consumer_seek_from(struct consumer *c, int32_t partition, int64_t from, int64_t *log_start);
 
 #endif

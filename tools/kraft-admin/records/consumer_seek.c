@@ -229,3 +229,29 @@ int consumer_seek(struct consumer *c, const struct consumer_range *range)
     c->grows = range->partition < 0 && !range->stop_at_end;
     return status;
 }
+
+static int pause_at_end(struct consumer *c)
+{
+    c->paused = c->sources[0].next >= c->sources[0].stop;
+    return ADMIN_OK;
+}
+
+int consumer_seek_from(struct consumer *c, int32_t partition, int64_t from, int64_t *log_start)
+{
+    int status = consumer_seek(c, &(struct consumer_range){.partition = partition,
+                                                           .place = OFFSET_EARLIEST,
+                                                           .offset = -1,
+                                                           .since_ms = -1,
+                                                           .until_ms = -1,
+                                                           .stop_at_end = true});
+    if (status != ADMIN_OK)
+        return status;
+    if (log_start)
+        *log_start = c->sources[0].next;
+    if (c->sources[0].next < from) {
+        c->sources[0].next = from;
+        c->sources[0].epoch = -1;
+    }
+    c->after_round = pause_at_end;
+    return ADMIN_OK;
+}

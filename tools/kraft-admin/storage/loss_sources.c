@@ -2,23 +2,42 @@
 // Matches what the brokers have set aside with the losses, and makes the command that replays each item.
 #include "tools/kraft-admin/storage/loss_sources.h"
 
+#include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/controller/losses.h"
 #include "core/controller/restores.h"
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_restores_request.h"
 #include "core/protocol/gen/describe_restores_response.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
+#include "core/protocol/gen/offset_for_leader_epoch_request.h"
+#include "core/protocol/gen/offset_for_leader_epoch_response.h"
+#include "core/recovery/replay_offers.h"
+
+#define EARLIEST_TIMESTAMP (-2) // of ListOffsets
 
 typedef struct kp_manage_set_aside_response_set_aside_dir aside_dir;
 typedef struct kp_manage_set_aside_response_set_aside_item aside_item;
 typedef struct kp_describe_restores_response restore_list;
 
-// "TOPIC-N" of "TOPIC-N/FILE" or "TOPIC-N.ID-stray".
-static struct slice partition_of(const aside_item *item, bool is_stray)
+// ASIDE_REASONS for one of a later release.
+static enum aside_reason reason_of(const aside_item *item)
 {
+    enum aside_reason reason = 0;
+    while (reason < ASIDE_REASONS && !slice_equal_str(item->reason, aside_reason_name(reason)))
+        reason++;
+    return reason;
+}
+
+// "TOPIC-N" of "TOPIC-N/FILE" or "TOPIC-N.ID-stray".
+static struct slice partition_of(const aside_item *item)
+{
+    bool is_stray = reason_of(item) == ASIDE_STRAY;
     size_t len = item->name.len;
     while (len > 0 && item->name.data[len - 1] != (is_stray ? '.' : '/'))
         len--;
@@ -35,28 +54,12 @@ static void add_quoted(struct strbuf *out, struct slice text)
     }
 }
 
-// The offset below which the partition still has its records, or 0. After an election they may be others.
-// What a follower has truncated shows that they are; the end that a power cut has torn off does not.
-static json_int_t intact_below(const json_t *losses, const aside_item *item)
-{
-    json_int_t lowest = INT64_MAX;
-    for (size_t i = 0; i < json_array_size(losses); i++) {
-        const json_t *loss = json_array_get(losses, i);
-        const char *cause = json_string_value(json_object_get(loss, "cause"));
-        bool is_shorter = strcmp(cause, LOSS_LOG_LOST) == 0 || (strcmp(cause, LOSS_UNCLEAN_SHUTDOWN) == 0 &&
-                                                                slice_equal_str(item->reason, "recovery"));
-        json_int_t from = is_shorter ? json_integer_value(json_object_get(loss, "from_offset")) : 0;
-        lowest = from < lowest ? from : lowest;
-    }
-    return lowest;
-}
-
 // ".REASON-TIME.cutoff", which the files of one truncation have in common; empty for any other item.
 static struct slice truncation_of(const aside_item *item)
 {
-    if (!slice_equal_str(item->reason, "committed") && !slice_equal_str(item->reason, "unconfirmed"))
+    if (!aside_reason_is_evictable(reason_of(item)))
         return SLICE_LIT("");
-    size_t at = partition_of(item, false).len;
+    size_t at = partition_of(item).len;
     while (at < item->name.len && item->name.data[at] != '.')
         at++;
     return slice_of(item->name.data + at, item->name.len - at);
@@ -71,82 +74,203 @@ static const aside_item *next_file(const aside_dir *d, const aside_item *of, con
     const aside_item *next = NULL;
     for (const aside_item *it = d->items; it < d->items + d->items_count; it++)
         if ((!after || it->offset > after->offset) && (!next || it->offset < next->offset) &&
-            slice_equal(truncation_of(it), truncation) &&
-            slice_equal(partition_of(it, false), partition_of(of, false)))
+            slice_equal(truncation_of(it), truncation) && slice_equal(partition_of(it), partition_of(of)))
             next = it;
     return next;
 }
 
+// A partition with losses, and what the brokers have set aside of it.
+struct lossy {
+    struct admin *a;
+    json_t *losses;
+    const char *topic;
+    partition_id index;
+    broker_id leader; // -1 none
+    struct replay_source *sources;
+    size_t count;
+};
+
+// Where a replay_source is.
+struct place {
+    broker_id broker;
+    const aside_dir *dir;
+    const aside_item *first;
+};
+
 // One command takes all files of a truncation, because a transaction may end in a later one.
-static json_t *source_json(const json_t *losses, broker_id broker, const aside_dir *d,
-                           const aside_item *first)
+static json_t *offer_json(const struct lossy *p, const struct replay_source *s)
 {
-    const json_t *loss = json_array_get(losses, 0);
+    const struct place *at = s->data;
     struct strbuf command = {0};
-    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld",
-                  json_string_value(json_object_get(loss, "topic")),
-                  (long long)json_integer_value(json_object_get(loss, "partition")));
-    if (first->offset >= 0 && first->offset < intact_below(losses, first))
-        strbuf_printf(&command, " --from %lld --whole-transactions", (long long)intact_below(losses, first));
+    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %d --missing-only", p->topic,
+                  p->index);
+    if (s->from > s->first)
+        strbuf_printf(&command, " --from %lld", (long long)s->from);
+    if (s->to < s->end)
+        strbuf_printf(&command, " --to %lld", (long long)s->to - 1);
+    else if (s->from > s->first) // the log has no more than the beginning of those, and never shows it
+        strbuf_add_str(&command, " --whole-transactions");
     json_int_t bytes = 0;
-    for (const aside_item *item = first; item; item = next_file(d, first, item)) {
+    const aside_item *item = at->first;
+    do {
         strbuf_add_str(&command, " '");
-        add_quoted(&command, d->path);
+        add_quoted(&command, at->dir->path);
         strbuf_add_char(&command, '/');
         add_quoted(&command, item->name);
-        strbuf_add_str(&command, slice_equal_str(item->reason, "stray") ? "'/*.log" : "'");
+        strbuf_add_str(&command, s->reason == ASIDE_STRAY ? "'/*.log" : "'");
         bytes += item->bytes;
-    }
-    json_t *row =
-        json_pack("{s:i, s:o, s:o, s:o, s:I, s:o}", "broker", broker, "directory", admin_text(d->path),
-                  "name", admin_text(first->name), "reason", admin_text(first->reason), "bytes", bytes,
-                  "replay", admin_text(strbuf_slice(&command)));
+    } while ((item = next_file(at->dir, at->first, item)) != NULL);
+    json_t *row = json_pack("{s:i, s:o, s:o, s:o, s:I, s:o}", "broker", at->broker, "directory",
+                            admin_text(at->dir->path), "name", admin_text(at->first->name), "reason",
+                            admin_text(at->first->reason), "bytes", bytes, "replay",
+                            admin_text(strbuf_slice(&command)));
     strbuf_fini(&command);
     return row;
 }
 
-// Whether the item is from a restored copy that was set aside, and that ends in front of the losses.
-static bool is_short_copy(const restore_list *restores, const json_t *losses, broker_id broker,
-                          const aside_item *item)
+// ---- questions to the leader, whose answers are -1 after any error ----------------------------------------
+static broker_id find_leader(struct admin *a, const char *topic, partition_id index)
+{
+    struct kp_metadata_response r;
+    if (admin_find_leaders(a, topic, &r) != 0 || r.topics_count != 1)
+        return -1;
+    for (int32_t i = 0; i < r.topics->partitions_count; i++)
+        if (r.topics->partitions[i].partition_index == index)
+            return r.topics->partitions[i].leader_id;
+    return -1;
+}
+
+static log_offset ask_log_start(const struct lossy *p)
+{
+    struct kp_list_offsets_request_list_offsets_partition partition = {
+        .partition_index = p->index, .current_leader_epoch = -1, .timestamp = EARLIEST_TIMESTAMP};
+    struct kp_list_offsets_request_list_offsets_topic topic = {
+        .name = slice_str(p->topic), .partitions = &partition, .partitions_count = 1};
+    const struct kp_list_offsets_request q = {
+        .replica_id = -1, .topics = &topic, .topics_count = 1, .timeout_ms = p->a->client->opts.timeout_ms};
+    struct kp_list_offsets_response r;
+    if (p->leader < 0 || admin_call_node(p->a, p->leader, KP_API_LIST_OFFSETS, -1, &q, &r) != 0 ||
+        r.topics_count != 1 || r.topics->partitions_count != 1)
+        return -1;
+    return r.topics->partitions->error_code == KE_NONE ? r.topics->partitions->offset : -1;
+}
+
+static void ask_fork(const struct lossy *p, struct replay_source *s)
+{
+    leader_epoch epoch = s->last_epoch;
+    struct kp_offset_for_leader_epoch_request_offset_for_leader_partition partition = {
+        .partition = p->index, .current_leader_epoch = -1, .leader_epoch = epoch};
+    struct kp_offset_for_leader_epoch_request_offset_for_leader_topic topic = {
+        .topic = slice_str(p->topic), .partitions = &partition, .partitions_count = 1};
+    const struct kp_offset_for_leader_epoch_request q = {
+        .replica_id = -1, .topics = &topic, .topics_count = 1};
+    struct kp_offset_for_leader_epoch_response r;
+    if (p->leader < 0 || epoch < 0 ||
+        admin_call_node(p->a, p->leader, KP_API_OFFSET_FOR_LEADER_EPOCH, -1, &q, &r) != 0 ||
+        r.topics_count != 1 || r.topics->partitions_count != 1 || r.topics->partitions->error_code != KE_NONE)
+        return;
+    s->fork = r.topics->partitions->end_offset;
+    s->fork_epoch = r.topics->partitions->leader_epoch;
+}
+
+// ---- the offers -------------------------------------------------------------------------------------------
+static void add_source(struct lossy *p, struct place at)
+{
+    const aside_item *last = at.first;
+    for (const aside_item *item = at.first; (item = next_file(at.dir, at.first, item)) != NULL;)
+        last = item->end_offset != 0 ? item : last;
+    p->sources = mem_realloc(p->sources, (p->count + 1) * sizeof *p->sources);
+    p->sources[p->count++] =
+        (struct replay_source){.reason = reason_of(at.first),
+                               .time = at.first->time_ms,
+                               .first = at.first->offset > 0 ? at.first->offset : 0,
+                               .end = last->end_offset >= 0 ? last->end_offset : INT64_MAX,
+                               .first_epoch = at.first->first_epoch,
+                               .last_epoch = last->last_epoch,
+                               .fork = -1,
+                               .data = arena_dup(&p->a->arena, &at, sizeof at)};
+    if (p->count == 1)
+        p->leader = find_leader(p->a, p->topic, p->index);
+    ask_fork(p, &p->sources[p->count - 1]);
+}
+
+static void add_sources(struct lossy *p, const char *name, broker_id broker, const aside_dir *d)
+{
+    for (const aside_item *item = d->items; item < d->items + d->items_count; item++)
+        if (item->bytes > 0 && slice_equal_str(partition_of(item), name) && next_file(d, item, NULL) == item)
+            add_source(p, (struct place){broker, d, item});
+}
+
+// Has the broker read the items of the partitions in `by_name`. After an error the listing stays as it is.
+static void read_items(struct admin *a, const json_t *by_name, broker_id broker, aside_dir *listed)
+{
+    if (listed->omitted > 0)
+        (void)fprintf(stderr,
+                      "kraft-admin losses: warning: broker %d has %d more items set aside than it lists, and "
+                      "none of them is offered; "
+                      "remove others with 'kraft-admin log-dirs remove'\n",
+                      broker, listed->omitted);
+    struct kp_manage_set_aside_request q = {.directory = listed->path, .with_extents = true};
+    q.names = arena_alloc(&a->arena, ((size_t)listed->items_count + 1) * sizeof *q.names);
+    for (const aside_item *item = listed->items; item < listed->items + listed->items_count; item++) {
+        struct slice name = partition_of(item);
+        if (name.len > 0 && json_object_getn(by_name, (const char *)name.data, name.len))
+            q.names[q.names_count++] = item->name;
+    }
+    struct kp_manage_set_aside_response r;
+    if (q.names_count > 0 && admin_call_node(a, broker, KP_API_MANAGE_SET_ASIDE, -1, &q, &r) == 0 &&
+        r.dirs_count == 1)
+        *listed = r.dirs[0];
+}
+
+static log_offset offset_in(const json_t *loss, const char *key)
+{
+    const json_t *offset = json_object_get(loss, key);
+    return json_is_integer(offset) ? json_integer_value(offset) : -1;
+}
+
+// The partition's first loss lists them.
+static void make_offers(const struct lossy *p)
+{
+    size_t count = json_array_size(p->losses);
+    struct record_loss *losses = arena_alloc(&p->a->arena, count * sizeof *losses);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *loss = json_array_get(p->losses, i);
+        losses[i] =
+            (struct record_loss){.cause = slice_str(json_string_value(json_object_get(loss, "cause"))),
+                                 .time = offset_in(loss, "time_ms"),
+                                 .from = offset_in(loss, "from_offset"),
+                                 .to = offset_in(loss, "to_offset")};
+    }
+    replay_offers_make(losses, count, ask_log_start(p), p->sources, p->count);
+    for (const struct replay_source *s = p->sources; s < p->sources + p->count; s++)
+        if (s->from < s->to)
+            (void)json_array_append_new(json_object_get(json_array_get(p->losses, 0), "set_aside"),
+                                        offer_json(p, s));
+}
+
+// What one broker has set aside.
+struct listing {
+    broker_id broker;
+    struct kp_manage_set_aside_response all;
+};
+
+static void add_offers(struct admin *a, const char *name, json_t *losses, const struct listing *listings,
+                       int32_t count)
 {
     const json_t *loss = json_array_get(losses, 0);
-    for (int32_t i = 0; i < restores->restores_count; i++) {
-        const struct kp_describe_restores_response_restore *r = &restores->restores[i];
-        if (r->broker_id == broker && slice_equal_str(r->state, restore_state_name(RESTORE_SET_ASIDE)) &&
-            r->partition_index == json_integer_value(json_object_get(loss, "partition")) &&
-            slice_equal_str(r->topic, json_string_value(json_object_get(loss, "topic"))))
-            return item->offset >= 0 && item->offset < r->end_offset &&
-                   r->end_offset <= intact_below(losses, item);
-    }
-    return false;
-}
-
-// A `found` file never was in the log. A `replaced` one is older than the end that a power cut takes, or has
-// a drill's records.
-static bool may_have_lost_records(const json_t *losses, const aside_item *item)
-{
-    bool only_power_cuts = true;
-    for (size_t i = 0; i < json_array_size(losses); i++) {
-        const char *cause = json_string_value(json_object_get(json_array_get(losses, i), "cause"));
-        only_power_cuts &= strcmp(cause, LOSS_UNCLEAN_SHUTDOWN) == 0;
-    }
-    return item->bytes > 0 && !slice_equal_str(item->reason, "found") &&
-           !(only_power_cuts && slice_equal_str(item->reason, "replaced"));
-}
-
-// `by_name` has the losses of each partition. The first one lists the items.
-static void add_directory(json_t *by_name, const restore_list *restores, broker_id broker, const aside_dir *d)
-{
-    for (int32_t i = 0; i < d->items_count; i++) {
-        const aside_item *item = &d->items[i];
-        struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
-        const json_t *losses =
-            name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
-        if (losses && may_have_lost_records(losses, item) && next_file(d, item, NULL) == item &&
-            !is_short_copy(restores, losses, broker, item))
-            (void)json_array_append_new(json_object_get(json_array_get(losses, 0), "set_aside"),
-                                        source_json(losses, broker, d, item));
-    }
+    struct lossy p = {.a = a,
+                      .losses = losses,
+                      .topic = json_string_value(json_object_get(loss, "topic")),
+                      .index = (partition_id)offset_in(loss, "partition")};
+    if (topic_name_is_internal(slice_str(p.topic))) // it refuses a replay
+        return;
+    for (const struct listing *l = listings; l < listings + count; l++)
+        for (int32_t i = 0; i < l->all.dirs_count; i++)
+            add_sources(&p, name, l->broker, &l->all.dirs[i]);
+    if (p.count > 0)
+        make_offers(&p);
+    mem_free(p.sources);
 }
 
 static void mark_restored(struct admin *a, json_t *by_name, const restore_list *restores)
@@ -174,14 +298,19 @@ static void ask_brokers(struct admin *a, json_t *by_name)
     if (admin_call(a, KP_API_DESCRIBE_RESTORES, &of_all, &restores) != 0)
         restores.restores_count = 0;
     mark_restored(a, by_name, &restores);
+    struct listing *listings = arena_alloc(&a->arena, ((size_t)cluster.brokers_count + 1) * sizeof *listings);
+    int32_t count = 0;
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
-        broker_id id = cluster.brokers[i].broker_id;
-        struct kp_manage_set_aside_response r;
-        if (admin_call_node(a, id, KP_API_MANAGE_SET_ASIDE, -1, &all, &r) != 0)
+        struct listing *l = &listings[count];
+        l->broker = cluster.brokers[i].broker_id;
+        if (admin_call_node(a, l->broker, KP_API_MANAGE_SET_ASIDE, -1, &all, &l->all) != 0)
             continue;
-        for (int32_t k = 0; k < r.dirs_count; k++)
-            add_directory(by_name, &restores, id, &r.dirs[k]);
+        for (int32_t k = 0; k < l->all.dirs_count; k++)
+            read_items(a, by_name, l->broker, &l->all.dirs[k]);
+        count++;
     }
+    for (void *it = json_object_iter(by_name); it; it = json_object_iter_next(by_name, it))
+        add_offers(a, json_object_iter_key(it), json_object_iter_value(it), listings, count);
 }
 
 void loss_sources_add(struct admin *a, json_t *losses)
@@ -237,16 +366,17 @@ void loss_sources_print(const json_t *losses)
     for (size_t i = 0; i < json_array_size(losses); i++)
         (void)json_array_extend(all, json_object_get(json_array_get(losses, i), "set_aside"));
     if (json_array_size(all) > 0) {
-        (void)printf(
-            "\nThese files may still have the records, so do not delete them. To put the records back,\n"
-            "run the command on that broker's machine, for one copy only (--dry-run counts them):\n");
+        (void)printf("\nThese files may have records that the partitions lack. To put those back, run each "
+                     "command on\n"
+                     "that broker's machine (--dry-run counts them). In a compacted topic they overwrite "
+                     "newer values.\n");
         view_print(&view, all, stdout);
     } else if (!are_restored) {
         (void)printf(
-            "\nNo running broker has set aside records of these partitions. If a broker is down, or a\n"
-            "disk was unmounted, swapped or left out of log.dirs, bring it back as it is. This command\n"
-            "then prints the 'kraft-admin replay' that puts its records back. A broker that refuses an\n"
-            "old disk says how to reclaim its id.\n");
+            "\nNo running broker has set aside records that can be replayed. If one is down, or a disk was\n"
+            "unmounted, swapped or left out of log.dirs, bring it back with its files and with room on the\n"
+            "disk. If it has those records, this command then prints their 'kraft-admin replay'. A broker\n"
+            "that refuses an old disk says how to reclaim its id.\n");
     }
     json_decref(all);
 }

@@ -17,8 +17,9 @@ static const struct {
     const char *meaning;
 } causes[] = {
     {LOSS_UNCLEAN_ELECTION, "the broker became the leader without being in sync; what it lacked is lost"},
-    {LOSS_UNCLEAN_SHUTDOWN, "the broker had the last whole copy, and may have lost what it had not flushed"},
-    {LOSS_LOG_LOST, "the broker had the last whole copy, which is now gone or shorter"},
+    {LOSS_UNCLEAN_SHUTDOWN,
+     "a crash took records that the broker had not synced, and no other replica has them"},
+    {LOSS_LOG_LOST, "the broker's log is gone or shorter, and no other replica has all of its records"},
     {LOSS_TRUNCATED, "the broker has set aside committed records that its leader lacks"},
     {LOSS_GIVEN_UP, "damaged records were given up; the replicas keep what was left of them in cutoff files"},
 };
@@ -140,17 +141,50 @@ static void print_next_steps(struct admin *a, const struct listing *l, const jso
                  scope_of(a, l), (long long)highest_id(l));
 }
 
+// Takes the doubts out of the listing, and returns a summary of them; NULL if there is none.
+static json_t *take_doubts(struct listing *l)
+{
+    int32_t kept = 0, doubts = 0;
+    int64_t last_ms = 0;
+    for (int32_t i = 0; i < l->response.losses_count; i++) {
+        const listed_loss *loss = &l->response.losses[i];
+        if (!loss_is_doubt(loss->cause, loss->to_offset)) {
+            l->response.losses[kept++] = *loss;
+        } else {
+            doubts++;
+            last_ms = loss->time_ms > last_ms ? loss->time_ms : last_ms;
+        }
+    }
+    l->response.losses_count = kept;
+    return doubts > 0 ? json_pack("{s:i, s:o}", "partitions", doubts, "time", time_json(last_ms)) : NULL;
+}
+
+static void print_doubts(struct admin *a, json_t *doubts)
+{
+    static const struct view view = {
+        .line = "A crash before {time|now} may have cost unsynced records of {partitions} "
+                "partition{partitions#}.\n"
+                "The crash left no evidence of that. The warning ends by itself after a day."};
+    if (doubts && !a->json) {
+        (void)putchar('\n');
+        view_print(&view, doubts, stdout);
+    }
+    json_decref(doubts);
+}
+
 static int list(struct admin *a)
 {
     struct listing l = {0};
     int status = find_losses(a, &l);
     if (status != ADMIN_OK)
         return status;
+    json_t *doubts = take_doubts(&l);
     json_t *rows = rows_json(&l);
     loss_sources_add(a, rows);
     status = admin_print(a, json_incref(rows), &table);
     if (!a->json && l.response.losses_count > 0)
         print_next_steps(a, &l, rows);
+    print_doubts(a, doubts);
     json_decref(rows);
     return status;
 }

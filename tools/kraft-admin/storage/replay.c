@@ -2,6 +2,7 @@
 // kraft-admin replay: produces the records of cutoff files or segments again.
 #include "tools/kraft-admin/storage/batch_files.h"
 #include "tools/kraft-admin/records/producer.h"
+#include "tools/kraft-admin/storage/replay_held.h"
 #include "tools/kraft-admin/storage/replay_tail.h"
 
 #define BATCH_BYTES 500000     // as in kraft-admin produce
@@ -16,6 +17,8 @@ struct replay {
     int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
     struct hmap open_at_to; // committed transactions with records in the range, by the offset of their marker
     log_offset cut_until;   // their last record that --to has left out; -1 none
+    struct replay_held held; // empty without --missing-only
+    int64_t present;         // records that were left out because the partition holds them
     struct replay_tail tail;
     int64_t replaced; // records of a tail that were left out for a newer value of their key
     struct producer_transaction transaction; // around a tail that has transactions
@@ -59,6 +62,10 @@ static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from,
             c->replaced++;
             continue;
         }
+        if (wanted && replay_held_take(&c->held, &r)) {
+            c->present++;
+            continue;
+        }
         c->selected += wanted;
         c->skipped[outcome] += !wanted;
         if (wanted && !c->dry_run)
@@ -86,6 +93,47 @@ static bool splits_commit(const struct batch_files *files, log_offset from)
             batch_files_outcome(files, &at) == BATCH_VISIBLE)
             return true;
     return false;
+}
+
+// The first offset to send of a batch.
+static log_offset find_start(const struct replay *c, const struct batch_files *files,
+                             const struct batch_cursor *at)
+{
+    return c->whole && batch_files_decided_at(files, at) >= c->from ? 0 : c->from;
+}
+
+// Calls replay_held_watch for the records from --from on, or replay_held_take for those before it.
+static void visit_held(struct replay *c, const struct batch_files *files, bool watches)
+{
+    for (struct batch_cursor at = {0}; batch_files_next(files, &at);) {
+        if (batch_is_control(at.batch) || !is_wanted(c, batch_files_outcome(files, &at)))
+            continue;
+        log_offset from = find_start(c, files, &at);
+        struct record_iter it;
+        struct record r;
+        record_iter_init(&it, at.batch, c->codecs, NULL);
+        while (record_iter_next(&it, &r, NULL) == 0) {
+            if (watches && r.offset >= from)
+                replay_held_watch(&c->held, &r);
+            else if (!watches && r.offset < from)
+                (void)replay_held_take(&c->held, &r);
+        }
+        record_iter_fini(&it);
+    }
+}
+
+// What the files have before --from is in the partition too, and must not pass for an equal later record.
+static int find_held(struct replay *c, const struct batch_files *files)
+{
+    struct batch_cursor first = {0};
+    if (!batch_files_next(files, &first))
+        return ADMIN_OK;
+    visit_held(c, files, true);
+    int status = replay_held_search(&c->held, c->producer.a, c->producer.topic, c->producer.only,
+                                    batch_base_offset(first.batch));
+    if (status == ADMIN_OK)
+        visit_held(c, files, false);
+    return status;
 }
 
 // The last offset to send of a batch with records. Call it for each, in order. An empty range asks only for
@@ -118,7 +166,7 @@ static int replay_files(struct replay *c, const struct batch_files *files)
     for (struct batch_cursor at = {0}; status == ADMIN_OK && batch_files_next(files, &at);) {
         if (interrupted && c->producer.transaction)
             break;
-        log_offset from = c->whole && batch_files_decided_at(files, &at) >= c->from ? 0 : c->from;
+        log_offset from = find_start(c, files, &at);
         log_offset missing = replay_tail_first_missing(&c->tail, files, &at);
         from = missing > from ? missing : from;
         enum batch_outcome outcome = replay_tail_outcome(&c->tail, files, &at);
@@ -152,17 +200,20 @@ static void report(struct replay *c, const struct batch_files *files)
     const struct producer *p = &c->producer;
     (void)admin_print(
         p->a,
-        json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I}", "topic", admin_text(slice_str(p->topic)), "dry_run",
-                  c->dry_run, "records", (json_int_t)(c->dry_run ? c->selected : p->records), "aborted",
-                  (json_int_t)c->skipped[BATCH_ABORTED], "undecided", (json_int_t)c->skipped[BATCH_UNDECIDED],
-                  "damaged_bytes", (json_int_t)files->damaged_bytes, "replaced", (json_int_t)c->replaced),
+        json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I}", "topic", admin_text(slice_str(p->topic)),
+                  "dry_run", c->dry_run, "records", (json_int_t)(c->dry_run ? c->selected : p->records),
+                  "aborted", (json_int_t)c->skipped[BATCH_ABORTED], "undecided",
+                  (json_int_t)c->skipped[BATCH_UNDECIDED], "damaged_bytes", (json_int_t)files->damaged_bytes,
+                  "replaced", (json_int_t)c->replaced, "present", (json_int_t)c->present),
         &view);
     if (c->replaced > 0 && !p->a->json)
         printf("Also left out: %lld whose key has been written again.\n", (long long)c->replaced);
+    if (c->present > 0 && !p->a->json)
+        printf("Also left out: %lld that the partition has already.\n", (long long)c->present);
     if (c->tail.start > 0 && !p->a->json)
         printf("The old source had deleted its records below offset %lld, so none of those is sent.\n",
                (long long)c->tail.start);
-    if (c->selected == 0 && c->replaced == 0)
+    if (c->selected == 0 && c->replaced == 0 && c->present == 0)
         (void)admin_refused(p->a,
                             "warning: these files have no record to send. Check the range of offsets, and "
                             "name the *.log.deleted and *.cutoff files too");
@@ -216,6 +267,10 @@ static int open_and_replay(struct replay *c)
     if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
         err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
     int status = err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
+    c->codecs = codec_cache_create();
+    replay_held_init(&c->held);
+    if (status == ADMIN_OK && args_flag(&a->args, "missing-only"))
+        status = find_held(c, &files);
     if (status == ADMIN_OK && c->tail.fork >= 0 && !c->dry_run && !args_flag(&a->args, "no-transaction"))
         status = open_transaction(c, &files);
     if (status == ADMIN_OK && c->tail.fork >= 0)
@@ -230,14 +285,14 @@ static int open_and_replay(struct replay *c)
         catch_signal(SIGHUP);
     }
     if (status == ADMIN_OK) {
-        c->codecs = codec_cache_create();
         hmap_init_for_peers(&c->open_at_to, HMAP_U64);
         status = replay_files(c, &files);
         report(c, &files);
         warn_of_halves(c, &files);
         hmap_fini(&c->open_at_to);
-        codec_cache_destroy(c->codecs);
     }
+    replay_held_fini(&c->held);
+    codec_cache_destroy(c->codecs);
     producer_close(&c->producer);
     producer_transaction_close(&c->transaction);
     batch_files_close(&files);
@@ -277,6 +332,8 @@ static int replay(struct admin *a)
         return admin_usage(a, "--placement is hash, same or unchanged");
     c.producer.only = (int32_t)partition;
     int status = replay_tail_open(&c.tail, a, c.producer.only);
+    if (status == ADMIN_OK && args_flag(&a->args, "missing-only") && (partition < 0 || c.tail.fork >= 0))
+        status = admin_usage(a, "--missing-only needs --partition, and is not for the tail of a failback");
     if (status == ADMIN_OK)
         status = open_and_replay(&c);
     replay_tail_close(&c.tail);
@@ -291,6 +348,9 @@ static const struct args_option options[] = {
      "were added"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
+    {"missing-only", NULL,
+     "first read the partition, and leave out records that it has with the same timestamp, key, value and "
+     "headers"},
     {"fork", "OFFSET", "treat the files of a whole log as a tail that begins at this offset"},
     {"whole-transactions", NULL,
      "also send the other records of transactions that --from or --to would split"},
@@ -319,7 +379,8 @@ const struct admin_verb replay_verbs[] = {
           "damaged batches are left out. Of a failback's tail, only what the promoted topic lacks is sent; "
           "keep the "
           "names of its files, which tell the fork.",
-      .example = "kraft-admin replay --topic orders --partition 0 data/orders-0/*.committed-*.cutoff"},
+      .example = "kraft-admin replay --topic orders --partition 0 --missing-only "
+                 "data/orders-0/*.committed-*.cutoff"},
      replay},
     {.run = NULL},
 };

@@ -291,30 +291,13 @@ static void note_batch(struct consumer *c, const uint8_t *batch)
         s->tail->promoted_at = batch_max_timestamp(batch);
 }
 
-static int pause_at_end(struct consumer *c)
-{
-    c->paused = c->sources[0].next >= c->sources[0].stop;
-    return ADMIN_OK;
-}
-
-// The end is the high watermark, since an open transaction hides the records of others too.
 static int read_partition(struct search *s, struct consumer *c)
 {
-    int status = consumer_seek(c, &(struct consumer_range){.partition = s->partition,
-                                                           .place = OFFSET_EARLIEST,
-                                                           .offset = -1,
-                                                           .since_ms = -1,
-                                                           .until_ms = -1,
-                                                           .stop_at_end = true});
+    int status = consumer_seek_from(c, s->partition, s->fork, &s->start);
     if (status != ADMIN_OK)
         return status;
-    s->start = c->sources[0].next;
     s->end = c->sources[0].stop;
     s->tail->partitions = c->topics->partitions;
-    if (s->start < s->fork) {
-        c->sources[0].next = s->fork;
-        c->sources[0].epoch = -1;
-    }
     c->committed = !s->only_markers;
     return consumer_run(c);
 }
@@ -351,7 +334,6 @@ static int run_search(struct search *s, struct admin *a, struct codec_cache *cod
                          .cache = codecs,
                          .deliver = note_key,
                          .note_batch = note_batch,
-                         .after_round = pause_at_end,
                          .data = s};
     int status = read_partition(s, &c);
     if (status == ADMIN_OK && !s->only_markers)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics elect and log-dirs: what is done with single partitions and replicas.
+#include "core/health/largest_topics.h"
 #include "core/base/time_text.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
@@ -151,23 +152,28 @@ static json_t *uncleanable_of(const struct kp_describe_log_dirs_response_describ
     return found;
 }
 
-static void add_dir(const struct kp_describe_log_dirs_response_describe_log_dirs_result *d, node_id broker,
-                    json_t *rows)
+static void add_dir(struct admin *a, const struct kp_describe_log_dirs_response_describe_log_dirs_result *d,
+                    node_id broker, json_t *rows)
 {
     int64_t bytes = 0;
     int replicas = 0;
     const char *status = d->error_code ? kafka_error_name(d->error_code) : inventory_dir_state(d);
     bool works = d->error_code == KE_NONE && !kp_tag_has(&d->unknown_tags, KP_TAG_DIR_MISSING);
     const char *state = works ? "online" : status;
-    for (int32_t i = 0; i < d->topics_count; i++)
+    struct largest_topics top = {0};
+    for (int32_t i = 0; i < d->topics_count; i++) {
+        int64_t before = bytes;
         for (int32_t k = 0; k < d->topics[i].partitions_count; k++, replicas++)
             bytes += d->topics[i].partitions[k].partition_size;
+        largest_topics_add(&top, d->topics[i].name, bytes - before);
+    }
     json_array_append_new(rows,
-                          json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I, s:s, s:o}", "broker", broker,
+                          json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I, s:s, s:o, s:o}", "broker", broker,
                                     "directory", admin_text(d->log_dir), "state", state, "replicas", replicas,
                                     "bytes", (json_int_t)bytes, "total_bytes", (json_int_t)d->total_bytes,
                                     "usable_bytes", (json_int_t)d->usable_bytes, "status", status,
-                                    "uncleanable", uncleanable_of(d, broker)));
+                                    "uncleanable", uncleanable_of(d, broker), "largest_topics",
+                                    admin_text(slice_str(largest_topics_text(&top, &a->arena)))));
 }
 
 static int log_dirs(struct admin *a)
@@ -178,7 +184,8 @@ static int log_dirs(struct admin *a)
                                                  {"STATE", "{status}"},
                                                  {"REPLICAS", "{replicas}"},
                                                  {"USED", "{bytes/size}"},
-                                                 {"FREE", "{usable_bytes/size}"}}};
+                                                 {"FREE", "{usable_bytes/size}"},
+                                                 {"LARGEST TOPICS", "{largest_topics|-}"}}};
     int64_t only = -1;
     int status = ADMIN_OK, rc;
     bool found = false;
@@ -205,7 +212,7 @@ static int log_dirs(struct admin *a)
             continue;
         }
         for (int32_t k = 0; k < r.results_count; k++)
-            add_dir(&r.results[k], broker, rows);
+            add_dir(a, &r.results[k], broker, rows);
         log_dirs_add_aside(a, broker, rows);
     }
     if (!found && only >= 0)
