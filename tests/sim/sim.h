@@ -79,6 +79,13 @@ static inline bool sim_topic_syncs(const struct sim *s, const char *name)
     return plan_topic_is_flushed(s->plan, name) && world_now(s->world) / 1000 >= s->plan->syncs_from_ms;
 }
 
+// Whether it can have had flush.messages=1 at some time.
+static inline bool sim_topic_may_sync(const struct sim *s, const char *name)
+{
+    return s->plan->syncs || plan_topic_is_flushed(s->plan, name) ||
+           (s->plan->flushed_topics > 0 && strcmp(name, "__transaction_state") == 0);
+}
+
 static inline bool sim_topic_is_compacted(const struct sim *s, const char *name)
 {
     return sim_topic_is_internal(name) || (s->plan->purge_ms && strcmp(name, PLAN_TXN_TOPIC_NAME) == 0);

@@ -104,6 +104,15 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         p->replicas.led_since = world_now(e->sim->world);
     uint32_t old_isr = p->replicas.isr;
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
+    // A replica that syncs may prove that it is whole, and a log that continues such a one may lead in its
+    // place.
+    bool is_whole = v.loss != DAMAGE_NONE && sim_topic_may_sync(e->sim, p->topic) &&
+                    sim_ledger_first_lacking(ledger, p, sim_broker(e->sim, now->leader)) >= p->committed;
+    if (v.unsafe && is_whole && (v.loss == DAMAGE_UNFLUSHED || !was_led)) {
+        if (v.loss != DAMAGE_UNFLUSHED)
+            p->compared_ms = world_now(e->sim->world) / 1000;
+        v = (struct election_verdict){DAMAGE_NONE, NULL, false};
+    }
     p->starting_over &= ~(p->replicas.isr & ~old_isr);
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
               now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,
@@ -111,7 +120,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     if (v.unsafe && !((e->sim->plan->mistakes || lost_a_disk) && is_asked_for(e, p)))
         sim_fail(e->sim, NAME, "%s-%d: broker %d leads in epoch %d but %s", p->topic, index, now->leader,
                  now->epoch, v.unsafe);
-    if (!was_led && now->leader >= 0 && (v.by_logs || v.loss == DAMAGE_UNFLUSHED))
+    if (!was_led && now->leader >= 0 && (v.by_logs || (v.loss == DAMAGE_UNFLUSHED && !is_whole)))
         check_comparison(e, img, p, now);
     if (v.by_logs)
         p->compared_ms = world_now(e->sim->world) / 1000;

@@ -218,9 +218,10 @@ static void lose_unsynced(struct sim_ledger *l, const struct sim_note *n)
         struct ledger_partition *p = l->list[i];
         if (!may_hold(l, p, n->node))
             continue;
+        bool is_unused = p->committed == 0 && p->sent.count == 0;       // so it has nothing to lose
         if (!plan_is_replicated(l->sim->plan) && n->kind != NOTE_FAULT) // the node's end follows that note
             lose_end(l, p, n->node, (struct ledger_loss){.why = EXCUSE_ONLY_REPLICA_UNSYNCED});
-        else if (plan_is_replicated(l->sim->plan) &&
+        else if (plan_is_replicated(l->sim->plan) && !is_unused &&
                  !(l->sim->plan->syncs && sim_topic_syncs(l->sim, p->topic)))
             replica_set_damage(&p->replicas, committed_image(l), n->node->id,
                                runs ? DAMAGE_UNFLUSHED : DAMAGE_POSSIBLE);

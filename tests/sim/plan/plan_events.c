@@ -294,7 +294,8 @@ static bool needs_repair(enum plan_kind k)
 
 static bool makes_sense(const struct plan *p, enum plan_kind k)
 {
-    if (p->proves && k != PLAN_RECORDS_DELETE && k != PLAN_CONFIG_SET && k != PLAN_CONFIG_DELETE)
+    if (p->proves && k != PLAN_RECORDS_DELETE && k != PLAN_CONFIG_SET && k != PLAN_CONFIG_DELETE &&
+        k != PLAN_CRASH && k != PLAN_STOP && k != PLAN_LOG_DIR_MOVE && k != PLAN_LEADER_MOVE)
         return false;
     if (p->syncs && (k == PLAN_WIPE || k == PLAN_RESTORE_OLD || k == PLAN_READ_ROT || k == PLAN_CLONE ||
                      k == PLAN_UNREGISTER))

@@ -5,7 +5,7 @@
 #include "tests/sim/plan/plan_priv.h"
 
 #define START_CALLS_MAX 400 // changing disk calls, of which a start has fewer
-#define RENEWED_MS 10000    // after a cut, every broker is back and has made its promises again
+#define PROMISED_MS 5000    // by then the first topics exist, and the brokers have made their promises
 #define SET_AT_MS 4000      // the dynamic key is set once the topics have records
 
 static uint64_t between(struct plan_maker *m, uint64_t min, uint64_t max)
@@ -20,10 +20,11 @@ static void add(struct plan_maker *m, struct plan_event e)
 }
 
 // Some nodes lose power again while they start, one may lose a part of its journal, and disks may be full.
-static void cut_all(struct plan_maker *m, uint64_t at)
+// Node `away` does not return; -1 none.
+static void cut_all(struct plan_maker *m, uint64_t at, int away)
 {
     uint64_t spread = plan_scaled(&m->random, 1, 1500);
-    uint32_t again_percent = m->p->proves ? 0 : 50 * (uint32_t)between(m, 0, 2);
+    uint32_t again_percent = 50 * (uint32_t)between(m, 0, 2);
     int damaged = m->kinds[PLAN_DAMAGE] && plan_chance(&m->random, 50) ? plan_maker_broker(m) : -1;
     bool fills = m->kinds[PLAN_DISK_FULL] && plan_chance(&m->random, 30);
     for (int i = 0; i < (int)plan_nodes(m->p); i++) {
@@ -33,6 +34,8 @@ static void cut_all(struct plan_maker *m, uint64_t at)
             e.kind = PLAN_DAMAGE;
             e.a = (int64_t)between(m, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_UNREADABLE);
             e.b = PLAN_DAMAGE_JOURNAL;
+        } else if (i == away) {
+            e.for_ms = 0;
         } else if (plan_chance(&m->random, again_percent)) {
             e.b = (int64_t)plan_scaled(&m->random, 2, START_CALLS_MAX);
         }
@@ -76,9 +79,13 @@ static void sync_later(struct plan_maker *m)
 
 void plan_make_synced(struct plan_maker *m)
 {
-    uint64_t gap = m->p->proves ? RENEWED_MS : 1000;
-    for (uint64_t at = gap / 2 + between(m, 0, 4000); at < m->p->faults_ms; at += gap + between(m, 0, 6000))
-        cut_all(m, at);
+    int away = m->p->proves && plan_is_replicated(m->p) ? plan_maker_broker(m) : -1;
+    uint64_t away_ms = between(m, 0, m->p->faults_ms);
+    for (uint64_t at = (m->p->proves ? PROMISED_MS : 500) + between(m, 0, 4000); at < m->p->faults_ms;) {
+        uint64_t next = at + 1000 + between(m, 0, m->p->proves ? 3000 : 6000);
+        cut_all(m, at, next > away_ms ? away : -1);
+        at = next;
+    }
     change_flushes(m);
     if (plan_chance(&m->random, 30)) {
         m->p->syncs_from_ms = 2 * SET_AT_MS;

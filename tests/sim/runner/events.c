@@ -220,6 +220,7 @@ static void stop(struct run *r, const struct plan_event *e, struct sim_node *n)
     x->down_to_end = e->for_ms == 0;
     x->forgotten = x->down_to_end && r->sim.plan->mistakes && n->running;
     x->stop_down_ms = length_of(r, e);
+    x->has_stopped = true;
     sim_node_stop(n);
 }
 

@@ -52,6 +52,8 @@ struct run_examination {
 struct run_node {
     struct run_examination examination;
     struct vfs_watch_ages hung; // of the calls that wait for its stuck disk
+    uint64_t died_ms;           // when its registered process ended; 0: it runs
+    bool has_stopped;           // it was asked to, at some time
     bool down_to_end;           // it shall stay down until the end of the faults
     bool forgotten;             // it stays down until health tells the operator to start it
     bool held;                  // it stays down for a recovery of the quorum, or a restore
@@ -139,6 +141,7 @@ struct run {
     bool over;                  // callbacks that are still due do nothing
 
     char cut_logs[4096];     // " log=NAME " of those whose end a recovery has cut off
+    char gone_logs[4096];    // the same of those that a broker found empty or missing
     struct sim_node *victim; // see promises.c; NULL: none yet
     struct run_hanging hanging[PLAN_TXN_PARTITIONS + 1]; // the last one is of the offsets topic
     bool faults_over;                                    // everything was healed
@@ -194,12 +197,18 @@ void run_health_hurry(struct run *r);                   // the brokers examine t
 bool run_health_is_newer(struct run *r, mono_us since); // all of them have done so since then
 void run_health_free(struct run *r);
 // truth.c: holds that to what happens.
+struct ledger_partition;
 void run_truth_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
 void run_truth_note(struct run *r, const struct sim_note *n);    // any other
 bool run_truth_is_due(struct run *r, const struct finding *f);   // the run has given it a lasting cause
 const char *run_truth_remains(struct run *r); // a problem that a well cluster must not have; NULL: none
 void run_truth_see_losses(struct run *r);     // before any is confirmed
 void run_truth_check_losses(struct run *r);   // after the last read
+bool run_truth_can_prove(struct run *r,
+                         const struct ledger_partition *p); // no crash may raise an alarm for it
+const char *run_outage_open(struct run *r); // a synced partition that should have a leader by now; NULL: none
+// Follows the replays that `kraft-admin losses` would print for the partition, without sending a record.
+void run_replays_check(struct run *r, const struct ledger_partition *p);
 // promises.c: whether the plan allows this event on that node now.
 bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_node *n);
 // hanging.c: transactions that a loss has torn.

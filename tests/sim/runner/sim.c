@@ -304,6 +304,16 @@ static void become_well(struct run *r)
         sim_note(&x->sim, &note);
 }
 
+// The nodes that are away stay so until then.
+static void serve_without_absent(struct run *r)
+{
+    uint64_t until = run_now_ms(r) + r->sim.plan->settle_ms;
+    for (const char *why; (why = run_outage_open(r)) != NULL; run_to(r, run_now_ms(r) + TICK_MS))
+        if (run_now_ms(r) >= until)
+            sim_fail(&r->sim, "synced-cluster-serves", "%s, although only a minority of its replicas is away",
+                     why);
+}
+
 static void heal(struct run *r)
 {
     struct sim *s = &r->sim;
@@ -480,6 +490,8 @@ void run_plan(const struct plan *p, FILE *trace, struct run_report *report)
         run_pauses(r);
     else
         run_to(r, p->faults_ms);
+    if (p->proves && plan_is_replicated(p))
+        serve_without_absent(r);
     for (struct run *x = r; x; x = x->standby)
         heal(x);
     become_well(r);

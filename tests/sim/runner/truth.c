@@ -2,10 +2,12 @@
 // Holds `health` to the truth.
 //
 //     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops it is listed
-//     loss-is-listed         a record that is gone is listed afterwards, and none is listed without a fault
+//     loss-is-listed         a record that is gone is listed afterwards, and none is listed without a fault.
+//                            Crashes that lost nothing list only doubts, which need no person
 //     health-clears          once all is well, the next steps remove every problem that can be removed
 //     crash-is-no-loss       the death of a process alone raises no doubt about its logs
 #include "core/controller/losses.h"
+#include "core/controller/restart_risk.h"
 #include "core/server/health/node_problems.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_synced.h"
@@ -220,9 +222,17 @@ static void doubt_partitions(struct run *r, const struct sim_node *n)
                 continue;
             struct ledger_partition *p = sim_ledger_add(l, t, i);
             p->doubted_at = image_offset(image) + 1;
-            if (p->doubted_ms == 0)
-                p->doubted_ms = world_now(r->sim.world) / 1000;
         }
+    }
+}
+
+// Partitions may be given to a broker until the controller learns of its death.
+static void note_too_new(struct run *r, const struct sim_node *n)
+{
+    uint64_t died_ms = run_node_of(r, n)->died_ms;
+    for (struct image_walk w = {0}; image_walk_next(sim_committed(&r->sim), IMAGE_SET_REPLICA, n->id, &w);) {
+        struct ledger_partition *p = sim_ledger_add(sim_checks_ledger(r->sim.checks), w.topic, w.index);
+        p->was_too_new |= died_ms > 0 && died_ms < p->made_ms + FIRST_PROMISE_MS;
     }
 }
 
@@ -234,6 +244,13 @@ static void note_node(struct run *r, const struct sim_note *n)
                          vfs_faulty_failed(world_host_disk(n->node->host)) > 0;
     x->disturbed |= disturbs(n) || is_late_error;
     x->has_failed |= x->disturbed && n->kind == NOTE_LOG && strstr(n->text, "log directory is offline");
+    if (n->kind == NOTE_NODE_DOWN && x->died_ms == 0)
+        x->died_ms = world_now(r->sim.world) / 1000;
+    bool registers = n->kind == NOTE_LOG && strstr(n->text, "lifecycle: registered");
+    if (registers || n->kind == NOTE_NODE_DOWN)
+        note_too_new(r, n->node);
+    if (n->kind == NOTE_LOG && strstr(n->text, "lifecycle: unfenced"))
+        x->died_ms = 0;
     if (n->kind == NOTE_NODE_DOWN) {
         x->has_failed &= n->cause != CAUSE_ORDERLY || x->disturbed;
         x->was_disturbed = x->disturbed || (x->was_disturbed && !x->served);
@@ -253,7 +270,6 @@ static void note_confirmed(struct run *r, const struct sim_admin *a)
         if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->doubted_at <= a->offset) {
             p->was_leaderless = false;
             p->doubted_at = 0;
-            p->doubted_ms = 0;
         }
     }
 }
@@ -274,15 +290,22 @@ static bool may_have_damaged_journal(struct run *r, const struct sim_node *n)
     return run_node_of(r, n)->journal_hit || run_node_of(r, n)->rotted;
 }
 
+static void add_log_name(char *names, size_t size, const char *line)
+{
+    const char *name = strstr(line, " log=");
+    size_t len = strlen(names);
+    if (name)
+        (void)snprintf(names + len, size - len, "%.*s ", (int)strcspn(name + 1, " \n") + 1, name);
+}
+
 static void note_logged(struct run *r, const struct sim_note *n)
 {
     bool doubts = strstr(n->text, "the last stop may have lost records") ||
                   (strstr(n->text, "log is shorter than it was") && !is_starting_over(r, n));
-    const char *cut = strstr(n->text, "log: truncated") ? strstr(n->text, " log=") : NULL;
-    size_t len = strlen(r->cut_logs);
-    if (cut)
-        (void)snprintf(r->cut_logs + len, sizeof r->cut_logs - len, "%.*s ", (int)strcspn(cut + 1, " ") + 1,
-                       cut);
+    if (strstr(n->text, "log: truncated"))
+        add_log_name(r->cut_logs, sizeof r->cut_logs, n->text);
+    if (strstr(n->text, "log: log is missing"))
+        add_log_name(r->gone_logs, sizeof r->gone_logs, n->text);
     if (strstr(n->text, "the journal cannot be read whole")) {
         if (!may_have_damaged_journal(r, n->node))
             sim_fail(&r->sim, "crash-is-no-loss", "no file was damaged, and n%u says: %s", n->node->index,
@@ -317,20 +340,44 @@ void run_truth_note(struct run *r, const struct sim_note *n)
     world_leave(r->sim.world, was);
 }
 
+bool run_truth_can_prove(struct run *r, const struct ledger_partition *p)
+{
+    return r->sim.plan->proves && !p->was_too_new && sim_topic_syncs(&r->sim, p->topic);
+}
+
+// Whether only processes and machines have failed, so that nothing but a lost record is evidence of a loss.
+static bool has_only_crashed(struct run *r)
+{
+    static const enum plan_kind kinds[] = {PLAN_READ_ROT, PLAN_WIPE, PLAN_RESTORE_OLD, PLAN_DAMAGE,
+                                           PLAN_CLONE,    PLAN_COPY, PLAN_RECOVER,     PLAN_UNREGISTER};
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        if (r->sim.counts[kinds[i]] > 0)
+            return false;
+    return true;
+}
+
 // A broker of a cluster that syncs proves that a power cut took nothing, unless recovery has cut the log.
-static bool may_be_listed(struct run *r, const struct ledger_partition *p)
+static bool may_be_listed(struct run *r, const struct ledger_partition *p, const struct record_loss *loss)
 {
     char name[64];
     (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
     if (sim_ledger_lost_from(p, 0) != INT64_MAX ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
         return true;
-    bool was_too_new = p->doubted_ms > 0 && p->doubted_ms < p->made_ms + FIRST_PROMISE_MS;
-    bool could_prove = r->sim.plan->proves && !was_too_new && sim_topic_syncs(&r->sim, p->topic) &&
-                       !strstr(r->cut_logs, name);
+    bool was_cut = strstr(r->cut_logs, name) != NULL; // its intact batches show where it has ended
+    // The last leader's log is empty below its checkpoint, so a replica that was out of sync has taken over.
+    bool was_gone = slice_equal_str(loss->cause, LOSS_LOG_LOST) && strstr(r->gone_logs, name);
+    bool has_evidence = slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION) || !has_only_crashed(r) ||
+                        ((was_cut || was_gone) && !run_truth_can_prove(r, p));
+    if (!loss_is_doubt(loss->cause, loss->to) && !has_evidence)
+        return false;
+    // A promise that takes the place of a clean mark may be that of a snapshot.
+    bool lacks_mark =
+        !plan_is_replicated(r->sim.plan) && run_node_of(r, sim_broker(&r->sim, loss->broker))->has_stopped;
+    bool could_prove = run_truth_can_prove(r, p) && !was_cut && !lacks_mark;
     bool had_other_leader = plan_is_replicated(r->sim.plan) && !p->was_leaderless && p->damaged_ms == 0 &&
                             !sim_topic_is_restored(p->topic);
-    bool is_doubted = p->doubted_at > 0 || r->recovery;
+    bool is_doubted = p->doubted_at > 0 || p->was_too_new || r->recovery;
     return is_doubted && !could_prove && !had_other_leader && sim_excused(&r->sim, EXCUSE_FALSE_ALARM);
 }
 
@@ -353,13 +400,18 @@ void run_truth_see_losses(struct run *r)
     int32_t count = 0;
     const struct record_loss *losses = losses_list(image, &arena, &count);
     int64_t partitions = 0;
+    const struct record_loss *counted = NULL;
     for (int32_t i = 0; i < count; i++) {
         struct ledger_partition *p = sim_ledger_add(
             sim_checks_ledger(r->sim.checks), image_topic(image, losses[i].topic_id), losses[i].partition);
-        partitions += i == 0 || !uuid_equal(losses[i - 1].topic_id, p->topic_id) ||
-                      losses[i - 1].partition != p->partition;
+        bool is_doubt = loss_is_doubt(losses[i].cause, losses[i].to);
+        bool is_counted = counted && uuid_equal(counted->topic_id, losses[i].topic_id) &&
+                          counted->partition == losses[i].partition;
+        partitions += !is_doubt && !is_counted;
+        counted = is_doubt ? counted : &losses[i];
+        run_replays_check(r, p);
         p->listed_ms = world_now(r->sim.world) / 1000;
-        if (!may_be_listed(r, p))
+        if (!may_be_listed(r, p, &losses[i]))
             sim_fail(&r->sim, "loss-is-listed",
                      "%s-%d is listed for " SLICE_FMT ", but no fault has cost a record", p->topic,
                      p->partition, SLICE_ARG(losses[i].cause));
@@ -450,11 +502,26 @@ static bool has_stopped_copy(struct run *r)
     return false;
 }
 
+// A topic with one replica refuses writes while that one is down. With more, it must do so for none.
+static void check_advised_replicas(struct run *r, const struct problem_subject *s)
+{
+    const struct image_topic *t = image_topic_named(sim_committed(&r->sim), s->topic);
+    const struct partition *leader =
+        t ? sim_leader_of(&r->sim, sim_ledger_add(sim_checks_ledger(r->sim.checks), t, s->partition)) : NULL;
+    if (leader && restart_risk_of(s->replicas, s->replicas, leader->rules->min_isr, 0) != RISK_NONE)
+        sim_fail(&r->sim, "advice-does-no-harm",
+                 SLICE_FMT " shall get %d replicas, and has min.insync.replicas=%d", SLICE_ARG(s->topic),
+                 s->replicas, leader->rules->min_isr);
+}
+
 // The others are true, and the simulated operator cannot take their next steps.
 static bool must_go(struct run *r, const struct finding *f)
 {
     switch (f->type - problem_types) {
     case PROBLEM_SINGLE_REPLICA:
+        check_advised_replicas(r, &f->subject);
+        return false;
+    case PROBLEM_UNCLEAN_SHUTDOWN: // it ends after a day
         return false;
     case PROBLEM_OFFLINE_PARTITIONS:
     case PROBLEM_UNREADABLE_RECORDS:
