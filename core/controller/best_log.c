@@ -328,11 +328,23 @@ static const struct log_survey *survey_of_promises(const struct partition_change
     return survey && survey->checks_promises && b->p->leader == LEADER_NONE ? survey : NULL;
 }
 
-// A second log is enough to show a snapshot up, so then no absent replica is waited for.
+// A second log is enough to show a snapshot up. One that was out of sync is not, while an eligible one is
+// absent.
+static bool is_alone(const struct tally *t)
+{
+    const struct image_partition *p = t->b->p;
+    int32_t absent = 0;
+    for (int32_t i = 0; i < t->silent.count; i++)
+        absent += partition_in_isr(p, t->silent.ids[i]) ||
+                  broker_list_has(PARTITION_LIST(p, elr), t->silent.ids[i]);
+    int32_t answers =
+        absent > 0 ? p->isr_count + p->elr_count - absent : t->b->replicas_count - t->silent.count;
+    return answers < 2;
+}
+
 static mono_us checks_until(const struct tally *t)
 {
-    bool is_alone = t->b->replicas_count - t->silent.count < 2;
-    bool for_absent = !t->b->requested && (is_alone || t->ahead);
+    bool for_absent = !t->b->requested && (is_alone(t) || t->ahead);
     return later(t->running_until, for_absent ? t->absent_until : 0);
 }
 

@@ -108,7 +108,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     // place.
     bool is_whole = v.loss != DAMAGE_NONE && sim_topic_may_sync(e->sim, p->topic) &&
                     sim_ledger_first_lacking(ledger, p, sim_broker(e->sim, now->leader)) >= p->committed;
-    if (v.unsafe && is_whole && (v.loss == DAMAGE_UNFLUSHED || !was_led)) {
+    if (v.unsafe && is_whole && (v.loss == DAMAGE_UNFLUSHED || (!was_led && !is_asked_for(e, p)))) {
         if (v.loss != DAMAGE_UNFLUSHED)
             p->compared_ms = world_now(e->sim->world) / 1000;
         v = (struct election_verdict){DAMAGE_NONE, NULL, false};

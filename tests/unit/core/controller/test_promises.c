@@ -89,6 +89,21 @@ static void but_not_to_what_a_deposed_leader_never_committed(void **state)
     assert_int_equal(leader(), 3);
 }
 
+static void also_beside_one_that_was_out_of_sync(void **state)
+{
+    cluster_gone(k, 1);
+    cut_all_power();
+    return_synced(1);
+    return_synced(3);
+    answer(1, (struct log){.end = 10});
+    answer(3, (struct log){.end = 10});
+    pass_ms(1000);
+    assert_int_equal(leader(), LEADER_NONE);
+    return_synced(2);
+    answer(2, (struct log){.end = 90});
+    assert_int_equal(leader(), 2);
+}
+
 static void a_damaged_log_leads_if_it_has_committed_more(void **state)
 {
     all_die();
@@ -178,6 +193,7 @@ TEST_GROUP("promises")
         BOTH(also_to_one_that_is_not_eligible),
         BOTH(but_not_to_what_a_deposed_leader_never_committed),
         BOTH(a_log_that_is_alone_waits_for_a_second_one_for_a_while),
+        BOTH(also_beside_one_that_was_out_of_sync),
         BOTH(a_damaged_log_leads_if_it_has_committed_more),
         BOTH(a_log_without_a_common_epoch_continues_nothing),
         BOTH(a_leader_that_is_known_to_run_stays),
