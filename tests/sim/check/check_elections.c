@@ -128,6 +128,13 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     if (v.loss != DAMAGE_NONE)
         p->doubted_at = image_offset(img) - 1;
     sim_ledger_elected(ledger, p, now->epoch, v.loss, untraceable);
+    // One that has kept its promise never left the ISR, so no return to it ends its damage.
+    for (unsigned i = 0; i < now->isr_count && sim_topic_may_sync(e->sim, p->topic); i++) {
+        broker_id id = partition_isr(now)[i];
+        if (p->replicas.of[id].damage != DAMAGE_NONE &&
+            sim_ledger_first_lacking(ledger, p, sim_broker(e->sim, id)) >= p->committed)
+            replica_set_found_whole(&p->replicas, img, id);
+    }
 }
 
 static void follow_all(struct elections *e, const struct image *img)

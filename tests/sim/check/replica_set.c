@@ -52,6 +52,12 @@ void replica_set_restore(struct replica_set *r, broker_id id)
         r->of[id].damage = r->of[id].latest = DAMAGE_OLD_DISK;
 }
 
+void replica_set_found_whole(struct replica_set *r, const struct image *img, broker_id id)
+{
+    if (r->of[id].damage < DAMAGE_OLD_DISK && is_back_damaged(r, img, id))
+        r->of[id].damage = r->of[id].earlier = DAMAGE_NONE;
+}
+
 void replica_set_report_missing(struct replica_set *r, broker_id id)
 {
     if (r->of[id].damage != DAMAGE_NONE && r->of[id].damage < DAMAGE_OLD_DISK)
