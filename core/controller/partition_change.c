@@ -275,16 +275,17 @@ static broker_id try_election(struct partition_change *b, struct record_list *re
     if (is_whole ? best_log_leaves_doubt(b, leader, &loss) : may_lose_records(b, leader, &loss))
         controller__note_loss(b->c, loss, records);
     controller__elect_adopted(b, leader, records);
-    if (contains(b->isr, b->isr_count, leader))
+    bool in_isr = contains(b->isr, b->isr_count, leader), in_elr = contains(b->elr, b->elr_count, leader);
+    if (in_isr && !in_elr)
         return leader;
-    bool has_isr = b->isr_count > 0;
-    if (!is_whole || !contains(b->elr, b->elr_count, leader))
+    bool replaces_isr = !in_isr && b->isr_count > 0;
+    if (!is_whole || !in_elr)
         b->recovery = RECOVERY_RECOVERING;
     b->isr[0] = leader;
     b->isr_count = 1;
     // After an unclean election, what the others have may no longer be what the new leader has.
     b->elr_count = is_whole ? list_without(b->elr, b->elr_count, leader) : 0;
-    if (is_whole && has_isr)
+    if (is_whole && replaces_isr)
         populate_elr(b);
     return leader;
 }
