@@ -108,6 +108,8 @@ static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offs
     uint64_t to_ms = j->accepted ? j->accepted_us / 1000 : UINT64_MAX;
     bool forgets = sim_ledger_topic_loss_during(l, SIM_SHARE_STATE_TOPIC, from_ms, to_ms) ||
                    (!j->accepted && sim_ledger_topic_loss_during(l, SIM_SHARE_DEAD_LETTERS, from_ms, to_ms));
+    // A group that has lost the record of its partitions initializes them again.
+    forgets |= first && sim_ledger_topic_loss_during(l, SIM_OFFSETS_TOPIC, from_ms, from_ms);
     return forgets ? EXCUSE_SHARE_GROUP_FORGETS : EXCUSE_NONE;
 }
 

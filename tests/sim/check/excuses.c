@@ -153,7 +153,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_SHARE_GROUP_FORGETS] =
         {
             .name = "share-group-forgets",
-            .cause = "committed records of __share_group_state or of the dead letters are lost",
+            .cause = "committed records of __share_group_state, the dead letters or the group are lost",
             .scope = "records from before the loss, unless they were accepted before the first of those",
             .ends = "with the loss",
             .row = "Records of `__share_group_state`",
