@@ -228,8 +228,8 @@ BUGS = [
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
 
     # Invariants
-    Bug('leader-from-outside-the-isr', 'core/controller/partition_change.c', 'return eligible && partition_change__acceptable(b, id) &&',
-        'return partition_change__acceptable(b, id) &&', SIM, 'partition_invariant.c'),
+    Bug('leader-from-outside-the-isr', 'core/controller/partition_change.c', 'if (in_isr && !in_elr)',
+        'if (!in_isr || !in_elr)', SIM, 'partition_invariant.c'),
     Bug('roll-skips-an-offset', 'storage/log/log_prepare.c', 'create_segment(&r->at, r->base,', 'create_segment(&r->at, r->base + 1,',
         LOG, 'log_invariant.c'),
 
