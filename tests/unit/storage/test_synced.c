@@ -72,6 +72,7 @@ static void restart(enum stop how, log_offset spoiled)
     if (how == CLEAN_STOP) {
         assert_int_equal(plog_close(t, NULL), 0);
         assert_int_equal(log_dir_close(s.dir, LOG_DIR_SAME_EPOCH, NULL), 0);
+        file_cache_free(s.files);
     } else {
         plog_drop(t);
         store_drop_dir(&s);
