@@ -366,10 +366,10 @@ void loss_sources_print(const json_t *losses)
     for (size_t i = 0; i < json_array_size(losses); i++)
         (void)json_array_extend(all, json_object_get(json_array_get(losses, i), "set_aside"));
     if (json_array_size(all) > 0) {
-        (void)printf("\nThese files may have records that the partitions lack. To put those back, run each "
-                     "command on\n"
-                     "that broker's machine (--dry-run counts them). In a compacted topic they overwrite "
-                     "newer values.\n");
+        (void)printf(
+            "\nThese files may have records that the partitions lack. To put those back, run each command\n"
+            "once, on that broker's machine (--dry-run counts them). In a compacted topic they overwrite\n"
+            "newer values.\n");
         view_print(&view, all, stdout);
     } else if (!are_restored) {
         (void)printf(
