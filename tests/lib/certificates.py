@@ -30,8 +30,8 @@ authorityKeyIdentifier = keyid
 """
 
 
-def openssl(*args, prefix=(), **options):
-    done = subprocess.run([*prefix, 'openssl', *map(str, args)], capture_output=True, check=False, **options)
+def openssl(*args, **options):
+    done = subprocess.run(['openssl', *map(str, args)], capture_output=True, check=False, **options)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Certificates, JAAS files and password files in the forms that people make and save them in."""
 import json
+import os
 import subprocess
 import types
 
@@ -8,6 +9,7 @@ import pytest
 
 import certificates
 import kraft
+import nemeses
 import sasl
 import tls_node
 from certificates import install, openssl, text
@@ -30,8 +32,9 @@ class Maker:
         (self.folder / 'extensions').write_text('\n'.join([*NO_IDENTIFIERS, *extensions]))
         request = openssl('req', '-new', '-newkey', *certificates.P256, '-noenc', '-subj', subject, '-keyout', made.key)
         signer = ['-CA', issuer.cert, '-CAkey', issuer.key] if issuer else ['-key', made.key]
-        clock = ['faketime', '-f', '-31d'] if expired else []
-        openssl('x509', '-req', *signer, '-days', 30, '-extfile', self.folder / 'extensions', '-out', made.cert, input=request, prefix=clock)
+        # The library is preloaded directly: the faketime command fails if a killed process of its pid has left a semaphore.
+        env = os.environ | {'LD_PRELOAD': nemeses.faketime(), 'FAKETIME': '-31d'} if expired else None
+        openssl('x509', '-req', *signer, '-days', 30, '-extfile', self.folder / 'extensions', '-out', made.cert, input=request, env=env)
         install(made.pem, made.key, made.cert, *([issuer.cert] if issuer else []))
         return made
 
