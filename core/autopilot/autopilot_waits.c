@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "core/autopilot/autopilot_goals.h"
+#include "core/base/shell_word.h"
 #include "core/base/unit_text.h"
 
 #define WAIT_BYTES 1024
@@ -172,8 +173,8 @@ const char *autopilot__explain(const struct model *m, enum autopilot_goal goal, 
         *lasts = m->d->watch.plan.state == MOVE_PLAN_PAUSED;
         return *lasts ? "the paused plan is to move it. Run 'kraft-admin rebalance --resume'" : text;
     case SKIP_CHOSEN:
-        return arena_printf(arena, "%s; 'kraft-admin autopilot unpin " SLICE_FMT "' lets them move", text,
-                            SLICE_ARG(topic_name(p->topic)));
+        return arena_printf(arena, "%s; 'kraft-admin autopilot unpin %s' lets them move", text,
+                            shell_operand("topic", topic_name(p->topic)).text);
     case SKIP_LOST_TARGET:
     case SKIP_TOO_FEW_BROKERS:
     case SKIP_TOO_FEW_RACKS:
@@ -218,7 +219,7 @@ void autopilot__report_brokers(struct model *m)
         int64_t left = model_countdown(m, b);
         if (left > 0 && !m->hold.reason && (w->up ? w->has_failed : b->summary->replicas > 0))
             autopilot__wait(m, "countdown", false, "broker %d %s; its replicas count as lost in %lld s",
-                            w->id, w->up ? "has a failed log directory" : "is away", model_seconds(left));
+                            w->id, w->up ? "has a failed log directory" : "is down", model_seconds(left));
         const char *spared = w->up && !b->closed_briefly ? autopilot__why_spared(m, b) : NULL;
         if (spared && (balances || b->shedding.emptied))
             autopilot__wait(m, "closed", false, "broker %d is not filled: it %s", w->id, spared);

@@ -24,6 +24,7 @@ base_lib = static_library('base', files(
     'properties.c',
     'quantity.c',
     'rope.c',
+    'shell_word.c',
     'slice.c',
     'spelling.c',
     'strbuf.c',

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "core/base/shell_word.h"
 #include "core/base/strbuf.h"
 
 #define DETAIL_BYTES 512 // of one detail, with the NUL
@@ -147,14 +148,6 @@ static bool skip(const char **text, const char *word)
     return found;
 }
 
-// As an operand of kraft-admin, where a leading dash would begin an option.
-static void add_operand(struct strbuf *out, const char *option, struct slice name)
-{
-    if (name.len > 0 && name.data[0] == '-')
-        strbuf_printf(out, "--%s=", option);
-    strbuf_add_slice(out, name);
-}
-
 static const char *fill_in(const char *text, const struct finding *f, struct arena *arena)
 {
     const struct problem_subject *s = &f->subject;
@@ -165,13 +158,15 @@ static const char *fill_in(const char *text, const struct finding *f, struct are
         else if (skip(&text, "{node}"))
             strbuf_printf(&out, "%d", s->node);
         else if (skip(&text, "{topic}"))
-            add_operand(&out, "topic", s->topic.len > 0 ? s->topic : SLICE_LIT("TOPIC"));
+            strbuf_add_str(&out,
+                           shell_operand("topic", s->topic.len > 0 ? s->topic : SLICE_LIT("TOPIC")).text);
         else if (skip(&text, "{partition}"))
             strbuf_printf(&out, "%d", s->partition);
         else if (skip(&text, "{replicas}"))
             strbuf_printf(&out, "%d", s->replicas > 0 ? s->replicas : 3);
         else if (skip(&text, "{mirror}"))
-            add_operand(&out, "mirror", s->mirror);
+            strbuf_add_str(&out,
+                           shell_operand("mirror", s->mirror.len > 0 ? s->mirror : SLICE_LIT("MIRROR")).text);
         else if (skip(&text, "{detail}"))
             strbuf_add_str(&out, f->detail);
         else

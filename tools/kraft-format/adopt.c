@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
+#include "core/base/shell_word.h"
 #include "core/base/unit_text.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/meta_properties.h"
@@ -167,10 +168,10 @@ static void print_verdict(const struct format_options *o, const struct adopt_opt
                result->partitions, plural, result->in_use ? "stop the node and " : "", scope);
     else if (result->partitions > 0)
         printf("Converted %u partition%s.%s Start the node with: kraft-server %s\n", result->partitions,
-               plural, scope, o->config_path);
+               plural, scope, SHELL_WORD(o->config_path));
     else
         printf("Nothing needs converting.%s %s the node with: kraft-server %s\n", scope,
-               result->in_use ? "Stop Kafka, then start" : "Start", o->config_path);
+               result->in_use ? "Stop Kafka, then start" : "Start", SHELL_WORD(o->config_path));
 }
 
 static int check_and_convert(const struct format_options *o, const struct adopt_options *adopt,

@@ -10,6 +10,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/base/shell_word.h"
 #include "core/base/uuid.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-format/format.h"
@@ -69,7 +70,7 @@ static void warn_of_owner(const char *path, uid_t owner)
     fprintf(stderr,
             "kraft-format: warning: the new files belong to root. If the server runs as %s, first run: chown "
             "-R %s %s\n",
-            name, name, path);
+            name, SHELL_WORD(name), SHELL_WORD(path));
 }
 
 int format_make_directory(const char *path, struct errmsg *msg)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "core/base/hmap.h"
+#include "core/base/shell_word.h"
 #include "core/base/unit_text.h"
 #include "core/recovery/founding.h"
 #include "tools/kraft-format/survey.h"
@@ -302,7 +303,7 @@ static void print_plan(const struct recovery *r, const struct raft_founding *f, 
 
 static void print_next_steps(const struct recovery *r, const struct raft_founding *f)
 {
-    printf("Done. Start this controller: kraft-server %s\n", r->local->options.config_path);
+    printf("Done. Start this controller: kraft-server %s\n", SHELL_WORD(r->local->options.config_path));
     if (f->dynamic || f->voters_count > 1)
         printf("Then, on each other controller: kraft-format rejoin --config FILE\n");
     if (!f->dynamic && f->voters_count > 1)

@@ -4,6 +4,8 @@
 
 #include "tools/kraft-format/survey.h"
 
+#include "core/base/shell_word.h"
+
 // The running node that knows the newest generation; NULL if none knows of a recovery.
 static const struct surveyed *find_recovered(const struct survey *s)
 {
@@ -17,7 +19,7 @@ static const struct surveyed *find_recovered(const struct survey *s)
 static void print_next_steps(const struct local_node *local, bool dynamic)
 {
     const struct server_config *c = local->config;
-    printf("Start this controller: kraft-server %s\n", local->options.config_path);
+    printf("Start this controller: kraft-server %s\n", SHELL_WORD(local->options.config_path));
     if (dynamic && !c->auto_join)
         printf("Then make it a voter: kraft-admin quorum add %d\n", c->id);
 }

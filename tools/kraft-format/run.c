@@ -10,6 +10,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
+#include "core/base/shell_word.h"
 #include "raft/advice.h"
 #include "raft/format.h"
 #include "storage/format/meta_properties.h"
@@ -226,7 +227,7 @@ static int look(struct work *w, struct errmsg *msg)
         }
     }
     if (w->metadata->state == META_DIR_EMPTY && raft_format_has_log(w->fs, c->metadata_log_dir))
-        rc = err_set(msg, ERR_EXISTS, ADVICE_IDENTIFY, c->metadata_log_dir, w->o->cluster_id);
+        rc = err_set(msg, ERR_EXISTS, ADVICE_IDENTIFY, c->metadata_log_dir, SHELL_WORD(w->o->cluster_id));
     return rc || !c->is_controller
                ? rc
                : raft_format_check_place(w->fs, c->log_dirs, c->log_dirs_count, c->metadata_log_dir, msg);
@@ -320,8 +321,8 @@ static void report(const struct work *w, const enum meta_dir_state *before)
     if (made == 0) {
         printf("All directories are already formatted; nothing was changed.\n");
     } else if (!w->o->dry_run) {
-        printf("Node %d of cluster %s is ready: kraft-server %s starts it.\n", w->c->id, w->o->cluster_id,
-               w->o->config_path);
+        printf("Node %d of cluster %s is ready: start it with kraft-server %s\n", w->c->id, w->o->cluster_id,
+               SHELL_WORD(w->o->config_path));
     }
 }
 

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "core/base/mem.h"
+#include "core/base/shell_word.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_replicas_request.h"
@@ -101,7 +102,7 @@ int join_cluster(const struct server_config *config, struct meta_dirs *dirs, str
                        "%s is not formatted, but the cluster knows node %d: mount its disk, choose another "
                        "node.id, or, if that disk is lost for good, run kraft-format format --config FILE "
                        "--cluster-id %s",
-                       config->metadata_log_dir, config->id, dirs->cluster_id);
+                       config->metadata_log_dir, config->id, SHELL_WORD(dirs->cluster_id));
     if (err != 0)
         return err_set(msg, err,
                        "%s is not formatted, and no active Kraft controller answers: start the controllers "

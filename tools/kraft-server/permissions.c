@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/base/shell_word.h"
+
 struct user_name {
     char text[64];
 };
@@ -33,12 +35,20 @@ static int explain(const char *dir, const char *path, struct errmsg *msg)
     if (stat(path, &status) != 0)
         return err_set(msg, ERR_IO, "%s: Permission denied: user %s may not enter a directory above it", path,
                        self.text);
-    if (status.st_uid == geteuid())
-        return err_set(msg, ERR_IO, "%s: Permission denied by its mode %03o. Run: chmod -R u+rwX %s", path,
-                       status.st_mode & 0777, dir);
-    return err_set(msg, ERR_IO,
-                   "%s: Permission denied: it belongs to %s, and the server runs as %s. Run: chown -R %s %s",
-                   path, name_of(status.st_uid).text, self.text, self.text, dir);
+    struct errmsg cause;
+    char program[sizeof(struct user_name) + 16] = "chmod -R u+rwX";
+    if (status.st_uid == geteuid()) {
+        (void)err_set(&cause, ERR_IO, "%s: Permission denied by its mode %03o", path, status.st_mode & 0777);
+    } else {
+        (void)err_set(&cause, ERR_IO, "%s: Permission denied: it belongs to %s, and the server runs as %s",
+                      path, name_of(status.st_uid).text, self.text);
+        (void)snprintf(program, sizeof program, "chown -R %s", self.text);
+    }
+    // A message that is cut within the path would have root change a directory above.
+    struct shell_word word = shell_word(slice_str(dir));
+    bool fits =
+        strlen(cause.text) + strlen(". Run: ") + strlen(program) + strlen(word.text) + 1 < ERRMSG_BYTES;
+    return err_set(msg, ERR_IO, "%s. Run: %s %s", cause.text, program, fits ? word.text : "DIRECTORY");
 }
 
 static int check_directory(const char *dir, bool holds_metadata, struct errmsg *msg)

@@ -10,6 +10,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "core/base/shell_word.h"
+
 void systemd_notify(const char *state)
 {
     struct slice path = slice_str(getenv("NOTIFY_SOCKET"));
@@ -54,7 +56,7 @@ static void check_directory(const char *path)
     if (access(path, W_OK) != 0 && errno == EROFS)
         fprintf(stderr,
                 "%skraft-server: %s is read-only; add ReadWritePaths=%s to the unit with 'systemctl edit'\n",
-                systemd_priority(systemd_is_journal(STDERR_FILENO), LOG_LEVEL_ERROR), path, path);
+                systemd_priority(systemd_is_journal(STDERR_FILENO), LOG_LEVEL_ERROR), path, SHELL_WORD(path));
 }
 
 void systemd_check_directories(const struct server_config *c)

@@ -2,6 +2,7 @@
 // Chooses the advice for an unformatted node. Only one that shows no trace of a cluster is told to start one.
 #include "tools/kraft-server/unformatted.h"
 
+#include "core/base/shell_word.h"
 #include "raft/advice.h"
 #include "raft/format.h"
 
@@ -9,7 +10,8 @@
 
 int unformatted_explain(const struct server_config *c, const struct meta_dirs *dirs, struct errmsg *msg)
 {
-    const char *dir = c->metadata_log_dir, *id = dirs->cluster_id[0] ? dirs->cluster_id : "ID";
+    struct shell_word quoted = shell_word(slice_str(dirs->cluster_id[0] ? dirs->cluster_id : "ID"));
+    const char *dir = c->metadata_log_dir, *id = quoted.text;
     bool used = dirs->cluster_id[0] != 0; // another directory of this node is formatted
     if (raft_format_has_log(vfs_posix(), dir))
         return err_set(msg, ERR_NOTFOUND, ADVICE_IDENTIFY "%s", dir, id,

@@ -12,7 +12,7 @@
 // A call that fails shortens the list, and never fails the round.
 #include "core/server/mirror/mirror_sync_groups.h"
 
-#include "core/metadata/topic_name.h"
+#include "core/base/shell_word.h"
 #include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
@@ -51,22 +51,19 @@ struct leftover_search {
 
 // ---- the lines
 
-// An id that a shell or the command would misread is not put into a command.
 static const char *advice(struct sync_task *t, const struct leftover *l)
 {
-    bool plain = !topic_name_check(l->group) && l->group.data[0] != '-';
     struct strbuf text = {0};
     strbuf_printf(&text,
-                  "group " SLICE_FMT ": the removal of its offsets at the source; if that was meant, run "
-                  "'kraft-admin groups delete-offsets " SLICE_FMT " --topic=" SLICE_FMT,
-                  SLICE_ARG(l->group), SLICE_ARG(plain ? l->group : SLICE_LIT("GROUP")),
-                  SLICE_ARG(l->topic->name));
+                  "group " SLICE_FMT
+                  ": the removal of its offsets at the source; if that was meant, run here: "
+                  "kraft-admin groups delete-offsets %s --topic=" SLICE_FMT,
+                  SLICE_ARG(l->group), shell_operand("group", l->group).text, SLICE_ARG(l->topic->name));
     for (int32_t i = 0; !l->whole && i < l->count; i++)
         strbuf_printf(&text, "%c%d", i == 0 ? ':' : ',', l->partitions[i]);
     struct slice all = strbuf_slice(&text);
-    const char *line = all.len > ADVICE_BYTES_MAX
-                           ? NULL
-                           : arena_printf(&t->offsets->arena, SLICE_FMT "' here", SLICE_ARG(all));
+    const char *line =
+        all.len > ADVICE_BYTES_MAX ? NULL : arena_printf(&t->offsets->arena, SLICE_FMT, SLICE_ARG(all));
     strbuf_fini(&text);
     return line;
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Mistakes of a first installation that must explain themselves: files of another user, and clients that are too old."""
 import os
+import shlex
 import shutil
 import socket
 import struct
@@ -19,18 +20,20 @@ USER = 54321
 def test_formatting_as_root_for_another_user_names_the_chown(cluster):
     os.chown(cluster.root, USER, USER)
     node = cluster.add(1)
+    node.data, node.config = f"{node.data} team's $(x)", f'{node.config} *'
     node.write_config()
     formatted = subprocess.run([kraft.tool('kraft-format'), '-c', node.config, '-t', cluster.cluster_id, '--standalone'],
                                capture_output=True, text=True, check=True)
-    remedy = f'chown -R {USER} {node.data}'
-    assert remedy in formatted.stderr
+    assert shlex.split(formatted.stdout.split('start it with ')[1]) == ['kraft-server', node.config]
+    remedy = formatted.stderr.split('first run: ')[1].strip()
+    assert shlex.split(remedy) == ['chown', '-R', str(USER), node.data]
     node.program = shutil.copy(node.program, cluster.root)  # the build directory may be closed to that user
     as_user = ['setpriv', f'--reuid={USER}', f'--regid={USER}', '--clear-groups']
     for _ in range(2):  # the second time, only the directory itself has been given away
         assert node.start(wait=False, prefix=as_user).process.wait(30) == 1
         assert all(text in node.log_tail(1) for text in ('Permission denied', 'belongs to root', remedy))
         os.chown(node.data, USER, USER)
-    subprocess.run(remedy.split(), check=True)
+    subprocess.run(['sh', '-c', remedy], check=True)
     node.start(prefix=as_user).stop()
 
 

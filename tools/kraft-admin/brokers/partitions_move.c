@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin partitions move: puts one partition on other brokers, or one of its replicas on another disk.
+#include "core/base/shell_word.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"
@@ -134,7 +135,7 @@ static int cancel(struct admin *a, const char *topic, partition_id index)
             "warning: if this move was the autopilot's, it will start it again. To prevent that, "
             "run 'kraft-admin autopilot pin %s', or 'kraft-admin rebalance --cancel' to stop all "
             "its moves",
-            topic);
+            SHELL_OPERAND("topic", topic));
     return admin_print(
         a, json_pack("{s:s, s:i, s:b}", "topic", topic, "partition", index, "changed", error == KE_NONE),
         &view);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror recopy: sets the records of partitions aside, and copies them anew.
+#include "core/base/shell_word.h"
 #include "core/config/check.h"
 #include "core/protocol/gen/recopy_mirror_request.h"
 #include "core/protocol/gen/recopy_mirror_response.h"
@@ -48,9 +49,9 @@ static int check_source(struct admin *a, const mirror_topic_report *t,
             return admin_refused(
                 a,
                 "nothing was changed: the source has another topic of that name now. Save the "
-                "records of this one, and run 'kraft-admin topics delete " SLICE_FMT
-                "' here; the new topic is then copied",
-                SLICE_ARG(t->name));
+                "records of this one, and run 'kraft-admin topics delete %s' here; the new topic is then "
+                "copied",
+                shell_operand("topic", t->name).text);
         if (slice_equal_str(p->state, "retrying") && !args_flag(&a->args, "force"))
             return admin_refused(a,
                                  "nothing was changed: " SLICE_FMT "-%d cannot be copied now: " SLICE_FMT

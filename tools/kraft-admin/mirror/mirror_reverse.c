@@ -6,6 +6,7 @@
 //   3. Wait until the old source copies and has the ACLs. Retire the mirror here unless it has other topics.
 //
 // The clusters hold all progress, so the command can be run again.
+#include "core/base/shell_word.h"
 #include "core/metadata/mirror_configs.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -322,7 +323,8 @@ static bool advise(struct reversal *r, const json_t *row)
         (void)admin_refused(a,
                             "%s Run 'kraft-admin mirror recopy %s %s -p %lld' at the old source. Then '%s' "
                             "with its *.recopied-* files sends those records here",
-                            lead, r->name, topic, index, replay);
+                            lead, SHELL_OPERAND("mirror", r->name), SHELL_OPERAND("topic", topic), index,
+                            replay);
     return !anew;
 }
 

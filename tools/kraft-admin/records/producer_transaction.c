@@ -2,6 +2,8 @@
 // Begins and ends a producer's transaction at its coordinator, and explains what a failure has left.
 #include "tools/kraft-admin/records/producer_transaction.h"
 
+#include "core/base/shell_word.h"
+
 #define INIT_PRODUCER_ID_VERSION 4
 #define ADD_PARTITIONS_VERSION 3
 #define END_TXN_VERSION 3
@@ -71,16 +73,17 @@ static void explain_failure(const struct producer_transaction *t, bool commit, j
     if (commit)
         (void)admin_refused(a,
                             "the commit is not confirmed: read_committed consumers get all of the records or "
-                            "none. Before you send them again, look at 'kraft-admin txn describe %s'",
-                            id);
+                            "none. Before you send them again, run: kraft-admin txn describe %s",
+                            SHELL_OPERAND("transactional-id", id));
     else
         (void)admin_refused(
             a, "transaction %s is not committed, so read_committed consumers get none of the records", id);
     if (kclient_now_ms() - t->begun_ms >= t->timeout_ms)
         (void)admin_refused(a, "it has taken longer than --transaction-timeout %d", t->timeout_ms / 1000);
     else if (!commit && !response)
-        (void)admin_refused(a, "it may hold them up until its timeout, or until 'kraft-admin txn abort %s'",
-                            id);
+        (void)admin_refused(
+            a, "it may hold them up until its timeout, or until you run: kraft-admin txn abort %s",
+            SHELL_OPERAND("transactional-id", id));
 }
 
 int producer_transaction_end(struct producer_transaction *t, int status)

@@ -2,6 +2,8 @@
 // Explains a refusal by the authorizer: who lacks which operation, and how to find the rule.
 #include "tools/kraft-admin/session/admin.h"
 
+#include "core/base/shell_word.h"
+
 // What a command needs on its topics and on its groups. Others need describe.
 static const struct need {
     const char *verb, *topic, *group;
@@ -53,14 +55,6 @@ static const char *user_of(const struct kclient_security *s)
     return s->identity || (s->tls && has_key) ? kclient_login_name(s) : "ANONYMOUS";
 }
 
-// A word that is not safe in a command line is replaced by a placeholder.
-static const char *shell_word(struct admin *a, struct slice text)
-{
-    static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
-    const char *word = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(text));
-    return *word && !word[strspn(word, safe)] ? word : "NAME";
-}
-
 const char *admin_denial(struct admin *a, struct slice subject, int error_code)
 {
     bool topic = error_code == KE_TOPIC_AUTHORIZATION_FAILED;
@@ -75,7 +69,7 @@ const char *admin_denial(struct admin *a, struct slice subject, int error_code)
         &a->arena,
         "; %s needs the operation%s %s on the %s. An administrator can see why with: kraft-admin "
         "acls explain --principal User:%s%s --operation %s --%s %s",
-        who, also_describe ? "s describe and" : "", operation, kind, shell_word(a, slice_str(user)),
+        who, also_describe ? "s describe and" : "", operation, kind, SHELL_WORD(user ? user : "NAME"),
         also_describe ? " --operation describe" : "", operation, kind,
-        shell_word(a, resource_of(a, kind, subject)));
+        shell_word(resource_of(a, kind, subject)).text);
 }

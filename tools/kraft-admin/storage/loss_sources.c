@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/storage/loss_sources.h"
 
 #include "core/base/mem.h"
+#include "core/base/shell_word.h"
 #include "core/base/strbuf.h"
 #include "core/controller/losses.h"
 #include "core/controller/restores.h"
@@ -42,16 +43,6 @@ static struct slice partition_of(const aside_item *item)
     while (len > 0 && item->name.data[len - 1] != (is_stray ? '.' : '/'))
         len--;
     return slice_of(item->name.data, len > 0 ? len - 1 : 0);
-}
-
-static void add_quoted(struct strbuf *out, struct slice text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.data[i] == '\'')
-            strbuf_add_str(out, "'\\''");
-        else
-            strbuf_add_char(out, text.data[i] < ' ' || text.data[i] == 0x7f ? '?' : (char)text.data[i]);
-    }
 }
 
 // ".REASON-TIME.cutoff", which the files of one truncation have in common; empty for any other item.
@@ -113,11 +104,9 @@ static json_t *offer_json(const struct lossy *p, const struct replay_source *s)
     json_int_t bytes = 0;
     const aside_item *item = at->first;
     do {
-        strbuf_add_str(&command, " '");
-        add_quoted(&command, at->dir->path);
-        strbuf_add_char(&command, '/');
-        add_quoted(&command, item->name);
-        strbuf_add_str(&command, s->reason == ASIDE_STRAY ? "'/*.log" : "'");
+        const char *path = arena_printf(&p->a->arena, SLICE_FMT "/" SLICE_FMT, SLICE_ARG(at->dir->path),
+                                        SLICE_ARG(item->name));
+        strbuf_printf(&command, " %s%s", SHELL_WORD(path), s->reason == ASIDE_STRAY ? "/*.log" : "");
         bytes += item->bytes;
     } while ((item = next_file(at->dir, at->first, item)) != NULL);
     json_t *row = json_pack("{s:i, s:o, s:o, s:o, s:I, s:o}", "broker", at->broker, "directory",

@@ -10,6 +10,7 @@ groups = [
   'pmap',
   'properties',
   'rope',
+  'shell_word',
   'small',
   'uuid',
 ]
