@@ -77,12 +77,13 @@ static int list_addresses(const struct kclient *c, struct address *list, size_t 
     return *count > 0 ? 0 : err_set(err, ERR_INVALID, "the list of servers is empty");
 }
 
-static int dial_within(const struct kclient *c, const char *host, uint16_t port, int ms,
+// `id`: the broker that must answer; -1 any node.
+static int dial_within(const struct kclient *c, const char *host, uint16_t port, node_id id, int ms,
                        struct kclient_conn **out, struct errmsg *err)
 {
     struct kclient_options brief = c->opts;
     brief.timeout_ms = ms;
-    int rc = kclient_dial(out, host, port, &brief, err);
+    int rc = kclient_dial_broker(out, host, port, slice_str(id < 0 ? NULL : c->cluster_id), id, &brief, err);
     if (rc == 0)
         (*out)->opts = c->opts;
     return rc;
@@ -98,7 +99,7 @@ static int dial_any(struct kclient *c, struct address *list, size_t count, struc
         for (struct address *a = list; a < list + count; a++) {
             if (a->failed)
                 continue;
-            if ((rc = dial_within(c, a->host, a->port, ms, &c->first, err)) == 0 || rc == ERR_LOGIN)
+            if ((rc = dial_within(c, a->host, a->port, -1, ms, &c->first, err)) == 0 || rc == ERR_LOGIN)
                 return rc;
             a->failed = rc != ERR_TIMEOUT;
         }
@@ -150,6 +151,7 @@ void kclient_close(struct kclient *c)
     forget_brokers(c);
     kclient_hangup(c->first);
     mem_free(c->bootstrap);
+    mem_free(c->cluster_id);
     mem_free(c);
 }
 
@@ -204,6 +206,8 @@ static void take_brokers(struct kclient *c, const struct kp_metadata_response *r
     c->brokers = fresh;
     c->brokers_count = count;
     c->controller = r->controller_id;
+    mem_free(c->cluster_id);
+    c->cluster_id = r->cluster_id.len > 0 ? slice_dup_str(r->cluster_id) : NULL;
 }
 
 int kclient_refresh(struct kclient *c, struct errmsg *err)
@@ -239,7 +243,7 @@ int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struc
     if (!b->conn && c->dial_ms && b->silent)
         return err_set(err, ERR_TIMEOUT, "broker %d does not answer", id);
     int dial_ms = c->dial_ms ? c->dial_ms : c->opts.timeout_ms;
-    if (!b->conn && (rc = dial_within(c, b->host, b->port, dial_ms, &b->conn, err))) {
+    if (!b->conn && (rc = dial_within(c, b->host, b->port, id, dial_ms, &b->conn, err))) {
         b->silent = rc == ERR_TIMEOUT;
         err_prefix(err, "broker %d advertises %s:%u", id, b->host, b->port);
         return rc;

@@ -359,17 +359,19 @@ static void learn_versions(struct kclient_conn *c, const struct kp_api_versions_
 
 // A server that lacks our version answers at version 0; the question is then asked again at the highest that
 // it has.
-static int ask_versions(struct kclient_conn *c, struct errmsg *err)
+static int ask_versions(struct kclient_conn *c, struct slice cluster_id, node_id id, struct errmsg *err)
 {
     struct kp_api_versions_request q;
     struct kp_api_versions_response r;
     struct arena arena;
-    int version = 4, rc; // version 5 asks for the identity of the server, which we do not know
+    int version = slice_is_null(cluster_id) ? 4 : 5, rc; // version 5 names the node that is meant
     arena_init(&arena);
     kp_api_versions_request_init(&q);
     q.client_software_name = SLICE_LIT("kraft-tools");
     q.client_software_version = SLICE_LIT(KRAFT_VERSION);
     do {
+        q.cluster_id = version < 5 ? SLICE_NULL : cluster_id;
+        q.node_id = version < 5 ? -1 : id;
         if ((rc = kclient_send(c, KP_API_API_VERSIONS, version, &q, err)))
             break;
         // The answer to an unknown version is version 0: no tagged fields, no throttle time. Its error code
@@ -390,7 +392,10 @@ static int ask_versions(struct kclient_conn *c, struct errmsg *err)
         if (r.error_code == KE_NONE)
             break;
         int next = kclient_version(c, KP_API_API_VERSIONS, version - 1);
-        if (r.error_code != KE_UNSUPPORTED_VERSION || next < 0)
+        if (r.error_code == KE_REBOOTSTRAP_REQUIRED)
+            rc = err_set(err, ERR_STATE,
+                         "another node answers there; check advertised.listeners and the published ports");
+        else if (r.error_code != KE_UNSUPPORTED_VERSION || next < 0)
             rc = err_set(err, ERR_UNSUPPORTED, "%s:%u: ApiVersions: %s", c->host, c->port,
                          kafka_error_name(r.error_code));
         version = next;
@@ -402,6 +407,12 @@ static int ask_versions(struct kclient_conn *c, struct errmsg *err)
 int kclient_dial(struct kclient_conn **out, const char *host, uint16_t port,
                  const struct kclient_options *opts, struct errmsg *err)
 {
+    return kclient_dial_broker(out, host, port, SLICE_NULL, -1, opts, err);
+}
+
+int kclient_dial_broker(struct kclient_conn **out, const char *host, uint16_t port, struct slice cluster_id,
+                        node_id id, const struct kclient_options *opts, struct errmsg *err)
+{
     struct kclient_conn *c = mem_zalloc(sizeof(*c));
     c->opts = *opts;
     c->fd = -1;
@@ -411,7 +422,7 @@ int kclient_dial(struct kclient_conn **out, const char *host, uint16_t port,
     if (rc == 0 && opts->security && opts->security->tls)
         rc = start_tls(c, err);
     if (rc == 0)
-        rc = ask_versions(c, err);
+        rc = ask_versions(c, cluster_id, id, err);
     if (rc == 0)
         rc = kclient_login(c, err);
     if (rc) {

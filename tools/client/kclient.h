@@ -75,6 +75,10 @@ struct kclient_conn {
 // ApiVersions).
 int kclient_dial(struct kclient_conn **out, const char *host, uint16_t port,
                  const struct kclient_options *opts, struct errmsg *err);
+// The same for the address of a broker. ERR_STATE: another node answers there. A server before KIP-1242 does
+// not tell, and none is asked if `cluster_id` is null.
+int kclient_dial_broker(struct kclient_conn **out, const char *host, uint16_t port, struct slice cluster_id,
+                        node_id id, const struct kclient_options *opts, struct errmsg *err);
 void kclient_hangup(struct kclient_conn *c); // NULL allowed
 
 // Highest version of an API, at most `limit` (-1: no limit), that both sides have. -1: none.
@@ -126,6 +130,7 @@ struct kclient {
     struct kclient_broker *brokers; // as of the last refresh
     size_t brokers_count;           // of them
     node_id controller;             // as of the last refresh; -1: none
+    char *cluster_id;               // as of the last refresh; may be NULL
     // If not 0, kclient_node gives up on a broker that does not answer a new connection within this time, and
     // does not try it again before the next refresh. For requests whose answer is optional.
     int dial_ms;

@@ -28,7 +28,8 @@ static const char *connect_broker(struct admin *a, const struct kp_metadata_resp
         if (m->brokers[i].node_id != b->id)
             continue;
         const char *host = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->brokers[i].host));
-        if (kclient_dial(&b->conn, host, (uint16_t)m->brokers[i].port, &a->client->opts, &a->err) != 0)
+        if (kclient_dial_broker(&b->conn, host, (uint16_t)m->brokers[i].port, m->cluster_id, b->id,
+                                &a->client->opts, &a->err) != 0)
             return arena_printf(&a->arena, "%s", a->err.text);
         return kclient_version(b->conn, KP_API_VERIFY_REPLICAS, 0) == 0
                    ? NULL

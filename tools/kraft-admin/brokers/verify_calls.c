@@ -190,8 +190,8 @@ const char *verify_known_damage(struct admin *a, broker_id id, struct uuid topic
     int err = ERR_NOTFOUND;
     for (size_t i = 0; i < a->client->brokers_count && err != 0; i++)
         if (a->client->brokers[i].id == id)
-            err = kclient_dial(&conn, a->client->brokers[i].host, a->client->brokers[i].port, &options,
-                               &a->err);
+            err = kclient_dial_broker(&conn, a->client->brokers[i].host, a->client->brokers[i].port,
+                                      slice_str(a->client->cluster_id), id, &options, &a->err);
     if (err == 0)
         err = kclient_call(conn, KP_API_VERIFY_REPLICAS, 0, &q, &r, &a->arena, &a->err);
     kclient_hangup(conn);
