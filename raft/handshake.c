@@ -50,6 +50,8 @@ static int refuse(struct link *l, enum refuse_reason reason, const char *words)
     node_conn_peer(l->conn, host, sizeof host, &port);
     log_warn(l->q->log, "raft", "quorum connection refused", "peer=%s:%u reason=\"%s\"", host, (unsigned)port,
              words);
+    if (l->outgoing && l->peer)
+        voter_search_note(l->peer, words);
     handshake_send_refusal(l, reason, words);
     return 0;
 }
@@ -72,7 +74,8 @@ static void refuse_other_address(struct link *l, raft_id expected)
                       "run kraft-admin quorum replace --node %d",
                       (int)id, (int)id);
     else
-        (void)err_set(&why, ERR_INVALID, "the controller at this address is not the one in the voter set");
+        (void)err_set(&why, ERR_INVALID,
+                      "the controller at this address is node %d, not the one in the voter set", (int)id);
     handshake_send_refusal(l, REFUSE_IDENTITY, why.text);
 }
 
@@ -108,9 +111,12 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
     struct wire_hello own = own_hello(q);
     if (h->protocol != WIRE_PROTOCOL)
         return refuse(l, REFUSE_PROTOCOL, "unsupported version of the quorum protocol"), false;
-    if (strcmp(h->cluster_id, q->cluster_id) != 0)
-        return refuse(l, REFUSE_CLUSTER, "cluster id mismatch: this node belongs to a different cluster"),
-               false;
+    if (strcmp(h->cluster_id, q->cluster_id) != 0) {
+        (void)err_set(&msg, ERR_INVALID,
+                      "cluster id mismatch: node %d is formatted for cluster %s, and node %d for %s",
+                      (int)h->node, h->cluster_id, (int)own.node, own.cluster_id);
+        return refuse(l, REFUSE_CLUSTER, msg.text), false;
+    }
     if (h->generation < q->generation && !descends_from(h, q->generation))
         return refuse(l, REFUSE_GENERATION,
                       "the quorum was recovered since the connecting node was a member"),
@@ -172,6 +178,8 @@ int handshake_refused(struct link *l, struct slice body)
                   "run kraft-format rejoin --config FILE (recovery.md)",
                   q->dir);
     l->refused = true;
+    if (l->outgoing && l->peer)
+        voter_search_note(l->peer, r.words);
     bool wrong_guess = l->outgoing && l->peer && l->peer->guess != 0 && r.reason == REFUSE_IDENTITY;
     if (!wrong_guess)
         log_warn(q->log, "raft", "a quorum member refused the connection", "node=%d reason=\"%s\"",

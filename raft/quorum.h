@@ -14,6 +14,7 @@
 #include "core/base/node.h"
 #include "core/base/rope.h"
 #include "core/base/slice.h"
+#include "core/base/strbuf.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 
@@ -147,6 +148,8 @@ node_id quorum_leader(const struct quorum *q);         // -1 none known
 bool quorum_is_caught_up(const struct quorum *q);
 enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member
 enum quorum_link quorum_link_to(struct quorum *q, node_id node);
+// The last refusals of the voters that answer this node, but do not talk to it. Returns how many there are.
+uint32_t quorum_list_refusals(struct quorum *q, struct strbuf *out);
 bool quorum_may_be_clone(const struct quorum *q);     // it has yet to see who runs at its recorded address
 bool quorum_has_kafka_voter(const struct quorum *q);  // one of the voters was last seen running Apache Kafka
 int16_t quorum_kraft_version(const struct quorum *q); // as committed: 0 static, 1 dynamic

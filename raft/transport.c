@@ -302,6 +302,9 @@ static void link_closed(struct node_conn *c, int reason)
             if (p->member && !q->transport.closed)
                 dial(p);
         } else if (p->member && !q->transport.closed) {
+            if (unanswered)
+                voter_search_note(p, "it closes the connection: this is no controller listener, or one with "
+                                     "other security settings");
             p->refused = p->refused || (refused && p->guess == 0);
             p->gone_suspected = p->gone_suspected && !refused;
             p->kafka.suspected = p->kafka.suspected || unanswered;
@@ -338,6 +341,7 @@ void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id
     l->ready = true;
     l->own_id = h->id;
     node_timer_stop(l->q->opts.loop, &l->hello);
+    p->refusal[0] = '\0';
     p->node_id = h->node;
     p->directory = h->directory;
     if (l->outgoing) {
@@ -406,6 +410,7 @@ static void dial_done(struct node_conn *c, int err, void *data)
         return;
     }
     if (err) {
+        voter_search_note(p, err == ERR_LOGIN ? "the login fails" : NULL);
         if (err == ERR_REFUSED && p->gone_suspected)
             quorum__leader_process_gone(q, p->id);
 

@@ -43,6 +43,7 @@ struct peer {
     uint32_t guess;                  // it is dialled at transport.addresses[guess - 1]; 0: at `endpoint`
     uint8_t rounds;                  // through all of those; picks among the addresses of one name
     bool refused;                    // at `endpoint`, in this round of dials: no hurry with the next one
+    char refusal[ERRMSG_BYTES];      // why the last dial at `endpoint` was answered but failed; may be empty
     bool member;                     // a link is kept to it; transport_update decides
     bool dialing;                    // a dial is out
     struct link *out, *in;           // links that shook hands, or are about to (out)
@@ -113,7 +114,9 @@ int handshake_refused(struct link *l, struct slice body);
 
 // ---- voter_search.c: voters that are not at the address that the configuration has ----
 const struct quorum_endpoint *voter_search_address(const struct peer *p); // where it is dialled
-bool voter_search_next(struct peer *p);     // moves on to another address; false: back to the first one
+bool voter_search_next(struct peer *p); // moves on to another address; false: back to the first one
+// Keeps why a dial has failed, unless it went to a guessed address. NULL: it worked, or nobody answered.
+void voter_search_note(struct peer *p, const char *refusal);
 void voter_search_report(struct quorum *q); // at every tick: warns while no majority can be reached
 
 // ---- voter_memory.c: which directory id each node id first shook hands with (static quorums) ----

@@ -4,6 +4,8 @@
 // A voter's new address enters the log only through a leader, so a quorum whose voters all moved would never
 // learn them. A member that cannot be reached at its recorded address is therefore dialled at the configured
 // addresses in turn. The handshake names whom the caller wants, so every other controller refuses it.
+#include <stdio.h>
+
 #include "raft/advice.h"
 #include "raft/quorum_impl.h"
 
@@ -39,6 +41,27 @@ bool voter_search_next(struct peer *p)
     p->guess = 0;
     p->rounds++;
     return false;
+}
+
+void voter_search_note(struct peer *p, const char *refusal)
+{
+    if (p->guess == 0)
+        (void)snprintf(p->refusal, sizeof p->refusal, "%s", refusal ? refusal : "");
+}
+
+uint32_t quorum_list_refusals(struct quorum *q, struct strbuf *out)
+{
+    const struct voter_set *set = quorum__voters(q);
+    uint32_t count = 0;
+    for (uint32_t i = 0; set && i < set->count; i++) {
+        const struct quorum_server *s = &set->servers[i];
+        const struct peer *p = transport_peer(q, s->id);
+        if (s->role == RAFT_VOTER && p && !transport_connected(p) && !p->kafka.confirmed &&
+            p->refusal[0] != '\0')
+            strbuf_printf(out, "%s%d@%s:%u: %s", count++ ? "; " : "", (int)s->voter.id, p->endpoint.host,
+                          (unsigned)p->endpoint.port, p->refusal);
+    }
+    return count;
 }
 
 // Returns how many voters have no connection, and lists them in `names` unless that is NULL.
@@ -80,6 +103,14 @@ void voter_search_report(struct quorum *q)
     }
     struct strbuf names;
     strbuf_init(&names);
+    if (quorum_list_refusals(q, &names) > 0) {
+        log_warn(q->log, "raft", "no quorum: other voters run, but refuse this one",
+                 "voters=%u advice=\"%s\" refusals=\"%s\"", voters,
+                 "remove the cause that they name; kraft-admin quorum describe shows all voters",
+                 strbuf_text(&names));
+        strbuf_fini(&names);
+        return;
+    }
     (void)list_unreachable(q, set, &names);
     log_warn(q->log, "raft", "no quorum: a majority of the voters cannot be reached",
              "voters=%u unreachable=%s advice=\"start them, or list their new addresses in %s; %s\"", voters,

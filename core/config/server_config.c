@@ -590,6 +590,28 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
     }
 }
 
+// The other voters may still be a majority, so this does not stop the node.
+static void warn_of_shared_voter_address(const struct server_config *c, const struct config_warn *w)
+{
+    for (uint32_t i = 0; i < c->voters_count; i++) {
+        for (uint32_t k = 0; k < i; k++) {
+            const struct config_voter *a = &c->voters[k], *b = &c->voters[i];
+            if (a->port != b->port || !slice_equal(a->host, b->host)) {
+                continue;
+            }
+            struct strbuf text = {0};
+            strbuf_printf(
+                &text,
+                "controller.quorum.voters has the address " SLICE_FMT
+                ":%u for both %d and %d, so only one of them can be reached: give each voter its own",
+                SLICE_ARG(a->host), a->port, a->id, b->id);
+            warn(w, &text);
+            strbuf_fini(&text);
+            return;
+        }
+    }
+}
+
 static bool is_for_other_role(const struct server_config *c, struct slice name)
 {
     const struct config_key *key = config_find(CONFIG_KIND_BROKER, name);
@@ -648,6 +670,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     }
     warn_of_weak_settings(c, w);
     warn_of_other_role(c, w);
+    warn_of_shared_voter_address(c, w);
     *out = c;
     return 0;
 }

@@ -2,6 +2,7 @@
 // One connection to each voter: ApiVersions shows that it runs, and DescribeVoters who it is.
 #include "core/server/controller_client/voter_survey.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/base/arena.h"
@@ -88,10 +89,13 @@ static void take_answer(struct probe *p, const struct kp_describe_voters_respons
     const struct kp_describe_voters_response_voter *self = answer->voters;
     if (self->node_id != state->id) {
         state->error = "another controller listens there";
+        (void)snprintf(state->refusal, sizeof state->refusal, "controller %d listens at its address",
+                       self->node_id);
     } else if (!uuid_is_zero(state->directory_id) && !uuid_equal(self->directory_id, state->directory_id)) {
         state->error = "it runs on a new directory, which has no vote";
     } else {
         state->log_end_offset = self->log_end_offset;
+        (void)snprintf(state->refusal, sizeof state->refusal, SLICE_FMT, SLICE_ARG(self->refusal));
         if (answer->leader_epoch > report->epoch) {
             report->epoch = answer->leader_epoch;
             report->leader = -1;
@@ -117,6 +121,8 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     struct probe *p = LIST_ENTRY(l, struct probe, line);
     if (!was_ready)
         p->state->error = err_text(err);
+    if (err == ERR_LOGIN)
+        (void)snprintf(p->state->refusal, sizeof p->state->refusal, "it refuses the login of this node");
     end_probe(p);
 }
 

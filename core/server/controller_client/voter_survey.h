@@ -5,17 +5,20 @@
 
 #include "core/server/controller_client/voter_directory.h"
 
+#include "core/base/err.h"
+
 #define VOTER_SURVEY_MS 2000 // a voter that has not answered by then is reported as silent
 #define VOTER_SURVEYS_MAX 16 // at once for clients: each opens a connection to every voter
 
 struct voter_state {
-    node_id id;                // node.id
-    struct uuid directory_id;  // zero in a static quorum
-    const char *host;          // where it was dialled
-    uint16_t port;             // the same
-    bool answers;              // it runs, on the directory that has the vote
-    const char *error;         // why not; NULL if it answers
-    log_offset log_end_offset; // -1 if it did not say, as Apache Kafka and older releases do not
+    node_id id;                 // node.id
+    struct uuid directory_id;   // zero in a static quorum
+    const char *host;           // where it was dialled
+    uint16_t port;              // the same
+    bool answers;               // it runs, on the directory that has the vote
+    const char *error;          // why not; NULL if it answers
+    char refusal[ERRMSG_BYTES]; // see describe_voters.schema; may be empty
+    log_offset log_end_offset;  // -1 if it did not say, as Apache Kafka and older releases do not
 };
 
 struct voter_report {

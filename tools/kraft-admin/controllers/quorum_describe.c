@@ -25,7 +25,7 @@ struct row {
     const char *address;          // NULL unknown
     int64_t lag;                  // -1 unknown
     int64_t silence_ms;           // -1 unknown
-    bool online;                  // it answers
+    const char *state;            // online, down or refused
 };
 
 static json_t *row_json(struct admin *a, const struct row *row)
@@ -41,8 +41,7 @@ static json_t *row_json(struct admin *a, const struct row *row)
                      (json_int_t)r->last_fetch_timestamp, "last_caught_up_timestamp",
                      (json_int_t)r->last_caught_up_timestamp, "directory",
                      uuid_is_zero(r->replica_directory_id) ? NULL : directory, "address",
-                     admin_text(slice_str(row->address)), "state", row->online ? "online" : "down",
-                     "last_contact", contact);
+                     admin_text(slice_str(row->address)), "state", row->state, "last_contact", contact);
 }
 
 static int print(struct admin *a, node_id leader, leader_epoch epoch, log_offset high_watermark, json_t *rows)
@@ -80,7 +79,7 @@ static json_t *replica_json(struct admin *a, const struct kp_describe_quorum_res
                                      .address = listener ? listener : address_of(a, r, replica->replica_id),
                                      .lag = has_lag ? leader->log_end_offset - replica->log_end_offset : -1,
                                      .silence_ms = quorum_silence_ms(s, replica),
-                                     .online = quorum_is_online(s, replica)});
+                                     .state = quorum_is_online(s, replica) ? "online" : "down"});
 }
 
 static void print_without_leader(struct admin *a, const struct kp_describe_voters_response *r)
@@ -94,13 +93,14 @@ static void print_without_leader(struct admin *a, const struct kp_describe_voter
                                        .last_fetch_timestamp = -1,
                                        .last_caught_up_timestamp = -1};
         bool online = slice_is_null(v->error);
+        const char *state = online ? "online" : "down";
         const struct row row = {.replica = &replica,
                                 .role = "voter",
                                 .address =
                                     arena_printf(&a->arena, SLICE_FMT ":%u", SLICE_ARG(v->host), v->port),
                                 .lag = -1,
                                 .silence_ms = online ? 0 : -1,
-                                .online = online};
+                                .state = no_quorum_is_refused(r, v) ? "refused" : state};
         json_array_append_new(rows, row_json(a, &row));
     }
     (void)print(a, -1, r->leader_epoch, -1, rows);

@@ -33,6 +33,21 @@ static bool has_never_formed(const struct kp_describe_voters_response *r)
     return count_answering(r) > 0;
 }
 
+// A voter with a mistake in its set-up, which explains the missing leader better than silent voters do; or
+// NULL.
+static const voter *find_refused(const struct kp_describe_voters_response *r)
+{
+    for (const voter *v = r->voters; v < r->voters + r->voters_count; v++)
+        if (!slice_is_null(v->refusal) && (!slice_is_null(v->error) || !lacks_majority(r)))
+            return v;
+    return NULL;
+}
+
+bool no_quorum_is_refused(const struct kp_describe_voters_response *r, const voter *v)
+{
+    return !slice_is_null(v->refusal) && find_refused(r) != NULL;
+}
+
 static void explain(const struct kp_describe_voters_response *r, struct errmsg *out)
 {
     struct strbuf missing;
@@ -41,7 +56,13 @@ static void explain(const struct kp_describe_voters_response *r, struct errmsg *
         if (!slice_is_null(v->error))
             strbuf_printf(&missing, "%s%d (" SLICE_FMT ":%u: " SLICE_FMT ")", missing.len ? ", " : "",
                           v->node_id, SLICE_ARG(v->host), v->port, SLICE_ARG(v->error));
-    if (lacks_majority(r) && has_never_formed(r))
+    const voter *refused = find_refused(r);
+    if (refused)
+        (void)err_set(out, ERR_TIMEOUT,
+                      "no active controller: check the cluster id, the voters and the security settings of "
+                      "each node. Voter %d at " SLICE_FMT ":%u: " SLICE_FMT,
+                      refused->node_id, SLICE_ARG(refused->host), refused->port, SLICE_ARG(refused->refusal));
+    else if (lacks_majority(r) && has_never_formed(r))
         (void)err_set(
             out, ERR_TIMEOUT,
             "no active controller: %d of %d voters answer, and none of them has had a leader yet. "

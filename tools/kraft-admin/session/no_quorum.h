@@ -15,6 +15,9 @@ int no_quorum_call(struct admin *a, struct kclient_conn *conn, int api_key, cons
                    void *response);
 // Asks the server for the voters. True if none is active: a->no_quorum and a->err are set then.
 bool no_quorum_find(struct admin *a, const struct kclient_conn *conn);
+// Whether this voter of the survey is kept out of the quorum by a mistake in the set-up.
+bool no_quorum_is_refused(const struct kp_describe_voters_response *r,
+                          const struct kp_describe_voters_response_voter *v);
 bool no_quorum_is_lost(const struct admin *a); // the last request has failed for want of a majority
 // For a loop that has retried since `since_ms`: true if no majority of the voters runs, so that no leader can
 // change, and the command is not patient. It then prints a->err, and replaces it with that reason.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeVoters (Kraft only): which voters answer, as this node finds by connecting to them.
+#include <stdio.h>
+
 #include "core/protocol/gen/describe_voters_request.h"
 #include "core/protocol/gen/describe_voters_response.h"
 #include "core/server/active/other_quorums.h"
@@ -15,6 +17,15 @@ static void refuse(struct request *rq, enum kafka_error error, const char *text)
     REQUEST_REPLY(rq, describe_voters_response, &out);
 }
 
+// A refusal quotes a peer, and may be cut within a character.
+static struct slice printable(struct arena *arena, const char *refusal)
+{
+    char *text = arena_printf(arena, "%s", refusal);
+    for (unsigned char *c = (unsigned char *)text; *c; c++)
+        *c = *c < ' ' || *c >= 0x7f ? '?' : *c;
+    return slice_str(*text ? text : NULL);
+}
+
 static void reply(struct request *rq, const struct voter_report *report, struct slice standing)
 {
     struct kp_describe_voters_response out = {
@@ -27,6 +38,7 @@ static void reply(struct request *rq, const struct voter_report *report, struct 
             .host = arena_dup_slice(&rq->arena, slice_str(v->host)),
             .port = v->port,
             .error = slice_str(v->error),
+            .refusal = printable(&rq->arena, v->refusal),
             .log_end_offset = v->log_end_offset};
     rq->cancel = NULL;
     REQUEST_REPLY(rq, describe_voters_response, &out);
@@ -45,11 +57,15 @@ static void describe_self(struct request *rq, struct slice standing)
         other_quorums_note(cn, standing, rq->ctx->client_host);
         standing = other_quorums_own_standing(cn, &rq->arena);
     }
-    const struct quorum *q = controller_node_quorum(cn);
+    struct quorum *q = controller_node_quorum(cn);
     struct voter_state self = {.id = rq->listener->node_id,
                                .directory_id = controller_node_directory_id(cn),
                                .host = "",
                                .log_end_offset = quorum_log_end(q)};
+    struct strbuf refusals = {0};
+    if (quorum_list_refusals(q, &refusals) > 0)
+        (void)snprintf(self.refusal, sizeof self.refusal, "it is refused by %s", strbuf_text(&refusals));
+    strbuf_fini(&refusals);
     reply(rq,
           &(struct voter_report){.leader = quorum_is_active(q) ? self.id : -1,
                                  .epoch = quorum_term(q),
