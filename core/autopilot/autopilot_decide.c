@@ -98,10 +98,10 @@ static void report_hold(struct model *m)
     if (d->goal && autopilot_mode(d->image) >= AUTOPILOT_HEAL)
         autopilot__wait(
             m, hold->reason, true,
-            "%s are away, so nothing moves. If they are lost for good, run 'kraft-admin autopilot confirm'",
+            "%s are down, so nothing moves. If they are lost for good, run 'kraft-admin autopilot confirm'",
             absent);
     else
-        autopilot__wait(m, hold->reason, false, "%s are away, so nothing moves until they return", absent);
+        autopilot__wait(m, hold->reason, false, "%s are down, so nothing moves until they return", absent);
     d->goal = AUTOPILOT_NO_GOAL;
     d->moves.count = d->transfers_count = 0;
 }
@@ -147,6 +147,33 @@ static bool is_allowed(struct model *m)
     return false;
 }
 
+// Names the optional goals that could find work in this cluster and mode.
+static void report_unsettled(struct model *m, const char *until)
+{
+    bool has_racks = false, has_loans = false;
+    for (int32_t i = 0; i < m->brokers_count; i++)
+        has_racks |= m->brokers[i].summary->rack.len > 0;
+    for (int32_t i = 0; i < m->partitions_count; i++)
+        has_loans |= m->partitions[i].home.replicas.count > 0;
+    const char *goals[3];
+    int count = 0;
+    if (has_loans)
+        goals[count++] = "replicas to give back";
+    if (has_racks)
+        goals[count++] = "racks";
+    if (autopilot_mode(m->d->image) != AUTOPILOT_HEAL)
+        goals[count++] = "balance";
+    const char *text = "";
+    for (int i = 0; i < count; i++)
+        text = arena_printf(m->context.arena, "%s%s%s", text,
+                            i == 0          ? ""
+                            : i + 1 < count ? ", "
+                                            : " and ",
+                            goals[i]);
+    if (count > 0)
+        autopilot__wait(m, "unsettled", false, "it looks at %s once %s", text, until);
+}
+
 static void decide(struct model *m)
 {
     struct autopilot_decision *d = m->d;
@@ -168,8 +195,7 @@ static void decide(struct model *m)
     if (d->early || held)
         return;
     if (!d->goal && !running && unsettled && m->brokers_count > 1)
-        autopilot__wait(m, "unsettled", false, "giving back, racks and balance are looked at once %s",
-                        unsettled);
+        report_unsettled(m, unsettled);
     d->acts = d->goal && is_allowed(m);
     bool has_ended = !running && ((!d->goal && !unsettled) || d->watch.unfinished == AUTOPILOT_RELIEVE);
     if (d->acts || has_ended)

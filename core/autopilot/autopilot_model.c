@@ -73,7 +73,7 @@ static void find_closure(const struct model *m, struct model_broker *b)
                                  "was emptied by an operator; 'kraft-admin brokers undrain %d' releases it",
                                  b->watch->id);
     } else if (!image_broker_active(b->info)) {
-        b->closed = b->watch->up ? "is stopping" : "is away";
+        b->closed = b->watch->up ? "is stopping" : "is down";
         b->closed_briefly = true;
     } else if (!b->fresh) {
         int64_t silent =

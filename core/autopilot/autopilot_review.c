@@ -192,7 +192,7 @@ static const char *why_withdraw(const struct review *r, const struct model_parti
     if (optional && (r->healing_due || p->has_lost))
         return "lost replicas come first";
     if (!running && (m->hold.reason || (r->unsettled && optional)))
-        return "brokers are away or out of sync";
+        return "brokers are down or out of sync";
     if (!running && p->asked_runs)
         return "an operator is moving its partition";
     if (p->state->leader == LEADER_NONE &&

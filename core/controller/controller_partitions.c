@@ -65,9 +65,9 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
     for (int32_t i = 0; no.code == KE_NONE && i < more; i++)
         if (!controller__add_partition(c, records, topic_id(t), now + i,
                                        placed.brokers + (size_t)i * (size_t)factor, factor))
-            no = controller__refuse(
-                c, KE_INVALID_REPLICA_ASSIGNMENT,
-                "All replicas of partition %d are on brokers that are fenced or stopping.", now + i);
+            no = controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
+                                    "All replicas of partition %d are on brokers that are down or stopping.",
+                                    now + i);
     if (no.code == KE_NONE)
         no = controller__charge_mutation(c, in->name, more);
     if (no.code != KE_NONE)

@@ -255,7 +255,7 @@ struct refusal controller__place(struct controller *c, const struct image_topic 
                                   factor, racks.brokers);
     if (racks.unfenced == 0)
         return controller__refuse(c, KE_INVALID_REPLICATION_FACTOR,
-                                  "All registered brokers are fenced: none could lead the partitions.");
+                                  "All registered brokers are down: none could lead the partitions.");
     randomise(c, &racks);
     if (topic)
         continue_striping(c, &racks, topic);

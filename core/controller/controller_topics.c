@@ -216,7 +216,7 @@ static struct refusal topic_records(struct controller *c, const creatable_topic 
                                        placed->brokers + (size_t)i * (size_t)placed->factor, placed->factor))
             return controller__refuse(
                 c, KE_INVALID_REPLICA_ASSIGNMENT,
-                "All replicas of partition %d are on brokers that are fenced or stopping.", i);
+                "All replicas of partition %d are on brokers that are down or stopping.", i);
     return NO_REFUSAL;
 }
 

@@ -23,7 +23,7 @@ function loadRows(brokers) {
     const measure = (key, format, className) => loadBar(broker[key], ...scales[key], format(broker[key]), broker.up ? className : 'idle');
     const disk = broker.disk_percent;
     return el('tr', {}, el('td', {}, String(broker.broker), ...broker.rack === null ? [] : [span('soft aside', text(broker.rack))]),
-      el('td', {}, broker.up ? span('state good', 'up') : span('state critical', `away ${duration(broker.away_ms)}`)),
+      el('td', {}, broker.up ? span('state good', 'up') : span('state critical', `down ${duration(broker.away_ms)}`)),
       measure('replicas', count, 'busy'), measure('leaders', count, 'records_in'), measure('bytes', bytes, 'busy'), measure('traffic', rate, 'bytes_in'),
       loadBar(disk ?? 0, 100, 0, disk === null ? '?' : `${disk}%`, !broker.up ? 'idle' : disk >= 90 ? 'critical' : disk >= 75 ? 'warning' : 'good'));
   });

@@ -163,7 +163,7 @@ static const char *why_keep(const struct applying *a, const struct delta_partiti
         broker_list_missing(PARTITION_LIST(d->after, replicas), PARTITION_LIST(d->before, replicas)) > 0;
     bool at_risk = d->after->isr_count < d->after->replicas_count - d->after->adding_count ||
                    d->after->unclean_epoch > d->before->epoch;
-    return away || (unseen && at_risk) ? "log was replaced while this broker was away, kept aside as stray"
+    return away || (unseen && at_risk) ? "log was replaced while this broker was down, kept aside as stray"
                                        : NULL;
 }
 

@@ -45,7 +45,7 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
     plog_path(p->log, dir, sizeof dir);
     log_error(a->partition->env->log, "repair",
               a->awaits_source
-                  ? "cannot repair the log, retrying; a replica that is away or behind may have "
+                  ? "cannot repair the log, retrying; a replica that is down or behind may have "
                     "a good copy, so start it and delete nothing"
                   : "cannot repair the log, retrying; the damaged offsets stay unreadable until "
                     "a replica has a good copy, or 'kraft-admin partitions give-up' makes a gap of them",

@@ -45,7 +45,7 @@ def test_the_controller_tells_a_crash_from_a_shutdown(cluster):
     brokers[13].kill()
     brokers.wait_isr('t', [11])
     assert reasons(brokers) == [(None, None), ('shutdown', 'shutdown'), ('fenced', 'process_gone')]
-    assert 'left the ISR: fenced\n  broker fenced: process_gone' in kraft.admin(brokers[11].address, *EXPLAIN).stdout
+    assert 'left the ISR: fenced\n  broker down: process_gone' in kraft.admin(brokers[11].address, *EXPLAIN).stdout
     for broker, removal, fencing in ((12, 'shutdown', 'shutdown'), (13, 'fenced', 'process_gone')):
         wait_metric(controller, 'isr_removals_total', 1, reason=removal)
         wait_metric(controller, 'fencings_total', 1, reason=fencing)

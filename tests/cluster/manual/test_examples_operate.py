@@ -178,7 +178,7 @@ def test_a_dead_broker(site):
         page.until('autopilot')
         site.admin('configs alter --all-brokers --set kraft.autopilot.dead.after.ms=1000')
         until('healing', lambda: site.replicas_of(4) == 0)
-        page.until('autopilot', figures=[r'(?m)^4 .* away +0 +0 ', 'doing: nothing'])
+        page.until('autopilot', figures=[r'(?m)^4 .* down +0 +0 ', 'doing: nothing'])
         page.until('--unhealthy')
         # It then gives nothing back for six minutes.
         site.admin('configs alter --all-brokers --set kraft.autopilot.interval.ms=1000 --delete kraft.autopilot.dead.after.ms')

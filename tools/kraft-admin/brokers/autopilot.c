@@ -111,7 +111,7 @@ static void print_status(const status_response *r, json_t *status, bool all)
                              event = {.line = "  {time}  {message}"};
     static const struct view brokers = {.columns = {{"BROKER", "{broker}"},
                                                     {"RACK", "{rack|-}"},
-                                                    {"STATE", "{up?up:away}"},
+                                                    {"STATE", "{up?up:down}"},
                                                     {"REPLICAS", "{replicas}"},
                                                     {"LEADERS", "{leaders}"},
                                                     {"SIZE", "{bytes/size}"},
@@ -196,7 +196,7 @@ static int resume_moves(struct admin *a)
 static int confirm(struct admin *a)
 {
     return alter(a, (struct kp_alter_autopilot_request){.action = AUTOPILOT_CONFIRM},
-                 "the brokers that are away now do not hold the autopilot back");
+                 "the brokers that are down now do not hold the autopilot back");
 }
 
 static int change_pins(struct admin *a, enum autopilot_action action)
@@ -263,10 +263,10 @@ const struct admin_verb autopilot_verbs[] = {
       .example = "kraft-admin autopilot unpin orders"},
      unpin},
     {{.name = "autopilot confirm",
-      .purpose = "let the autopilot heal although many brokers are away",
+      .purpose = "let the autopilot heal although many brokers are down",
       .details =
-          "It holds still while a whole rack or over a third of the brokers is away. This confirms that "
-          "the brokers that are away now are lost.",
+          "It holds still while a whole rack or over a third of the brokers is down. This confirms that "
+          "the brokers that are down now are lost.",
       .example = "kraft-admin autopilot confirm"},
      confirm},
     {.run = NULL},

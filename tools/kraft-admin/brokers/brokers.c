@@ -42,13 +42,16 @@ static const char *hint_for(struct admin *a, const struct listing *l, const stru
     if (b->info.drained && b->replicas == 0)
         return arena_printf(
             &a->arena,
-            "Broker %d is drained. To remove it, stop it and run: kraft-admin brokers unregister --broker %d",
-            id, id);
+            "Broker %d is drained. To remove it, %srun: kraft-admin brokers unregister --broker %d", id,
+            b->info.fenced ? "" : "stop it and ", id);
     if (b->info.fenced && b->replicas > 0)
         return arena_printf(&a->arena, "Broker %d is down%s. If it will not return, %s", id, why_fenced(a, b),
                             move_advice_drain(a, &l->inv, id));
     if (b->info.fenced)
-        return arena_printf(&a->arena, "Broker %d is down%s. It has no replicas.", id, why_fenced(a, b));
+        return arena_printf(&a->arena,
+                            "Broker %d is down%s, and has no replicas. If it will not return, run: "
+                            "kraft-admin brokers unregister --broker %d",
+                            id, why_fenced(a, b), id);
     if (is_empty(b) && broker_list_has(l->fillable, id))
         return arena_printf(&a->arena, "Broker %d is empty. To fill it: " ADVICE_REBALANCE, id);
     return NULL;
@@ -82,13 +85,13 @@ static json_t *broker_json(struct admin *a, const struct listing *l, const struc
         if (addresses->brokers[i].broker_id == b->info.broker_id)
             address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
                                    addresses->brokers[i].port);
-    return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?, s:o}", "broker",
+    return json_pack("{s:i, s:o, s:s, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?, s:o}", "broker",
                      b->info.broker_id, "address", admin_text(slice_str(address)), "state",
-                     inventory_broker_state(b), "drained", b->info.drained, "rack", admin_text(b->info.rack),
-                     "replicas", b->replicas, "in_sync", b->in_sync, "leaders", b->leaders, "bytes",
-                     (json_int_t)b->bytes, "bytes_partial", b->bytes_partial, "free_bytes",
-                     (json_int_t)b->free_bytes, "hint", hint_for(a, l, b), "release",
-                     releases_json(l->releases, b->info.broker_id));
+                     inventory_broker_state(b), "status", inventory_broker_status(b), "drained",
+                     b->info.drained, "rack", admin_text(b->info.rack), "replicas", b->replicas, "in_sync",
+                     b->in_sync, "leaders", b->leaders, "bytes", (json_int_t)b->bytes, "bytes_partial",
+                     b->bytes_partial, "free_bytes", (json_int_t)b->free_bytes, "hint", hint_for(a, l, b),
+                     "release", releases_json(l->releases, b->info.broker_id));
 }
 
 static void print_hint(const struct admin *a, const json_t *broker)
@@ -103,7 +106,7 @@ static int list(struct admin *a)
     static const struct view view = {.empty = "no broker is registered",
                                      .columns = {{"BROKER", "{broker}"},
                                                  {"ADDRESS", "{address|-}"},
-                                                 {"STATE", "{state}"},
+                                                 {"STATE", "{status}"},
                                                  {"RACK", "{rack|-}"},
                                                  {"REPLICAS", "{replicas}"},
                                                  {"IN SYNC", "{in_sync}"},
@@ -126,8 +129,10 @@ static int list(struct admin *a)
         json_object_set_new(row, "last_known", json_boolean(l.last_known));
         struct kclient_conn *conn;
         if (l.last_known && !b->info.fenced &&
-            kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0)
+            kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0) {
             json_object_set_new(row, "state", json_string("unreachable"));
+            json_object_set_new(row, "status", json_string("unreachable"));
+        }
         json_array_append_new(rows, row);
     }
     if (l.last_known && !a->json)
@@ -177,7 +182,7 @@ static json_t *log_dirs_json(const struct inventory_broker *b)
 static int describe(struct admin *a)
 {
     static const struct view view = {
-        .line = "broker {broker}  {address|-}  {state}  rack {rack|-}  release {release|-}\n"
+        .line = "broker {broker}  {address|-}  {status}  rack {rack|-}  release {release|-}\n"
                 "{replicas} replica{replicas#}, "
                 "{in_sync} in sync, {leaders} leader{leaders#}, {bytes_partial?at least :}{bytes/size} used, "
                 "{free_bytes/size} free",

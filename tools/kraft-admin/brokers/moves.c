@@ -111,8 +111,10 @@ static int verify(struct admin *a, const struct move_goal *goal)
     for (int32_t i = 0; status == ADMIN_OK && !a->json && i < goal->drain.count; i++) {
         broker_id id = goal->drain.ids[i];
         printf("Broker %d holds no replicas.\n", id);
-        if (inventory_broker(&inv, id))
-            printf("To remove it, stop it and run: kraft-admin brokers unregister --broker %d\n", id);
+        const struct inventory_broker *b = inventory_broker(&inv, id);
+        if (b)
+            printf("To remove it, %srun: kraft-admin brokers unregister --broker %d\n",
+                   b->info.fenced ? "" : "stop it and ", id);
     }
     return status;
 }

@@ -249,10 +249,11 @@ static int report_brokers(const struct draft *d, json_t *report)
                                  b->info.broker_id, units_bytes(after->bytes - before->bytes).text,
                                  units_bytes(b->free_bytes).text);
         json_array_append_new(
-            rows, json_pack("{s:i, s:s, s:i, s:i, s:i, s:i, s:I, s:I}", "broker", b->info.broker_id, "state",
-                            inventory_broker_state(b), "replicas", before->replicas, "replicas_after",
-                            after->replicas, "leaders", before->leaders, "leaders_after", after->leaders,
-                            "bytes", (json_int_t)before->bytes, "bytes_after", (json_int_t)after->bytes));
+            rows, json_pack("{s:i, s:s, s:s, s:i, s:i, s:i, s:i, s:I, s:I}", "broker", b->info.broker_id,
+                            "state", inventory_broker_state(b), "status", inventory_broker_status(b),
+                            "replicas", before->replicas, "replicas_after", after->replicas, "leaders",
+                            before->leaders, "leaders_after", after->leaders, "bytes",
+                            (json_int_t)before->bytes, "bytes_after", (json_int_t)after->bytes));
     }
     return ADMIN_OK;
 }
@@ -337,7 +338,7 @@ void moves_print_plan(json_t *report, bool with_moves)
                 "{copies} replica{copies#} to copy ({bytes_partial?at least :}{bytes/size})",
         .rows = "brokers",
         .columns = {{"BROKER", "{broker}"},
-                    {"STATE", "{state}"},
+                    {"STATE", "{status}"},
                     {"REPLICAS", "{replicas} -> {replicas_after}"},
                     {"LEADERS", "{leaders} -> {leaders_after}"},
                     {"SIZE", "{bytes/size} -> {bytes_after/size}"}}};

@@ -219,7 +219,7 @@ static bool add_damage(struct admin *a, const struct inventory_partition *p, jso
 static void print_removal(json_t *replica)
 {
     static const struct view removal = {.line = "  left the ISR: {removal_reason}"};
-    static const struct view fencing = {.line = "  broker fenced: {fence_reason}"};
+    static const struct view fencing = {.line = "  broker down: {fence_reason}"};
     if (json_is_string(json_object_get(replica, "removal_reason")))
         view_print(&removal, replica, stdout);
     if (json_is_string(json_object_get(replica, "fence_reason")))

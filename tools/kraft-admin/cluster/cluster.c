@@ -33,7 +33,7 @@ static int cluster(struct admin *a)
                                                  {"HOST", "{host}"},
                                                  {"PORT", "{port}"},
                                                  {"RACK", "{rack|-}"},
-                                                 {"STATE", "{fenced?fenced:running}"},
+                                                 {"STATE", "{fenced?down:running}"},
                                                  {"RELEASE", "{release|-}"}}};
     kp_describe_cluster_request_init(&q);
     q.include_fenced_brokers = true;

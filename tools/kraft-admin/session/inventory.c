@@ -97,6 +97,11 @@ const char *inventory_broker_state(const struct inventory_broker *b)
     return b->info.accepts_replicas ? "running" : "cordoned";
 }
 
+const char *inventory_broker_status(const struct inventory_broker *b)
+{
+    return b->registered && b->info.fenced ? "down" : inventory_broker_state(b);
+}
+
 int32_t inventory_min_isr(const struct inventory_partition *p)
 {
     return min_isr_effective(p->topic->min_insync_replicas, p->info->replicas_count, p->info->uncounted);

@@ -65,8 +65,10 @@ void progress_draw(struct progress *p, struct progress_counts counts)
     struct strbuf line = {0};
     if (p->terminal)
         add_bar(&line, percent);
-    strbuf_printf(&line, "%3d%%  %s of %s  %s/s", percent, units_bytes(counts.bytes).text,
-                  units_bytes(counts.bytes_total).text, units_bytes((int64_t)p->rate).text);
+    strbuf_printf(&line, "%3d%%  %s of %s", percent, units_bytes(counts.bytes).text,
+                  units_bytes(counts.bytes_total).text);
+    if (p->rate >= 1)
+        strbuf_printf(&line, "  %s/s", units_bytes((int64_t)p->rate).text);
     if (counts.paused)
         strbuf_add_str(&line, "  paused");
     else if (p->rate >= 1 && counts.bytes < counts.bytes_total)
