@@ -156,6 +156,9 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
 void controller_register_controller(struct controller *c, const struct kp_controller_registration_request *in,
                                     struct kp_controller_registration_response *out,
                                     struct record_list *records);
+// Appends the records that end a controller's registration, at any metadata.version.
+void controller_forget_controller(struct controller *c, const struct image_controller *gone,
+                                  struct record_list *records);
 // UnregisterController (94). `is_voter` says whether the node is a voter now: such a one is refused.
 void controller_unregister_controller(struct controller *c, const struct kp_unregister_controller_request *in,
                                       bool is_voter, struct kp_unregister_controller_response *out,

@@ -13,6 +13,7 @@
 #include "core/controller/node_logins.h"
 #include "core/controller/predecessor.h"
 #include "core/controller/tier_store.h"
+#include "core/metadata/node_features.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
 #include "core/protocol/gen/controller_registration_request.h"
@@ -415,6 +416,43 @@ void controller_register_controller(struct controller *c, const struct kp_contro
     node_login_note_caller(c, in->controller_id, records);
 }
 
+// Before there is a record to unregister a controller, a registration with FEATURE_RETIRED stands for it.
+// Other releases keep that one, so it has this release's features, which hold nothing back.
+static void write_retirement(struct controller *c, const struct image_controller *gone,
+                             struct record_list *records)
+{
+    struct kp_register_controller_record *r =
+        &record_list_add(records, METADATA_REGISTER_CONTROLLER, 0)->body.register_controller;
+    r->controller_id = gone->id;
+    r->end_points = arena_zalloc(c->arena, ((size_t)gone->endpoints_count + 1) * sizeof *r->end_points);
+    r->end_points_count = gone->endpoints_count;
+    for (int32_t i = 0; i < gone->endpoints_count; i++) {
+        r->end_points[i].name = gone->endpoints[i].name;
+        r->end_points[i].host = gone->endpoints[i].host;
+        r->end_points[i].port = gone->endpoints[i].port;
+        r->end_points[i].security_protocol = gone->endpoints[i].security_protocol;
+    }
+    const struct feature_range *own = node_features(c->arena, 1, FEATURE_RETIRED, &r->features_count);
+    r->features = arena_zalloc(c->arena, (size_t)r->features_count * sizeof *r->features);
+    for (int32_t i = 0; i < r->features_count; i++) {
+        r->features[i].name = slice_str(own[i].name);
+        r->features[i].min_supported_version = own[i].min;
+        r->features[i].max_supported_version = own[i].max;
+    }
+}
+
+void controller_forget_controller(struct controller *c, const struct image_controller *gone,
+                                  struct record_list *records)
+{
+    if (controller__mv(c)->level < METADATA_VERSION_UNREGISTER_CONTROLLER)
+        write_retirement(c, gone, records);
+    else
+        record_list_add(records, METADATA_UNREGISTER_CONTROLLER, 0)
+            ->body.unregister_controller.controller_id = gone->id;
+    if (!image_broker(c->image, gone->id))
+        node_logins_forget(c->image, gone->id, records);
+}
+
 void controller_unregister_controller(struct controller *c, const struct kp_unregister_controller_request *in,
                                       bool is_voter, struct kp_unregister_controller_response *out,
                                       struct record_list *records)
@@ -429,16 +467,8 @@ void controller_unregister_controller(struct controller *c, const struct kp_unre
             c, KE_INVALID_REQUEST,
             "Controller %d is a voter: remove it from the quorum before you unregister it.",
             in->controller_id);
-    else if (controller__mv(c)->level < METADATA_VERSION_UNREGISTER_CONTROLLER)
-        no = controller__refuse(c, KE_UNSUPPORTED_VERSION,
-                                "metadata.version %s cannot unregister controllers; 4.4-IV2 can.",
-                                controller__mv(c)->name);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
-    if (no.code != KE_NONE)
-        return;
-    record_list_add(records, METADATA_UNREGISTER_CONTROLLER, 0)->body.unregister_controller.controller_id =
-        in->controller_id;
-    if (!image_broker(c->image, in->controller_id))
-        node_logins_forget(c->image, in->controller_id, records);
+    if (no.code == KE_NONE)
+        controller_forget_controller(c, image_controller(c->image, in->controller_id), records);
 }

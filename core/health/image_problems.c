@@ -10,6 +10,7 @@
 #include "core/controller/given_up.h"
 #include "core/controller/losses.h"
 #include "core/controller/restores.h"
+#include "core/health/layout_problems.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
@@ -35,7 +36,7 @@ static bool lacks_an_original_replica(const struct image_partition *p)
 }
 
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
-                          int32_t min_isr, int32_t brokers_up)
+                          int32_t min_isr, int32_t brokers_up, struct rack_risk *racks)
 {
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
@@ -47,6 +48,7 @@ static void examine_topic(struct problems *list, const struct image *image, cons
                          (struct problem_subject){
                              .node = -1, .topic = topic_name(t), .partition = i, .replicas = min_isr + 1},
                          SLICE_FMT "-%d", SLICE_ARG(topic_name(t)), i);
+        rack_risks_count(racks, image, t, i, min_isr_effective_of(image, p, min_isr));
         if (p->leader == LEADER_NONE) {
             problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
             continue;
@@ -147,7 +149,8 @@ static void examine_releases(struct problems *list, const struct image *image)
             problems_add(list, PROBLEM_MIXED_RELEASES, OF_CLUSTER, "controller %d", c->id);
 }
 
-void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr)
+void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr,
+                       struct broker_list voters)
 {
     int32_t brokers_up = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));) {
@@ -160,9 +163,13 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
             problems_add(list, PROBLEM_TINY_THROTTLE, OF_NODE(b->id), NULL);
     }
     int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
+    struct rack_risk *racks = rack_risks_create(image, list->arena);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
         examine_topic(list, image, t,
-                      min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr), brokers_up);
+                      min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr), brokers_up,
+                      racks);
+    problems_of_racks(list, image, racks, voters);
+    problems_of_registrations(list, image, voters);
     examine_losses(list, image);
     examine_restores(list, image);
     (void)image_config_each(image, examine_given_up, &(struct examination){list, image});

@@ -3,11 +3,14 @@
 #ifndef KRAFT_HEALTH_IMAGE_PROBLEMS_H
 #define KRAFT_HEALTH_IMAGE_PROBLEMS_H
 
+#include "core/base/broker_list.h"
 #include "core/health/problems.h"
 #include "core/metadata/image.h"
 
-// `file_min_isr`: min.insync.replicas where the metadata has none. Visits every partition.
-void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr);
+// `file_min_isr`: min.insync.replicas where the metadata has none. `voters`: empty if they are not known.
+// Visits every partition.
+void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr,
+                       struct broker_list voters);
 
 static inline bool is_under_replicated(const struct image_partition *p) // a move's new replicas do not count
 {

@@ -32,6 +32,10 @@ PROBLEM(UNDER_MIN_ISR, "under_min_isr_partitions", CRITICAL, "partitions",
     "1 partition has too few in-sync replicas for acks=all",
     "{count} partitions have too few in-sync replicas for acks=all",
     "bring a replica back; 'kraft-admin partitions explain {topic} {partition}' says what each one needs")
+PROBLEM(WRONG_LISTENERS, "wrong_listeners", CRITICAL, "brokers",
+    "{detail}", "clients cannot reach {count} brokers",
+    "give each broker that listener, with an address of its own in advertised.listeners, and restart it; "
+    "'kraft-admin cluster' shows the addresses of the listener that you ask")
 PROBLEM(UNREADABLE_RECORDS, "unreadable_records", CRITICAL, "brokers",
     "a replica on broker {node} is damaged and has no good copy",
     "{count} replicas are damaged and have no good copy",
@@ -159,7 +163,8 @@ PROBLEM(CLONED_CONTROLLER, "cloned_controller", CRITICAL, "quorum",
 
 PROBLEM(BROKER_DOWN, "broker_down", FAILING, "brokers",
     "broker {node} is down", "{count} brokers are down",
-    "start it; 'kraft-admin brokers list' says why it left")
+    "start it; 'kraft-admin brokers list' says why it left. If it is gone for good, use kraft-admin brokers "
+    "drain {node}, and then kraft-admin brokers unregister {node}")
 PROBLEM(BROKER_UNREACHABLE, "broker_unreachable", FAILING, "brokers",
     "broker {node} does not answer", "{count} brokers do not answer",
     "check its process, and that the address in 'kraft-admin cluster' can be reached from here")
@@ -168,8 +173,9 @@ PROBLEM(TOO_FEW_BROKERS, "too_few_brokers", FAILING, "brokers",
     "start the missing ones; 'kraft-admin brokers list' has those that have registered")
 PROBLEM(VOTER_BEHIND, "voter_behind", FAILING, "quorum",
     "voter {node} is down or behind", "{count} voters are down or behind",
-    "start it, with the controller role; 'kraft-admin quorum describe' shows how far it is. If it runs on a "
-    "new disk, run 'kraft-admin quorum replace {node}'")
+    "start it, with the controller role; 'kraft-admin quorum describe' shows how far it is. In a dynamic "
+    "quorum, run 'kraft-admin quorum replace {node}' if it runs on a new disk, or use kraft-admin quorum remove "
+    "{node} if it is gone for good. In a static one, start it once with --disk-replaced on a new disk")
 PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
     "the recovered quorum survives no failure, while controller {node} runs without a vote",
     "the recovered quorum survives no failure, while {count} controllers run without a vote",
@@ -240,6 +246,19 @@ PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "controller {node} has no vote, and the quorum survives no failure",
     "{count} controllers have no vote, and the quorum survives no failure",
     "run 'kraft-admin quorum add {node}'")
+PROBLEM(LISTENERS_DIFFER, "listeners_differ", WARNING, "brokers",
+    "broker {node} {detail}", "the listeners of {count} brokers differ from those of others",
+    "the clients of that listener cannot use the broker's partitions. Unless that is meant, correct its "
+    "listeners and restart it, before it gets replicas; 'kraft-admin brokers describe {node}' shows what it has")
+PROBLEM(SHARED_NODE_ID, "shared_node_id", WARNING, "brokers",
+    "a broker and a separate controller both have the id {node}",
+    "{count} ids belong both to a broker and to a separate controller",
+    "start a broker with a new node.id, and use kraft-admin brokers drain {node} before you stop this one; "
+    "'kraft-admin quorum describe' has the ids of the controllers")
+PROBLEM(RACK_LOSS, "rack_loss", WARNING, "brokers",
+    "the loss of {detail}", "the loss of one of {count} racks would stop writes or the quorum",
+    "spread the brokers and the voters over three racks, and give topics more replicas than their "
+    "min.insync.replicas; 'kraft-admin rebalance --plan' then shows the moves that spread the replicas")
 PROBLEM(BROKER_RIGHT_MISSING, "broker_right_missing", WARNING, "brokers",
     "broker {node} lacks a right for part of its work", "{count} logins of brokers lack a right for part of their work",
     "use kraft-admin acls add or remove to allow that operation, or put the principal in super.users on "
@@ -315,5 +334,6 @@ PROBLEM(SINGLE_REPLICA, "single_replica", WARNING, "partitions",
     "run 'kraft-admin topics alter {topic} --replication-factor {replicas}'")
 PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
     "1 node runs an older release than others", "{count} nodes run an older release than others",
-    "finish the upgrade, and unregister nodes that are gone for good; 'kraft-admin cluster' lists the nodes")
+    "finish the upgrade; 'kraft-admin cluster' lists the brokers, and 'kraft-admin quorum describe' the "
+    "controllers. If one is gone for good, use kraft-admin brokers unregister or kraft-admin quorum remove")
 // clang-format on

@@ -21,6 +21,16 @@ static bool has_voter(const struct kp_describe_quorum_response_partition_data *q
     return false;
 }
 
+struct broker_list voters_of_quorum(const struct kp_describe_quorum_response_partition_data *q,
+                                    struct arena *arena)
+{
+    int32_t count = q && q->current_voters_count > 0 ? q->current_voters_count : 0;
+    struct broker_list voters = broker_list_create(arena, count);
+    for (int32_t i = 0; i < count; i++)
+        voters.ids[voters.count++] = q->current_voters[i].replica_id;
+    return voters;
+}
+
 void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
                         time_ms now, bool recovered)
 {

@@ -4,6 +4,7 @@
 #ifndef KRAFT_HEALTH_REPORT_PROBLEMS_H
 #define KRAFT_HEALTH_REPORT_PROBLEMS_H
 
+#include "core/base/broker_list.h"
 #include "core/health/problems.h"
 #include "core/protocol/gen/describe_broker_stats_response.h"
 #include "core/protocol/gen/describe_quorum_response.h"
@@ -21,6 +22,9 @@ static inline bool has_blocked_dead_letters(const struct kp_describe_broker_stat
     return w->dead_letter_error_code != 0 && w->dead_letters_pending > 0;
 }
 
+// The ids of the voters; none if `q` is NULL.
+struct broker_list voters_of_quorum(const struct kp_describe_quorum_response_partition_data *q,
+                                    struct arena *arena);
 // `now` is the leader's time. `recovered`: the quorum was founded anew after a disaster.
 void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
                         time_ms now, bool recovered);

@@ -96,6 +96,20 @@ bool release_needs_stock_mark(const struct image_feature_range *features, int32_
     return false;
 }
 
+struct slice controller_rack(const struct image_controller *c)
+{
+    size_t len = sizeof FEATURE_SEPARATE - 1;
+    for (const struct image_feature_range *f = c->features; f < c->features + c->features_count; f++)
+        if (f->name.len >= len && memcmp(f->name.data, FEATURE_SEPARATE, len) == 0)
+            return slice_of(f->name.data + len, f->name.len - len);
+    return SLICE_NULL;
+}
+
+bool controller_is_separate(const struct image_controller *c)
+{
+    return !slice_is_null(controller_rack(c));
+}
+
 const char *release_name(int16_t level)
 {
     static const char *const names[RELEASE_CURRENT + 1] = {
@@ -130,10 +144,12 @@ static bool node_can(const char *role, node_id id, int16_t level, enum capabilit
     if (release_can(level, what))
         return true;
     if (why)
-        (void)err_set(why, ERR_UNSUPPORTED,
-                      "%s %d runs %s, which cannot %s. %s it, or unregister it if it is gone for good.", role,
-                      id, stock ? "Apache Kafka" : "an older Kraft release", capabilities[what].action,
-                      stock ? "Replace" : "Upgrade");
+        (void)err_set(
+            why, ERR_UNSUPPORTED,
+            "%s %d runs %s, which cannot %s. %s it, or if it is gone for good, use kraft-admin %s %d.", role,
+            id, stock ? "Apache Kafka" : "an older Kraft release", capabilities[what].action,
+            stock ? "Replace" : "Upgrade",
+            strcmp(role, "Broker") == 0 ? "brokers unregister" : "quorum remove", id);
     return false;
 }
 

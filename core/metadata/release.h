@@ -18,7 +18,11 @@
 #include "core/metadata/image.h"
 
 #define FEATURE_RELEASE "kraft.release"
-#define FEATURE_MIN_ISR "kraft.min.insync.replicas" // another pseudo-feature: the value in the node's file
+// Further pseudo-features. Unlike new fields, they pass through the controllers of every release.
+#define FEATURE_MIN_ISR "kraft.min.insync.replicas" // the value in the node's file
+#define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
+#define FEATURE_RETIRED "kraft.retired"    // the record ends a controller's registration
+
 #define FEATURE_ELR "eligible.leader.replicas.version"
 
 enum release_level {
@@ -66,6 +70,9 @@ int16_t release_of(const struct image_feature_range *features, int32_t count);
 // that release_of would mistake for the first release. `client_id` is null for a record.
 bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count,
                               struct slice client_id);
+
+bool controller_is_separate(const struct image_controller *c);  // false for releases before 0.5.0
+struct slice controller_rack(const struct image_controller *c); // of a separate one; may be empty
 
 // The version of a level, such as "0.3.0", or "Apache Kafka".
 const char *release_name(int16_t level);

@@ -2,6 +2,7 @@
 // Replay of the records of brokers and controllers.
 #include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
+#include "core/metadata/release.h"
 
 int replay__register_broker(struct image *img, const struct kp_register_broker_record *r, struct errmsg *msg)
 {
@@ -81,14 +82,22 @@ int replay__register_controller(struct image *img, const struct kp_register_cont
 {
     if (r->controller_id < 0)
         return err_set(msg, ERR_INVALID, "controller id %d", r->controller_id);
-    imap_put(&img->controllers, (uint64_t)r->controller_id, controller__from_record(r));
+    bool retired = false;
+    for (int32_t i = 0; i < r->features_count; i++)
+        retired |= slice_equal_str(r->features[i].name, FEATURE_RETIRED);
+    if (retired)
+        (void)imap_remove(&img->controllers, (uint64_t)r->controller_id);
+    else
+        imap_put(&img->controllers, (uint64_t)r->controller_id, controller__from_record(r));
     return 0;
 }
 
 int replay__unregister_controller(struct image *img, const struct kp_unregister_controller_record *r,
                                   struct errmsg *msg)
 {
-    if (r->controller_id < 0 || !imap_remove(&img->controllers, (uint64_t)r->controller_id))
-        return err_set(msg, ERR_INVALID, "controller %d is not registered", r->controller_id);
+    if (r->controller_id < 0)
+        return err_set(msg, ERR_INVALID, "controller id %d", r->controller_id);
+    // An older release may unregister a controller that FEATURE_RETIRED has removed here.
+    (void)imap_remove(&img->controllers, (uint64_t)r->controller_id);
     return 0;
 }

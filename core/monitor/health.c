@@ -29,7 +29,8 @@ static void examine(struct problems *list, const struct view *v)
     else
         problems_add(list, s ? PROBLEM_NO_CONTROLLER : PROBLEM_LOADING, OF_CLUSTER,
                      s ? "this is the last known state" : NULL);
-    problems_of_image(list, v->image, v->monitor->min_isr);
+    problems_of_image(list, v->image, v->monitor->min_isr,
+                      voters_of_quorum(round->quorum.state, list->arena));
     if (s)
         problems_of_links(list, s->reach, node_clock(s->node));
     for (int32_t i = 0; i < round->mirrors.mirrors_count; i++)

@@ -151,6 +151,8 @@ static void register_controller(struct server *s)
                                              .channel = s->registrations,
                                              .id = s->config->id,
                                              .min_isr = s->config->min_insync_replicas,
+                                             .is_separate = !s->config->is_broker,
+                                             .rack = s->config->rack,
                                              .endpoint = &s->controller_endpoint};
     s->registration = controller_registration_create(&o);
     if (!s->broker_loop)

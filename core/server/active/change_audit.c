@@ -152,6 +152,11 @@ static struct audit_line record_line(struct controller_op *op, const struct meta
                     b->feature_level.feature_level);
     case METADATA_UNREGISTER_BROKER:
         return LINE(op, "broker unregistered", "broker=%d", b->unregister_broker.broker_id);
+    case METADATA_REGISTER_CONTROLLER: // only a retirement has no incarnation
+        return uuid_is_zero(b->register_controller.incarnation_id)
+                   ? LINE(op, "controller unregistered", "controller=%d",
+                          b->register_controller.controller_id)
+                   : NO_LINE;
     case METADATA_UNREGISTER_CONTROLLER:
         return LINE(op, "controller unregistered", "controller=%d", b->unregister_controller.controller_id);
     default:

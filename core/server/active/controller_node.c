@@ -16,6 +16,7 @@
 #include "core/controller/controller_tokens.h"
 #include "core/controller/partition_invariant.h"
 #include "core/metadata/replay.h"
+#include "core/server/active/retired_controllers.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/quota_meter.h"
 
@@ -142,6 +143,8 @@ static void decide_expire(struct controller_op *op, struct controller *c, struct
         controller_follow_min_isr(c, records);
     if (records->count == 0)
         sweep_tokens(op->node, c, records);
+    if (records->count == 0)
+        retired_controllers_forget(op->node, c, records);
 }
 
 static void decide_fence(struct controller_op *op, struct controller *c, struct record_list *records)

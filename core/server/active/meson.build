@@ -17,6 +17,7 @@ server_sources += files(
   'quorum_search.c',
   'quorum_size.c',
   'removal_log.c',
+  'retired_controllers.c',
   'standby_reports.c',
   'voter_replacement.c',
 )

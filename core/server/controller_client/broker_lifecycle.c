@@ -14,7 +14,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/controller_client/controller_channel.h"
-#include "core/server/controller_client/node_features.h"
+#include "core/metadata/node_features.h"
 #include "core/server/request/limits.h"
 
 #define OFFLINE_DIRS_MAX 64      // log.dirs has no more
@@ -84,7 +84,7 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         l->security_protocol = (int16_t)lc->opts.listeners[i].security;
     }
     int32_t features_count = 0;
-    const struct feature_range *ranges = node_features(arena, lc->opts.min_isr, &features_count);
+    const struct feature_range *ranges = node_features(arena, lc->opts.min_isr, NULL, &features_count);
     q.features = arena_alloc(arena, ((size_t)features_count + 1) * sizeof *q.features);
     for (int32_t i = 0; i < features_count; i++) {
         struct kp_broker_registration_request_feature *f = &q.features[q.features_count++];

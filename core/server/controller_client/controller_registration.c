@@ -11,7 +11,7 @@
 #include "core/protocol/gen/controller_registration_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/controller_client/controller_channel.h"
-#include "core/server/controller_client/node_features.h"
+#include "core/metadata/node_features.h"
 #include "core/server/request/limits.h"
 
 #define REGISTRATION_FROM 15 // metadata.version that has the record (3.7-IV0)
@@ -38,7 +38,10 @@ static int encode(struct channel_request *cr, int16_t version, struct arena *are
     struct kp_controller_registration_request q;
     struct kp_controller_registration_request_listener l;
     int32_t count = 0;
-    const struct feature_range *ranges = node_features(arena, r->opts.min_isr, &count);
+    const char *separate = r->opts.is_separate
+                               ? arena_printf(arena, FEATURE_SEPARATE "%s", r->opts.rack ? r->opts.rack : "")
+                               : NULL;
+    const struct feature_range *ranges = node_features(arena, r->opts.min_isr, separate, &count);
     kp_controller_registration_request_init(&q);
     kp_controller_registration_request_listener_init(&l);
     q.controller_id = r->opts.id;

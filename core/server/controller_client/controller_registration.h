@@ -20,6 +20,8 @@ struct controller_registration_opts {
     struct controller_channel *channel;     // on that loop; outlives this
     int32_t min_isr;                        // min.insync.replicas of this node's file
     node_id id;                             // node.id
+    bool is_separate;                       // this node is no broker
+    const char *rack;                       // broker.rack; may be NULL; constant
     const struct config_endpoint *endpoint; // as others reach it; constant
 };
 

@@ -23,13 +23,15 @@ void problems_of_links(struct problems *list, struct reach *reach, mono_us now)
                      links[i].to_controller ? "controller" : "broker", links[i].to);
 }
 
-static void examine_voters(struct problems *list, struct controller_node *cn)
+static void examine_cluster(struct problems *list, struct controller_node *cn)
 {
     struct quorum_description *d = arena_alloc(list->arena, sizeof *d);
     quorum_describe(controller_node_quorum(cn), d);
     struct kp_describe_quorum_response_partition_data state = {0};
     quorum_list_replicas(cn, d, list->arena, &state);
     problems_of_quorum(list, &state, node_wall(cn->opts.node), d->term >= FOUNDING_TERM_JUMP);
+    problems_of_image(list, image_visible(controller_node_image(cn)),
+                      cn->opts.controller->min_insync_replicas, voters_of_quorum(&state, list->arena));
 }
 
 static void examine_membership(struct problems *list, struct controller_node *cn)
@@ -124,9 +126,7 @@ void problems_of_controller(struct problems *list, struct controller_node *cn)
     problems_of_controller_itself(list, cn);
     if (!quorum_is_active(cn->quorum))
         return;
-    problems_of_image(list, image_visible(controller_node_image(cn)),
-                      cn->opts.controller->min_insync_replicas);
-    examine_voters(list, cn);
+    examine_cluster(list, cn);
     examine_logins(list, cn);
     if (!controller_node_is_serving(cn))
         return;

@@ -12,6 +12,7 @@ import disaster
 import image
 import kraft
 import quorum
+import releases
 
 COMBINED = 'broker,controller'
 QUICK = {'broker.heartbeat.interval.ms': 200}
@@ -241,3 +242,78 @@ def test_a_container_founds_no_cluster_behind_a_name_with_several_addresses(clus
     (node, *_), prefix = headless
     image.launch(node, '--format-only', prefix=prefix, **image.variables(node, 'KAFKA_'))
     assert node.process.wait(60) == 0 and 'this controller joins the quorum at controllers' in log_of(node)
+
+
+def explanation(node):
+    """What `quorum describe` says at a controller without a quorum: the voters' states, and its advice."""
+    done = kraft.admin(address_of(node), 'quorum', 'describe', '-o', 'json', check=False)
+    assert done.returncode == 3, done.stderr
+    return [row['state'] for row in json.loads(done.stdout)['replicas']], done.stderr
+
+
+def no_quorum_line(node):
+    return kraft.wait_for('the warning', lambda: next((line for line in log_of(node).splitlines() if 'no quorum:' in line), None), 60, 0.1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('static', [True, False])
+def test_voters_with_different_cluster_ids_name_them_and_advise_no_recovery(cluster, static):
+    nodes, _ = quorum.build(cluster, brokers=0, static=static)
+    for node in nodes:
+        meta = pathlib.Path(node.data, 'meta.properties')
+        meta.write_text(meta.read_text().replace(cluster.cluster_id, f'own-{node.id}'))
+    kraft.start_all(nodes)
+    line = no_quorum_line(nodes[0])
+    states, advice = explanation(nodes[0])
+    assert states == ['refused'] * 3
+    for text in line, advice:
+        assert 'node 1 is formatted for cluster own-1, and node 2 for own-2' in text and 'recover' not in text
+
+
+@pytest.mark.slow
+def test_voters_with_a_longer_list_are_told_so_by_the_quorum(cluster):
+    nodes, _ = quorum.build(cluster, controllers=5, brokers=0, static=True)
+    for node in nodes[:3]:
+        node.extra = {**node.extra, 'controller.quorum.voters': ','.join(f'{v.id}@{address_of(v)}' for v in nodes[:3])}
+        node.write_config()
+    kraft.start_all(nodes)
+    line = no_quorum_line(nodes[4])
+    assert "not in this node's controller.quorum.voters" in line and 'recover' not in line
+
+
+@pytest.mark.slow
+def test_a_list_with_one_address_three_times_is_warned_of(cluster):
+    node = cluster.add(1, roles='controller')
+    node.extra = {'controller.quorum.voters': ','.join(f'{i}@{address_of(node)}' for i in (1, 2, 3)), 'controller.quorum.bootstrap.servers': None}
+    node.format(cluster.cluster_id)
+    checked = subprocess.run([node.program, '--check-config', node.config], capture_output=True, text=True, check=False)
+    assert 'for both 1 and 2' in checked.stderr + checked.stdout
+    line = no_quorum_line(node.start())
+    states, advice = explanation(node)
+    assert states[1:] == ['refused'] * 2 and 'controller 1 listens at its address' in advice
+    assert 'is node 1, not the one' in line and 'recover' not in line + advice
+
+
+def registered_controllers(node):
+    return [row['node'] for row in json.loads(kraft.admin(address_of(node), 'cluster', '--controllers', '-o', 'json').stdout)['nodes']]
+
+
+@pytest.mark.slow
+def test_a_retired_controller_of_an_older_release_is_forgotten_but_not_one_that_follows(cluster):
+    first = cluster.single()
+    older = [cluster.add(i, roles='controller', bootstrap=address_of(first)) for i in (2, 3)]
+    for node in older:
+        node.format(cluster.cluster_id, '--no-initial-controllers')
+        node.program = releases.release_tools(releases.FOURTH_RELEASE) / 'kraft-server'
+        node.start(wait=False)
+    kraft.wait_for('their registrations', lambda: registered_controllers(first) == [1, 2, 3])
+    older[0].stop()
+    kraft.wait_for('the end of its registration', lambda: registered_controllers(first) == [1, 3], 60, 0.2)
+    older[0].start(wait=False)  # it reads the record that has ended it
+    kraft.wait_for('its return', lambda: registered_controllers(first) == [1, 2, 3], 60, 0.2)
+    assert 'mixed_releases' in warnings(first) and log_of(first).count('neither votes nor follows') == 1
+    for node in older:
+        node.stop()
+        kraft.admin(first.address, 'quorum', 'unregister', str(node.id))
+    restart_as(first, COMBINED)
+    assert registered_controllers(first) == [1] and 'mixed_releases' not in warnings(first)

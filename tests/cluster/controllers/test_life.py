@@ -134,7 +134,6 @@ def grow_to_three(site):
 
 
 def separate_the_controllers(site):
-    site.admin('features set --feature metadata.version=33')  # for quorum unregister
     for old, new in (1, 4), (2, 5), (3, 6):
         site.add_controller(new)
         site.remove_voter(old)

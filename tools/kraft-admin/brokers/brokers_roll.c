@@ -13,8 +13,11 @@
 // A command that fails, or a wait that exceeds --step-timeout, ends the restart at that node.
 #include <stdlib.h>
 
+#include "core/health/problems.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/describe_problems_request.h"
+#include "core/protocol/gen/describe_problems_response.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
@@ -88,6 +91,25 @@ static int by_turn(const void *a, const void *b)
     return order ? order : (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
 }
 
+// The id that a broker and a separate controller share; -1 if there is none. Controllers before 0.5.0 do not
+// list that. But a combined node takes the metadata from its own voter, so a broker that fetches it beside a
+// running voter of its id is another process.
+static node_id find_shared_id(struct admin *a, const quorum_state *s)
+{
+    struct kp_describe_problems_response r = {0};
+    int rc =
+        admin_call(a, KP_API_DESCRIBE_PROBLEMS, &(struct kp_describe_problems_request){.cluster = true}, &r);
+    for (int32_t i = 0; rc == 0 && i < r.problems_count; i++)
+        if (slice_equal_str(r.problems[i].code, problem_types[PROBLEM_SHARED_NODE_ID].code))
+            return r.problems[i].node_id;
+    for (const replica_state *v = s->current_voters; v < s->current_voters + s->current_voters_count; v++) {
+        const replica_state *o = quorum_find_observer(s, v->replica_id);
+        if (o && !quorum_listener_of(a, o) && quorum_is_online(s, o) && quorum_is_online(s, v))
+            return v->replica_id;
+    }
+    return -1;
+}
+
 static int list_nodes(struct admin *a, struct roll *r)
 {
     const struct kp_describe_cluster_request q = {.endpoint_type = ENDPOINT_BROKER,
@@ -103,6 +125,13 @@ static int list_nodes(struct admin *a, struct roll *r)
     int status = quorum_ask(a, &quorum, &state);
     if (status != ADMIN_OK)
         return status;
+    node_id shared = find_shared_id(a, state);
+    if (shared >= 0)
+        return admin_refused(
+            a,
+            "a broker and a separate controller both have the id %d, so one of them would be left out. "
+            "Restart the nodes by hand, or first give that broker another node.id",
+            shared);
     r->nodes =
         arena_alloc(&a->arena, ((size_t)cluster.brokers_count + (size_t)state->current_voters_count + 1) *
                                    sizeof *r->nodes);
@@ -157,7 +186,9 @@ static int dial(struct admin *a, const struct roll_node *node, const struct kcli
 {
     kclient_hangup(*out);
     *out = NULL;
-    int rc = kclient_dial(out, node->facts.host, node->facts.port, options, &a->err);
+    struct slice cluster_id = slice_str(node->broker ? a->client->cluster_id : NULL);
+    int rc = kclient_dial_broker(out, node->facts.host, node->facts.port, cluster_id, node->facts.id, options,
+                                 &a->err);
     if (rc == 0 && (rc = ping(a, *out, node)) != 0) {
         kclient_hangup(*out);
         *out = NULL;

@@ -270,21 +270,27 @@ static bool lacks_replica(const struct kp_metadata_response_metadata_response_pa
 
 static void check_partitions(struct health *h, const struct kp_metadata_response *m, struct problems *lagging)
 {
-    int64_t total = 0, offline = 0;
+    int64_t total = 0, offline = 0, unlisted = 0;
     for (int32_t i = 0; i < m->topics_count; i++) {
         struct slice name = m->topics[i].name;
         const char *topic = topic_text(h, name);
         for (int32_t k = 0; k < m->topics[i].partitions_count; k++, total++) {
             const struct kp_metadata_response_metadata_response_partition *p = &m->topics[i].partitions[k];
 
-            if (p->leader_id < 0) {
+            offline += p->leader_id < 0;
+            if (p->error_code == KE_LISTENER_NOT_FOUND) {
+                unlisted++;
+            } else if (p->leader_id < 0) {
                 problems_add_partition(&h->found, PROBLEM_OFFLINE_PARTITIONS, -1, name, p->partition_index);
-                offline++;
             } else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index))) {
                 problems_add_partition(lagging, PROBLEM_UNDER_REPLICATED, -1, name, p->partition_index);
             }
         }
     }
+    if (unlisted > 0)
+        problems_add(&h->found, PROBLEM_WRONG_LISTENERS, OF_CLUSTER,
+                     "%lld partition%s a leader without the listener that was asked", (long long)unlisted,
+                     unlisted == 1 ? " has" : "s have");
     set_number(h, "partitions", total);
     set_number(h, "offline_partitions", offline);
 }
