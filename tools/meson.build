@@ -62,7 +62,7 @@ admin_sources = files(
   'kraft-admin/records/record_decoding.c', 'kraft-admin/records/record_encoding.c', 'kraft-admin/records/record_text.c',
     'kraft-admin/records/registry_properties.c', 'kraft-admin/records/share_consumer.c',
   'kraft-admin/apply/acls.c', 'kraft-admin/apply/command.c', 'kraft-admin/apply/document.c',
-  'kraft-admin/apply/entries.c', 'kraft-admin/apply/files.c', 'kraft-admin/apply/quotas.c',
+  'kraft-admin/apply/entries.c', 'kraft-admin/apply/files.c', 'kraft-admin/apply/kustomization.c', 'kraft-admin/apply/quotas.c',
   'kraft-admin/apply/scalars.c', 'kraft-admin/apply/sources.c', 'kraft-admin/apply/strimzi.c', 'kraft-admin/apply/topics.c',
   'kraft-admin/apply/users.c',
   'kraft-admin/groups/clients.c', 'kraft-admin/groups/groups.c', 'kraft-admin/groups/groups_describe.c',

@@ -76,9 +76,10 @@ def test_documents_files_and_folders_add_up_and_are_pruned_as_one(folder):
 
 @pytest.mark.parametrize('name, text', [
     ('b.yaml.txt', topic('b')), ('b', topic('b')), ('.b.yaml', topic('b')), ('.gitops/b.yaml', topic('b')), ('b.yaml', ''), ('b.yaml', '---\n# b\n'),
-    ('b.yaml', 'topics:\n'), ('b.yaml', 'acls: ~\nusers:\n'), ('b.yaml', KAFKA_USER),
+    ('b.yaml', 'topics:\n'), ('b.yaml', 'acls: ~\nusers:\n'),
     ('b.yaml', '{apiVersion: cluster.redpanda.com/v1alpha2, kind: Topic, metadata: {name: b}}'),
-    ('b.yaml', f'{{kind: List, items: [{KAFKA_USER}]}}')])
+    ('b.yaml', KAFKA_USER.replace('KafkaUser', 'KafkaTopik')), ('b.yaml', '{apiVersion: v1, kind: ConfigMap, data: {b: "topics: [{name: b}]"}}'),
+    ('kustomization.yaml', '{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {path: ./b}}')])
 def test_what_is_skipped_is_named_and_prevents_pruning(folder, name, text):
     folder.changes('-', text=topic('b'))
     folder.write('a.yaml', topic('a'))
@@ -88,6 +89,49 @@ def test_what_is_skipped_is_named_and_prevents_pruning(folder, name, text):
     done = folder.apply('.', '--prune', 'configs')
     assert done.returncode == 0 and name.split('/')[0] in done.stderr and 'warning: skipped' in done.stderr
     assert folder.topics() == ['a', 'b']
+
+
+def test_a_resource_of_another_kind_prevents_pruning_all_but_topics(folder):
+    folder.changes('-', text=topic('old'))
+    folder.write('a.yaml', topic('a') + 'users: []')
+    folder.write('b.yaml', f'{{kind: List, items: [{KAFKA_USER}, {{apiVersion: v1, kind: Namespace}}]}}')
+    assert 'b.yaml:1: --prune could delete' in folder.refusal('.', '--prune', 'users')
+    assert "its kind is 'KafkaUser'" in folder.apply('.', '--prune', 'topics').stderr and folder.topics() == ['a']
+
+
+@pytest.mark.parametrize('name, head', [
+    ('kustomization.yaml', 'apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n'), ('kustomization.yml', 'namespace: kafka\npatches: []\n'),
+    ('Kustomization', 'patches: [{target: {kind: Kafka}, patch: "[]"}]\n')])
+def test_a_kustomization_adds_the_files_that_it_lists(folder, name, head):
+    folder.changes('-', text='topics: [{name: old}, {name: shared}]')
+    folder.write('prod/orders.yaml', KAFKA_TOPIC)
+    folder.write(f'prod/{name}', head + 'resources: [orders.yaml, ../base]')
+    folder.write('base/kustomization.yaml', 'resources: [shared.txt, ../prod]')
+    folder.write('base/shared.txt', topic('shared'))
+    for sources in (['prod'], [f'prod/{name}', 'prod/orders.yaml']):
+        assert [change.split()[:2] for change in folder.changes(*sources, '--prune', 'topics', '--dry-run')] == [['create', 'orders'], ['delete', 'old']]
+
+
+def test_what_only_kustomize_can_do_prunes_nothing(folder):
+    folder.changes('-', text=topic('prod-orders'))
+    folder.write('orders.yaml', KAFKA_TOPIC)
+    for line in ('namePrefix: prod-', 'patches: [{path: more.txt}]', 'patches: [{target: {kind: Kafka.*}}]', 'helmCharts: [{name: topics}]',
+                 'commonAnnotations: {strimzi.io/managed: "false"}', 'bases: ["https://example.invalid/topics"]'):
+        folder.write('kustomization.yaml', f'resources: [orders.yaml]\n{line}')
+        assert 'kubectl kustomize' in folder.refusal('.', '--prune', 'topics')
+    folder.write('kustomization.yaml', 'resources: [gone.yaml]')
+    assert 'kustomization.yaml:1: ./gone.yaml: No such file' in folder.refusal('.')
+    assert folder.topics() == ['prod-orders']
+
+
+def test_a_surrogate_pair_is_one_character_only_in_double_quotes(folder):
+    def quota(client):
+        return f'quotas: [{{client: {client}, limits: {{producer_byte_rate: 1}}}}]\n'
+    for client in ('a\U0001f680', '\\\U0001f680', r'\ud83d\ude80'):
+        assert folder.changes('-', '--dry-run', text=quota(json.dumps(client)))[0].split()[1] == f'client={client}'
+    assert r'client=\ud83d\ude80 ' in folder.changes('-', '--dry-run', text=quota(r'\ud83d\ude80'))[0]
+    assert 'outside double quotes' in folder.refusal('-', text=quota(r'\ud83d\ude80') + r'x-a: "\ud83d\ude80"')
+    assert 'invalid YAML' in folder.refusal('-', text=quota(r'"\ud83d"'))
 
 
 def test_a_section_without_a_value_prevents_pruning_its_kind(folder):

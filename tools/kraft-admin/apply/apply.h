@@ -111,6 +111,8 @@ void apply_order_steps(struct apply *p);
 
 // The same text for all paths of one file or folder. NULL, with errno, if there is none.
 const char *apply_file_id(struct admin *a, const char *path);
+// The path that `name` stands for in this file.
+const char *apply_path_beside(struct admin *a, const char *file, const char *name);
 // A terminated copy in the admin's arena.
 const char *apply_string(struct admin *a, struct slice text);
 

@@ -40,17 +40,19 @@ static bool read_kinds(struct admin *a, const char *option, int count, bool *out
     return true;
 }
 
-// A section that is left out is never pruned, so that an empty or cut file deletes nothing. Nor is any while
-// something was skipped, which may declare what would be deleted.
+// A section that is left out is never pruned, so that an empty or cut file deletes nothing. Nor is one while
+// something was skipped that may declare what would be deleted.
 static void choose_pruning(struct apply *p, const bool *asked, const struct sources *read)
 {
-    bool deletes = false;
+    struct place skipped = NOWHERE;
     for (int k = 0; k < APPLY_KINDS; k++) {
         int section = k == APPLY_CONFIGS ? APPLY_TOPICS : k;
         bool present = read->entries[section].present;
         p->prune[k] = present && (asked[k] || asked[APPLY_KINDS]);
-        deletes |= p->prune[k] && k != APPLY_CONFIGS;
-        if (p->prune[k] && k != APPLY_CONFIGS && read->blank[k].file && !read->skipped.file)
+        bool deletes = p->prune[k] && k != APPLY_CONFIGS;
+        if (deletes && read->skipped[k].file)
+            skipped = read->skipped[k];
+        else if (deletes && read->blank[k].file)
             apply_error(
                 p, read->blank[k],
                 "--prune could delete what belongs here, because %s has no value; '%s: []' stands for none",
@@ -59,8 +61,8 @@ static void choose_pruning(struct apply *p, const bool *asked, const struct sour
             apply_error(p, NOWHERE, "--prune %s needs the section %s in the file; '%s: []' stands for none",
                         kinds[k], kinds[section], kinds[section]);
     }
-    if (deletes && read->skipped.file)
-        apply_error(p, read->skipped,
+    if (skipped.file)
+        apply_error(p, skipped,
                     "--prune could delete what is declared here, because it was skipped; remove it, or name "
                     "only the files to apply");
 }
@@ -274,7 +276,8 @@ const struct admin_verb apply_verbs[] = {
                  "replicationFactor and configs. Those of users have name, passwordFile or passwordEnv, "
                  "mechanisms and iterations. Those of acls have principal, operations, pattern, permission, "
                  "host, and topic, group, transactionalId or cluster. Those of quotas have limits, and user, "
-                 "client or ip. A document can also be a KafkaTopic of Strimzi. --prune skips lists that all "
+                 "client or ip. A document can also be a KafkaTopic of Strimzi, or a kustomization that "
+                 "lists files. --prune skips lists that all "
                  "files lack, and topics that start with __.",
       .example = "kraft-admin apply cluster.yaml --dry-run\n"
                  "kraft-admin apply cluster.yaml --prune configs,acls\n"

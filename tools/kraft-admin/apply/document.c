@@ -3,12 +3,14 @@
 #include "tools/kraft-admin/apply/document.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <yaml.h>
 
 #include "core/base/strbuf.h"
 
 #define NO_BREAK_SPACE "\u00a0"
+#define ESCAPE_BYTES 6     // of \uXXXX
 #define DEPTH_MAX 64       // Kubernetes resources that are skipped nest deeply
 #define KEYS_MAX 256       // in one map
 #define ANCHORS_MAX 100000 // in one file; each takes several times the memory of a value
@@ -28,9 +30,11 @@ struct reader {
     struct strbuf anchored; // an array of struct anchor
     struct document_size *total;
     struct errmsg *msg;
+    bool joined;     // `text` comes from join_surrogates
+    bool bad_escape; // libyaml has refused the code of a \u
 };
 
-static bool is_one_of(const char *text, const char *const *words)
+bool document_is_one_of(const char *text, const char *const *words)
 {
     while (*words && strcasecmp(text, *words) != 0)
         words++;
@@ -57,6 +61,7 @@ static int advance(struct reader *r)
     yaml_event_delete(&r->event);
     if (yaml_parser_parse(&r->parser, &r->event))
         return 0;
+    r->bad_escape = r->parser.problem && strstr(r->parser.problem, "Unicode character escape");
     size_t line = r->parser.problem_mark.line + 1;
     if (r->parser.error == YAML_READER_ERROR) // it has only an offset
         for (size_t i = 0; i < r->parser.problem_offset && i < r->text.len; i++)
@@ -90,6 +95,12 @@ const struct node *document_get(const struct node *map, const char *key)
     int keys;
     const struct node *n = map->type == NODE_MAP ? find(map, key, &keys) : NULL;
     return n && n->type != NODE_NULL ? n : NULL;
+}
+
+const char *document_text(const struct node *map, const char *key)
+{
+    const struct node *n = document_get(map, key);
+    return n ? n->text : NULL;
 }
 
 // Appends a copy of `value`. A merged value gives way to one that is there.
@@ -175,7 +186,13 @@ static int read_scalar(struct reader *r, struct node *out)
     const char *text = (const char *)r->event.data.scalar.value;
     if (strlen(text) != r->event.data.scalar.length)
         return err_set(r->msg, ERR_INVALID, "%d: the value contains a zero byte", out->place.line);
-    if (r->event.data.scalar.plain_implicit && is_one_of(text, (const char *[]){"", "~", "null", NULL}))
+    if (r->joined && r->event.data.scalar.style != YAML_DOUBLE_QUOTED_SCALAR_STYLE && strstr(text, "\\U00"))
+        return err_set(r->msg, ERR_INVALID,
+                       "%d: the file has surrogate pairs both in and outside double quotes; write the "
+                       "characters themselves",
+                       out->place.line);
+    if (r->event.data.scalar.plain_implicit &&
+        document_is_one_of(text, (const char *[]){"", "~", "null", NULL}))
         return 0;
     out->type = NODE_SCALAR;
     out->text = arena_printf(r->arena, "%s", text);
@@ -212,7 +229,7 @@ static int read_node(struct reader *r, int depth, struct node *out)
         return ERR_INVALID;
     // The events that start a scalar, a list and a map all begin with these two fields.
     const char *tag = (const char *)e->data.scalar.tag, *anchor = (const char *)e->data.scalar.anchor;
-    if (tag && !is_one_of(tag, tags))
+    if (tag && !document_is_one_of(tag, tags))
         return err_set(r->msg, ERR_INVALID, "%d: the tag %s is not supported", out->place.line, tag);
     if (anchor && r->anchored.len / sizeof(struct anchor) >= ANCHORS_MAX)
         return err_set(r->msg, ERR_INVALID, "%d: the file has more than %d anchors", out->place.line,
@@ -249,20 +266,63 @@ static int read_stream(struct reader *r, struct node **end)
     return err;
 }
 
+static int read_text(struct reader *r, struct node **out)
+{
+    *out = NULL;
+    if (!yaml_parser_initialize(&r->parser))
+        return err_set(r->msg, ERR_INVALID, "1: out of memory");
+    yaml_parser_set_input_string(&r->parser, r->text.data, r->text.len);
+    r->anchors = json_object();
+    int err = read_stream(r, out);
+    json_decref(r->anchors);
+    strbuf_fini(&r->anchored);
+    yaml_event_delete(&r->event);
+    yaml_parser_delete(&r->parser);
+    return err;
+}
+
+// The ten bits of a \uXXXX at this offset, if it is one of the 1,024 surrogates from `first` on. Else -1.
+static long surrogate_at(struct slice text, size_t at, long first)
+{
+    char escape[ESCAPE_BYTES + 1] = "";
+    if (at + ESCAPE_BYTES > text.len || text.data[at] != '\\' || text.data[at + 1] != 'u')
+        return -1;
+    memcpy(escape, text.data + at, ESCAPE_BYTES);
+    long bits = strtol(escape + 2, NULL, 16) - first;
+    return bits >= 0 && bits < 1024 ? bits : -1;
+}
+
+// JSON writes a character beyond U+FFFF as two escapes, and libyaml takes only one: \U0001F680.
+static void join_surrogates(struct slice text, struct strbuf *out)
+{
+    for (size_t at = 0, len = 0; at < text.len; at += len) {
+        long high = surrogate_at(text, at, 0xd800);
+        long low = high < 0 ? -1 : surrogate_at(text, at + ESCAPE_BYTES, 0xdc00);
+        if (low >= 0) {
+            len = (size_t)2 * ESCAPE_BYTES;
+            strbuf_printf(out, "\\U%08lX", (unsigned long)(0x10000 + high * 1024 + low));
+        } else {
+            len = text.data[at] == '\\' && at + 1 < text.len ? 2 : 1;
+            strbuf_add(out, text.data + at, len);
+        }
+    }
+}
+
 int document_read(const char *file, struct slice text, struct arena *arena, struct document_size *total,
                   struct node **out, struct errmsg *msg)
 {
-    struct reader r = {.file = file, .text = text, .arena = arena, .total = total, .msg = msg};
-    *out = NULL;
-    if (!yaml_parser_initialize(&r.parser))
-        return err_set(msg, ERR_INVALID, "1: out of memory");
-    yaml_parser_set_input_string(&r.parser, text.data, text.len);
-    r.anchors = json_object();
-    int err = read_stream(&r, out);
-    json_decref(r.anchors);
-    strbuf_fini(&r.anchored);
-    yaml_event_delete(&r.event);
-    yaml_parser_delete(&r.parser);
+    const struct document_size before = *total;
+    struct reader r = {.file = file, .text = text, .arena = arena, .total = total, .msg = msg}, again = r;
+    int err = read_text(&r, out);
+    if (!r.bad_escape)
+        return err;
+    struct strbuf joined = {0};
+    join_surrogates(text, &joined);
+    *total = before;
+    again.text = strbuf_slice(&joined);
+    again.joined = true;
+    err = read_text(&again, out);
+    strbuf_fini(&joined);
     return err;
 }
 
@@ -272,7 +332,7 @@ int document_read(const char *file, struct slice text, struct arena *arena, stru
 static int add_scalar(yaml_document_t *d, const char *text, bool is_text)
 {
     static const char *const typed[] = {"true", "false", "yes", "no", "y", "n", "on", "off", "null", NULL};
-    bool quoted = is_text && (!isalpha((unsigned char)*text) || is_one_of(text, typed));
+    bool quoted = is_text && (!isalpha((unsigned char)*text) || document_is_one_of(text, typed));
     return yaml_document_add_scalar(d, NULL, (const yaml_char_t *)text, -1,
                                     quoted ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_ANY_SCALAR_STYLE);
 }

@@ -41,6 +41,8 @@ int document_read(const char *file, struct slice text, struct arena *arena, stru
                   struct node **out, struct errmsg *msg);
 // The value of a key in a map; NULL if it is absent or null.
 const struct node *document_get(const struct node *map, const char *key);
+const char *document_text(const struct node *map, const char *key);  // also NULL if it is no scalar
+bool document_is_one_of(const char *text, const char *const *words); // in any case; `words` ends with NULL
 
 bool document_write(json_t *document, FILE *out);
 

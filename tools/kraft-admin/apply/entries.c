@@ -21,6 +21,15 @@ const char *apply_file_id(struct admin *a, const char *path)
     return arena_printf(&a->arena, "%llu %llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
 }
 
+const char *apply_path_beside(struct admin *a, const char *file, const char *name)
+{
+    const char *slash = strrchr(file, '/');
+    if (*name == '/')
+        return name;
+    return slash ? arena_printf(&a->arena, "%.*s/%s", (int)(slash - file), file, name)
+                 : arena_printf(&a->arena, "./%s", name);
+}
+
 const char *apply_string(struct admin *a, struct slice text)
 {
     return arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(text));

@@ -9,11 +9,12 @@
 #include <sys/stat.h>
 
 #include "tools/cli/named_file.h"
+#include "tools/kraft-admin/apply/kustomization.h"
 
 #define PATHS_MAX 100000 // so that a wrong folder, such as /, fails soon
 #define FOLDER_DEPTH_MAX 32
 
-static const char *const yaml_names[] = {"*.yaml", "*.yml", "*.json", NULL};
+static const char *const yaml_names[] = {"*.yaml", "*.yml", "*.json", "Kustomization", NULL};
 // Kubernetes keeps a mounted ConfigMap in ..data and a folder named by the time, and links to each file.
 static const char *const harmless_names[] = {".",
                                              "..",
@@ -75,7 +76,39 @@ static int read_text(const char *path, size_t bytes_max, struct strbuf *text)
     return error;
 }
 
-static void read_file(struct walk *w, const char *path, const char *id)
+static void visit(struct walk *w, const char *path, int depth);
+
+static bool goes_on(const struct walk *w)
+{
+    return !w->stopped && apply_reads_on(w->p);
+}
+
+static void visit_resource(struct walk *w, const struct node *resource, int depth)
+{
+    const char *path = apply_path_beside(w->p->a, resource->place.file, resource->text);
+    if (kustomization_is_remote(resource->text))
+        add_file(w, (struct apply_file){.path = resource->text,
+                                        .unread = "only Kustomize fetches it; " KUSTOMIZATION_ADVICE});
+    else if (depth > FOLDER_DEPTH_MAX)
+        apply_error(w->p, resource->place, "the resources have more than %d levels", FOLDER_DEPTH_MAX);
+    else if (!apply_file_id(w->p->a, path))
+        apply_error(w->p, resource->place, "%s: %s", path, strerror(errno));
+    else
+        visit(w, path, depth);
+}
+
+static void follow_kustomization(struct walk *w, const struct node *document, int depth)
+{
+    kustomization_check(w->p, document);
+    for (const struct node *list = document->first; list; list = list->next) {
+        if (list->type == NODE_NULL || !kustomization_lists_resources(list->key))
+            continue;
+        for (const struct node *n = NULL; goes_on(w) && (n = apply_next(w->p, list, n)) != NULL;)
+            visit_resource(w, n, depth + 1);
+    }
+}
+
+static void read_file(struct walk *w, const char *path, const char *id, int depth)
 {
     struct admin *a = w->p->a;
     const size_t bytes_max = (size_t)DOCUMENT_MIB_MAX << 20;
@@ -91,19 +124,16 @@ static void read_file(struct walk *w, const char *path, const char *id)
     } else if (document_read(place.file, strbuf_slice(&text), &a->arena, &w->expanded, &documents, &a->err)) {
         (void)admin_refused(a, "%s:%s", place.file, a->err.text);
         (void)apply_check(w->p, ADMIN_USAGE);
+        documents = NULL;
     } else {
-        add_file(w, (struct apply_file){place.file, id, .is_read = true, .documents = documents});
+        add_file(w, (struct apply_file){place.file, id, .documents = documents});
     }
     w->stopped =
         w->bytes > bytes_max || w->expanded.bytes > bytes_max || w->expanded.nodes > DOCUMENT_NODES_MAX;
     strbuf_fini(&text);
-}
-
-static void visit(struct walk *w, const char *path, int depth);
-
-static bool goes_on(const struct walk *w)
-{
-    return !w->stopped && apply_reads_on(w->p);
+    for (const struct node *n = documents; n; n = n->next)
+        if (kustomization_is(n))
+            follow_kustomization(w, n, depth);
 }
 
 // A hidden entry, or one with another ending, is listed as not read.
@@ -123,7 +153,9 @@ static void visit_entry(struct walk *w, const char *folder, const char *name, in
     } else if (*name != '.' && (is_folder || is_yaml)) {
         visit(w, path, depth);
     } else if (!matches(name, harmless_names)) {
-        add_file(w, (struct apply_file){.path = path, .id = apply_file_id(a, path)});
+        add_file(w, (struct apply_file){path, apply_file_id(a, path),
+                                        .unread =
+                                            "it is hidden, or not a file that ends in .yaml, .yml or .json"});
     }
 }
 
@@ -157,7 +189,7 @@ static void visit(struct walk *w, const char *path, int depth)
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
         read_folder(w, path, depth);
     else
-        read_file(w, path, id);
+        read_file(w, path, id, depth);
 }
 
 const struct apply_file *files_read(struct apply *p)
@@ -167,12 +199,12 @@ const struct apply_file *files_read(struct apply *p)
     int next = 0;
     for (const char *path; goes_on(&w) && (path = args_each(&p->a->args, "file", &next)) != NULL;) {
         if (strcmp(path, "-") == 0)
-            read_file(&w, path, NULL);
+            read_file(&w, path, NULL, 0);
         else
             visit(&w, path, 0);
     }
     for (struct apply_file **at = &first; *at;) { // what was read by another path is not skipped
-        if (!(*at)->is_read && (*at)->id && json_object_get(w.visited, (*at)->id))
+        if ((*at)->unread && (*at)->id && json_object_get(w.visited, (*at)->id))
             *at = (*at)->next;
         else
             at = &(*at)->next;

@@ -9,7 +9,7 @@
 struct apply_file {
     const char *path;
     const char *id;               // apply_file_id; NULL for standard input and a broken link
-    bool is_read;                 // else it lies in a folder, and its name is not that of YAML or JSON
+    const char *unread;           // why it was not read, or NULL
     const struct node *documents; // the first that is not empty, or NULL
     struct apply_file *next;
 };

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// A document has sections, or is a Kubernetes resource: a KafkaTopic, a list of resources, or one to skip.
+// A document has sections, or is a Kubernetes resource: a KafkaTopic, a list of resources, a kustomization or
+// one to skip.
 #include "tools/kraft-admin/apply/sources.h"
 
 #include "core/config/check.h"
 #include "tools/kraft-admin/apply/files.h"
+#include "tools/kraft-admin/apply/kustomization.h"
 #include "tools/kraft-admin/apply/strimzi.h"
 
-static void skip(struct apply *p, struct sources *s, struct place place, const char *why)
+static void skip(struct apply *p, struct sources *s, struct place place, const char *why,
+                 bool may_have_topics)
 {
     apply_warn(p, place, "skipped, because %s", why);
-    if (!s->skipped.file)
-        s->skipped = place;
+    for (int kind = 0; kind < APPLY_SECTIONS; kind++)
+        if (!s->skipped[kind].file && (kind != APPLY_TOPICS || may_have_topics))
+            s->skipped[kind] = place;
 }
 
 static void read_entry(struct apply *p, struct sources *s, int kind, const struct node *map)
@@ -65,6 +69,30 @@ static bool is_resource(const struct node *document)
     return kind && kind->type == NODE_SCALAR;
 }
 
+// As a template, or a ConfigMap that holds a file for apply, does.
+static bool mentions_topics(const struct node *n)
+{
+    if (n->text)
+        return strstr(n->text, "KafkaTopic") || strstr(n->text, "topics:") || strstr(n->text, "\"topics\"");
+    for (n = n->first; n; n = n->next)
+        if (mentions_topics(n))
+            return true;
+    return false;
+}
+
+// A resource of another kind may be another operator's topic or a mistyped one, hold some, or name their
+// source.
+static bool may_declare_topics(const struct node *resource, const char *kind)
+{
+    static const char *const sources[] = {"Kustomization",  "HelmRelease", "HelmChart", "Application",
+                                          "ApplicationSet", "Template",    NULL};
+    const struct node *spec = document_get(resource, "spec");
+    return strcasestr(kind, "topic") || document_is_one_of(kind, sources) ||
+           !document_get(resource, "apiVersion") || document_get(resource, "items") ||
+           (spec && (document_get(spec, "partitions") || document_get(spec, "topicName"))) ||
+           strimzi_is_unknown_kind(resource) || mentions_topics(resource);
+}
+
 static void read_kafka_topic(struct apply *p, struct sources *s, const struct node *resource)
 {
     const char *cluster = strimzi_cluster(resource);
@@ -94,7 +122,8 @@ static void read_document(struct apply *p, struct sources *s, const struct node 
         for (const struct node *n = items->first; n && apply_reads_on(p); n = n->next)
             read_document(p, s, n, true);
     else
-        skip(p, s, document->place, arena_printf(&p->a->arena, "its kind is '%.80s', not KafkaTopic", kind));
+        skip(p, s, document->place, arena_printf(&p->a->arena, "its kind is '%.80s', not KafkaTopic", kind),
+             may_declare_topics(document, kind));
 }
 
 void sources_read(struct apply *p, struct sources *out)
@@ -102,12 +131,16 @@ void sources_read(struct apply *p, struct sources *out)
     const struct apply_file *files = files_read(p);
     bool has_file = false;
     bool has_document = false;
+    bool has_kustomization = false;
     for (const struct apply_file *f = files; f; f = f->next) {
-        has_file |= f->is_read;
+        has_file |= !f->unread;
         for (const struct node *n = f->documents; n && apply_reads_on(p); n = n->next) {
-            read_document(p, out, n, false);
+            if (kustomization_is(n))
+                has_kustomization = true;
+            else
+                read_document(p, out, n, false);
             if (is_blank(n))
-                skip(p, out, n->place, "its sections have no value; [] stands for none");
+                skip(p, out, n->place, "its sections have no value; [] stands for none", true);
             else
                 has_document = true;
         }
@@ -116,15 +149,19 @@ void sources_read(struct apply *p, struct sources *out)
         return;
     for (const struct apply_file *f = files; f; f = f->next) {
         const struct place place = {.file = f->path};
-        if (f->is_read && !f->documents)
-            skip(p, out, place, "it is empty");
-        else if (!f->is_read && !(f->id && json_object_get(p->password_files, f->id)))
-            skip(p, out, place, "it is hidden, or not a file that ends in .yaml, .yml or .json");
+        if (!f->unread && !f->documents)
+            skip(p, out, place, "it is empty", true);
+        else if (f->unread && !(f->id && json_object_get(p->password_files, f->id)))
+            skip(p, out, place, f->unread, true);
     }
     bool has_section = false;
-    for (int kind = 0; kind < APPLY_SECTIONS; kind++)
+    bool has_skipped = false;
+    for (int kind = 0; kind < APPLY_SECTIONS; kind++) {
         has_section |= out->entries[kind].present;
-    bool needs_section = (has_document && out->skipped.file) || args_flag(&p->a->args, "check");
+        has_skipped |= out->skipped[kind].file != NULL;
+    }
+    bool needs_section =
+        (has_document && has_skipped) || has_kustomization || args_flag(&p->a->args, "check");
     if (!has_file)
         apply_error(p, NOWHERE, "found no file that ends in .yaml, .yml or .json");
     else if (needs_section && !has_section)

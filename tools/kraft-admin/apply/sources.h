@@ -7,9 +7,9 @@
 
 struct sources {
     struct apply_entries entries[APPLY_SECTIONS];
-    struct place skipped;               // the first file or resource that was skipped, or NOWHERE
-    struct place blank[APPLY_SECTIONS]; // a key of that section without a value, or NOWHERE
-    const char *strimzi_cluster;        // the label of the latest KafkaTopic that has one
+    struct place skipped[APPLY_SECTIONS]; // the first skipped thing that may declare such entries, or NOWHERE
+    struct place blank[APPLY_SECTIONS];   // a key of that section without a value, or NOWHERE
+    const char *strimzi_cluster;          // the label of the latest KafkaTopic that has one
 };
 
 // `out` starts as {0}. Reports mistakes in the files.

@@ -29,13 +29,6 @@ struct credential {
     bool is_last; // its deletion is that of the user
 };
 
-static const char *beside(struct admin *a, const char *file, const char *name)
-{
-    const char *slash = strrchr(file, '/');
-    return slash ? arena_printf(&a->arena, "%.*s/%s", (int)(slash - file), file, name)
-                 : arena_printf(&a->arena, "./%s", name);
-}
-
 static const char *read_password(struct apply *p, const struct node *map)
 {
     const char *path = apply_text(p, map, "passwordFile"), *variable = apply_text(p, map, "passwordEnv");
@@ -45,8 +38,8 @@ static const char *read_password(struct apply *p, const struct node *map)
     if (!path && !variable)
         return NULL;
     struct place place = document_get(map, path ? "passwordFile" : "passwordEnv")->place;
-    if (path && *path != '/')
-        path = beside(p->a, place.file, path);
+    if (path)
+        path = apply_path_beside(p->a, place.file, path);
     const char *id = path ? apply_file_id(p->a, path) : NULL;
     if (id)
         json_object_set_new(p->password_files, id, json_true());
