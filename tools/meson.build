@@ -64,7 +64,7 @@ admin_sources = files(
   'kraft-admin/apply/acls.c', 'kraft-admin/apply/command.c', 'kraft-admin/apply/document.c',
   'kraft-admin/apply/entries.c', 'kraft-admin/apply/files.c', 'kraft-admin/apply/kustomization.c', 'kraft-admin/apply/quotas.c',
   'kraft-admin/apply/scalars.c', 'kraft-admin/apply/sources.c', 'kraft-admin/apply/strimzi.c', 'kraft-admin/apply/topics.c',
-  'kraft-admin/apply/users.c',
+  'kraft-admin/apply/topics_fit.c', 'kraft-admin/apply/users.c',
   'kraft-admin/groups/clients.c', 'kraft-admin/groups/groups.c', 'kraft-admin/groups/groups_describe.c',
   'kraft-admin/groups/groups_health.c',
   'kraft-admin/groups/groups_lag.c', 'kraft-admin/groups/groups_reset.c', 'kraft-admin/groups/groups_share.c',

@@ -189,12 +189,12 @@ static char *find_admin(struct supervisor *s)
 static _Noreturn void exec_apply(struct supervisor *s)
 {
     const struct dev_options *o = &s->options->dev;
-    char *words[ARGS_OPTIONS_MAX + 4] = {
-        find_admin(s), arena_printf(&s->arena, "apply"),
+    char *words[ARGS_OPTIONS_MAX + 5] = {
+        find_admin(s), arena_printf(&s->arena, "apply"), arena_printf(&s->arena, "--fit=dev"),
         arena_printf(&s->arena, "--bootstrap-server=%s", bootstrap_servers(s))};
     for (unsigned i = 0; i < o->apply_count; i++) {
         bool looks_like_option = o->apply[i][0] == '-' && o->apply[i][1] != 0;
-        words[3 + i] = arena_printf(&s->arena, "%s%s", looks_like_option ? "./" : "", o->apply[i]);
+        words[4 + i] = arena_printf(&s->arena, "%s%s", looks_like_option ? "./" : "", o->apply[i]);
     }
     environ = s->environment;
     (void)unsetenv("KRAFT_PROFILE");

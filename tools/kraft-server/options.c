@@ -25,7 +25,7 @@ static const struct args_option options[] = {
     {"port", "PORT", "with --dev: the port for clients (default: 9092; 0: a free one)"},
     {"console-port", "PORT", "with --dev: the port of the console (default: 9404, or 0 with --port 0)"},
     {"data", "DIR", "with --dev: keep the data in DIR (default: a temporary directory, deleted at the end)"},
-    {"apply", "FILE", "with --dev: run kraft-admin apply on this file or folder first; repeatable"},
+    {"apply", "FILE", "with --dev: run kraft-admin apply --fit dev on this file or folder first; repeatable"},
     {"nodes", "1|3", "with --dev: the number of nodes, which take consecutive ports (default: 1)"},
     {0},
 };

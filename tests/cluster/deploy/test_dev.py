@@ -74,6 +74,28 @@ def test_groups_transactions_queues_and_the_console_are_ready(temporary):
         assert list(temporary.iterdir()) == []
 
 
+def test_the_files_of_production_are_fitted_to_it_and_apply_stays_strict(capfd):
+    own, strimzi = re.findall(r'```yaml\n(.*?)```', Path(kraft.TOP, 'docs/apply.md').read_text(), re.S)
+    Path('cluster.yaml').write_text(own)
+    Path('strimzi.yaml').write_text(strimzi.replace('orders', 'prices'))
+    Path('more.yaml').write_text(
+        'topics: [{name: old, configs: {min.insync.replicas: 2, remote.storage.enable: true, local.retention.ms: 1h, message.format.version: "2.8"}}]\n'
+        'users: [{name: bob, passwordEnv: NOT_SET}, {name: exported}, {name: carol, passwordFile: carol.txt}]')
+    Path('carol.txt').write_text('secret')
+    with dev('--apply', 'cluster.yaml', '--apply', 'strimzi.yaml', '--apply', 'more.yaml') as server:
+        warnings = [line for line in capfd.readouterr().err.splitlines() if line.startswith('kraft-admin')]
+        for words in ('orders: the replication factor is lowered from 3 to 1', 'prices: the replication', 'old: min.insync.replicas is lowered from 2 to 1',
+                      'remote.storage.enable is turned off', 'message.format.version is skipped', 'ACLs are skipped', 'alice', 'bob', 'exported'):
+            assert sum(words in line for line in warnings) == 1, warnings
+        made = json.loads(kraft.admin(server.address, 'export', '-o', 'json').stdout)
+        assert [(topic['name'], topic['partitions']) for topic in made['topics']] == [('old', 1), ('orders', 12), ('prices', 12)]
+        assert [user['name'] for user in made['users']] == ['carol'] and len(made['quotas']) == 1
+        kraft.admin(server.address, 'produce', 'old', '--acks', 'all', input='tea\n')
+        assert kraft.admin(server.address, 'apply', 'strimzi.yaml', check=False).returncode == 1
+        done = kraft.admin(server.address, 'apply', '--fit', 'brokers', 'strimzi.yaml', check=False)
+        assert done.returncode == 4 and 'prices keeps its replication factor until 3 brokers run' in done.stderr
+
+
 def test_a_killed_server_leaves_nothing_and_follows_no_link(temporary, tmp_path):
     (tmp_path / 'precious').mkdir()
     (tmp_path / 'precious/file').write_text('kept')

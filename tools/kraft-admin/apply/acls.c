@@ -179,6 +179,21 @@ static int fetch_all(struct admin *a, struct acl_list *out)
     return acls_fetch(a, &(struct acl_list){&any, 1}, out);
 }
 
+// ADMIN_OK with *enabled false if the cluster has no authorizer.
+static int fetch_if_enabled(struct admin *a, struct acl_list *out, bool *enabled)
+{
+    bool muted = a->muted;
+    a->muted = true;
+    int status = fetch_all(a, out);
+    a->muted = muted;
+    *enabled = status == ADMIN_OK || !strstr(a->said.text, kafka_error_name(KE_SECURITY_DISABLED));
+    if (status != ADMIN_OK && *enabled) {
+        const struct errmsg said = a->said;
+        (void)admin_refused(a, "%s", said.text);
+    }
+    return *enabled ? status : ADMIN_OK;
+}
+
 static int send_create(struct admin *a, const void *request, bool validate_only)
 {
     if (!validate_only)
@@ -242,9 +257,15 @@ static void plan_acls(struct apply *p, void *entries, size_t count)
 {
     struct acl_list now, declared = {0}, missing = {0}, extra = {0};
     const struct rule *rules = entries;
+    bool enabled = true;
     apply_locate(p, count > 0 ? rules->place : NOWHERE);
-    if (!apply_check(p, fetch_all(p->a, &now)))
+    if (!apply_check(p, p->fit == APPLY_FIT_DEV ? fetch_if_enabled(p->a, &now, &enabled)
+                                                : fetch_all(p->a, &now)))
         return;
+    if (!enabled) {
+        apply_warn(p, NOWHERE, "the ACLs are skipped, because there is no authorizer");
+        return;
+    }
     for (size_t k = 0; k < count; k++)
         for (int32_t i = 0; i < rules[k].acls.count; i++)
             acls_append(p->a, &declared, &rules[k].acls.items[i]);
@@ -288,13 +309,10 @@ static json_t *entry_of(const struct image_acl *acl)
 static int export_acls(struct admin *a, json_t *entries)
 {
     struct acl_list now;
-    a->muted = true;
-    int status = fetch_all(a, &now);
-    a->muted = false;
-    if (status != ADMIN_OK && strstr(a->said.text, kafka_error_name(KE_SECURITY_DISABLED)))
+    bool enabled;
+    int status = fetch_if_enabled(a, &now, &enabled);
+    if (!enabled)
         return ADMIN_OK;
-    if (status != ADMIN_OK)
-        (void)admin_refused(a, "%s", a->said.text);
     json_t *groups = json_object(); // an ACL without its operation -> the operations of its entry
     for (int32_t i = 0; status == ADMIN_OK && i < now.count; i++) {
         struct image_acl group = now.items[i];

@@ -24,6 +24,13 @@ enum apply_phase {
     APPLY_PHASES
 };
 
+// What becomes of entries that the cluster cannot hold.
+enum apply_fit {
+    APPLY_STRICT,      // they are errors
+    APPLY_FIT_DEV,     // they are lowered or skipped
+    APPLY_FIT_BROKERS, // those that need more brokers are left for a later run
+};
+
 // One request that changes the cluster.
 struct apply_step {
     int (*send)(struct admin *a, const void *request, bool validate_only); // ADMIN_OK or an exit code
@@ -39,6 +46,9 @@ struct apply {
     struct admin *a;
     struct strbuf verb;      // what the admin's messages start with
     bool prune[APPLY_KINDS]; // --prune
+    enum apply_fit fit;      // --fit
+    int32_t brokers;         // that are registered; 0 until --fit asks
+    bool puts_off;           // --fit has left something for a later run
     int status;              // of the last failure; the work goes on to find further ones
     int failures;
     bool assesses;          // the comparison also reports what its changes destroy

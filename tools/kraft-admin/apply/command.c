@@ -13,7 +13,7 @@
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
-#define EXIT_DIFFERS 4 // of --check
+#define EXIT_DIFFERS 4 // of --check and --fit brokers
 #define SETTLE_MS 5000 // how long the broker may take to show the changes
 #define SETTLE_PAUSE_MS 50
 
@@ -186,7 +186,8 @@ static int carry_out(struct apply *p, const struct apply_entries *entries)
     if (p->status != ADMIN_OK)
         (void)admin_refused(a, "stopped after %zu of %s; another run makes the rest", done,
                             units_count((int64_t)total, "change").text);
-    return p->status == ADMIN_OK && total > 0 && args_flag(&a->args, "check") ? EXIT_DIFFERS : p->status;
+    bool differs = p->puts_off || (total > 0 && args_flag(&a->args, "check"));
+    return p->status == ADMIN_OK && differs ? EXIT_DIFFERS : p->status;
 }
 
 static int run_apply(struct admin *a)
@@ -200,6 +201,8 @@ static int run_apply(struct admin *a)
         return admin_usage(a, "name a file or a folder, or - for standard input");
     if (args_flag(&a->args, "check") && !args_add(&a->args, "dry-run", NULL))
         return admin_usage(a, "too many files; name their folder");
+    if (args_value(&a->args, "fit"))
+        p.fit = args_is(&a->args, "fit", "dev") ? APPLY_FIT_DEV : APPLY_FIT_BROKERS;
     p.seen = json_object();
     p.password_files = json_object();
     p.changes = json_array();
@@ -253,6 +256,9 @@ static const struct args_option apply_options[] = {
     {"file,f", "FILE", "a YAML or JSON file, a folder of them, or - for standard input; repeatable"},
     {"dry-run", NULL, "show and validate the changes without making them"},
     {"check", NULL, "a dry run that exits with 4 if the cluster differs"},
+    {"fit", "dev|brokers",
+     "dev: lower replicas to the number of brokers, and skip what a cluster for development lacks; brokers: "
+     "leave out what needs more brokers, and then exit with 4"},
     FORCE_OPTION,
     {"prune", "KINDS",
      "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas; "

@@ -6,10 +6,9 @@
 
 #include "core/config/check.h"
 #include "core/metadata/topic_name.h"
-#include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
-#include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/apply/scalars.h"
+#include "tools/kraft-admin/apply/topics.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/brokers/moves.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
@@ -19,14 +18,6 @@
 
 typedef struct kp_metadata_response_metadata_response_topic listed_topic;
 typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;
-
-struct topic {
-    const struct node *map;
-    const char *name;
-    int32_t partitions, factor; // 0: not given
-    struct kp_create_topics_request_creatable_topic_config *configs;
-    int32_t configs_count;
-};
 
 // ---- reading
 
@@ -52,7 +43,10 @@ static void read_config(struct apply *p, const struct node *n, struct topic *t)
     struct slice name = slice_str(n->key);
     const struct config_key *key = config_find(CONFIG_KIND_TOPIC, name);
     if (!key && config_removed(name)) {
-        apply_error(p, n->place, "%s was removed in Kafka 4.0. %s", n->key, config_removed(name));
+        if (p->fit == APPLY_FIT_DEV)
+            apply_warn(p, n->place, "%s is skipped, because it was removed in Kafka 4.0", n->key);
+        else
+            apply_error(p, n->place, "%s was removed in Kafka 4.0. %s", n->key, config_removed(name));
         return;
     }
     if (!key) {
@@ -97,7 +91,7 @@ static void read_topic(struct apply *p, const struct node *map, void *entry)
 
 // ---- requests
 
-static int send_create(struct admin *a, const void *request, bool validate_only)
+int apply_create_topic(struct admin *a, const void *request, bool validate_only)
 {
     const struct topic *t = request;
     struct kp_create_topics_request_creatable_topic created = {
@@ -166,6 +160,15 @@ static int32_t factor_of(const listed_topic *t)
         if (t->partitions[i].replica_nodes_count != t->partitions[0].replica_nodes_count)
             return 0;
     return t->partitions_count > 0 ? t->partitions[0].replica_nodes_count : 0;
+}
+
+static int32_t most_replicas(const listed_topic *t)
+{
+    int32_t most = 1;
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        if (t->partitions[i].replica_nodes_count > most)
+            most = t->partitions[i].replica_nodes_count;
+    return most;
 }
 
 // The controller sets and removes these while it moves replicas.
@@ -354,8 +357,9 @@ static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes
                       SLICE_ARG(t->configs[i].value));
     apply_add_change(p, "create", "topic", t->name, detail.len ? detail.data + 2 : NULL);
     strbuf_fini(&detail);
-    apply_add_step(
-        p, (struct apply_step){.send = send_create, .request = t, .validates = true, .place = t->map->place});
+    apply_add_step(p,
+                   (struct apply_step){
+                       .send = apply_create_topic, .request = t, .validates = true, .place = t->map->place});
 }
 
 static void plan_topics(struct apply *p, void *entries, size_t count)
@@ -364,13 +368,14 @@ static void plan_topics(struct apply *p, void *entries, size_t count)
     if (!apply_check(p, list_topics(p->a, &r)))
         return;
     json_t *shapes = json_object();
-    for (const struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
+    for (struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
         const listed_topic key = {.name = slice_str(t->name)};
         const listed_topic *now =
             r.topics_count > 0 ? bsearch(&key, r.topics, (size_t)r.topics_count, sizeof key, by_name) : NULL;
+        apply_fit_topic(p, t, &r, now ? most_replicas(now) : 0);
         if (now)
             compare_topic(p, t, now);
-        else
+        else if (!t->put_off)
             plan_creation(p, t, shapes);
     }
     json_decref(shapes);

@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/access/users.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
@@ -45,6 +46,8 @@ static const char *read_password(struct apply *p, const struct node *map)
         json_object_set_new(p->password_files, id, json_true());
     if (path && variable)
         apply_error(p, place, "give either passwordFile or passwordEnv");
+    else if (p->fit == APPLY_FIT_DEV && (path ? access(path, R_OK) != 0 : !password || !*password))
+        return NULL; // production's secrets are not on a developer's machine
     else if (path && users_read_password(p->a, path, &password) != 0)
         apply_error(p, place, "%s", p->a->err.text);
     else if (!password)
@@ -198,6 +201,12 @@ static void plan_users(struct apply *p, void *entries, size_t count)
     for (const struct user *u = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; u++) {
         unsigned mechanisms = mechanisms_of(u, &r);
         json_object_set_new(wanted, u->name, json_integer(mechanisms));
+        if (p->fit == APPLY_FIT_DEV && !u->password) {
+            apply_warn(p, u->place,
+                       "user %s is skipped, because no passwordFile or passwordEnv has its password here",
+                       u->name);
+            continue;
+        }
         for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
             if (mechanisms & 1u << m)
                 compare_credential(p, u, m, find_credential(&r, u->name, m));
