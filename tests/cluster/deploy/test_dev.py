@@ -108,6 +108,7 @@ def test_a_killed_server_leaves_nothing_and_follows_no_link(temporary, tmp_path)
 
 def test_a_kept_directory_comes_back_on_other_ports():
     with dev('--data', 'new/my data') as server:
+        assert 'add --auto-create' in kraft.admin(server.address, 'produce', 'orders', input='tea\n', check=False).stderr
         kraft.admin(server.address, 'produce', 'orders', '--auto-create', input='tea\n')
         assert 'in use by another' in refusal('--data', 'new/my data')[1]
     assert server.process.returncode == 0

@@ -493,11 +493,21 @@ static int create_topic(struct producer *p)
                    : ADMIN_OK;
 }
 
+static int find_topic(struct producer *p, struct kp_metadata_response *m)
+{
+    int status = admin_metadata(p->a, p->topic, m);
+    if (status != ADMIN_OK && m->topics_count == 1 &&
+        m->topics[0].error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && strcmp(p->a->verb, "produce") == 0)
+        (void)admin_refused(
+            p->a, "to write to a new topic, add --auto-create or run 'kraft-admin topics create' first");
+    return status;
+}
+
 int producer_open(struct producer *p)
 {
-    struct kp_metadata_response m;
+    struct kp_metadata_response m = {0};
     int status = p->auto_create ? create_topic(p) : ADMIN_OK;
-    status = status ? status : admin_metadata(p->a, p->topic, &m);
+    status = status ? status : find_topic(p, &m);
     if (status == ADMIN_OK && p->idempotent)
         status = take_producer_id(p);
     if (status)
