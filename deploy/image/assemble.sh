@@ -69,6 +69,7 @@ for path in /etc/confluent/docker/{bash-config,configure,ensure} /opt/bitnami/sc
     printf '#!/bin/bash\nset -e\n' | install -D -m 777 /dev/stdin "$root$path"
 done
 chmod 777 "$root/etc/confluent/docker"
+install -m 666 /dev/null "$root/zookeeper.properties" # Testcontainers writes it in the working directory
 
 for tool in $(cd "$here/scripts" && basename -s .sh kafka-*.sh zookeeper-*.sh && sed '/^#/d; s/ .*//' others.txt); do
     for path in {/usr/bin,/opt/kafka/bin}/"$tool"{,.sh}; do link $scripts/kafka-tool.sh "$path"; done

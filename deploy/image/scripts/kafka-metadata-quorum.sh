@@ -6,7 +6,9 @@ verb=${extra[0]:-} extra=("${extra[@]:1}") arguments=()
 [[ $verb == @(describe|add-controller|remove-controller) ]] || unsupported "'$verb'" 'describe, add-controller or remove-controller'
 connect
 if [ "$verb" = add-controller ]; then # the client properties are the new controller's own
-    show '"Added controller \(.node)"' quorum add --node="${option[controller-id]:-$(client_property node.id)}"
+    node=${option[controller-id]:-$(client_property node.id)}
+    client_properties=$(sed -E '/^[[:space:]]*node\.id[[:space:]]*[=:]/d' <<<"$client_properties") connection=("${connection[@]/#--command-config=*/--command-config=/dev/fd/3}")
+    if has output; then show . quorum add --node="$node"; else admin quorum add --node="$node" "${extra[@]}" | sed -E 's/^node (.*) is now a voter$/Added controller \1/'; fi
 elif [ "$verb" = remove-controller ]; then
     pass controller-id:node controller-directory-id:directory-id
     show '"Removed KRaft controller \(.node)"' quorum remove "${arguments[@]}"

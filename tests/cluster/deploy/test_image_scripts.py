@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The image's stand-ins for Kafka's scripts, as health checks and init containers call them."""
+import os
 import pathlib
 import re
+import signal
 import subprocess
 
 import pytest
@@ -149,9 +151,23 @@ def test_health_checks(kafka, node):
     assert re.search(r'LeaderId: +1\n.*MaxFollowerLagTimeMs: +0\n.*"endpoints": \["CONTROLLER://', kafka('metadata-quorum describe --status'), re.S)
     assert ' ms ago' in kafka('metadata-quorum describe --replication --human-readable')
     assert 'quorum remove' in kafka('metadata-quorum remove-controller --controller-id 7', status=1)
+    pathlib.Path(node.root, 'own').write_text('node.id=1\n')
+    done = subprocess.run([image.script_path(node.root, 'kafka-metadata-quorum'), '--bootstrap-server', node.address, '--command-config', f'{node.root}/own',
+                           'add-controller'], env={'PATH': image.PATH}, capture_output=True, text=True, timeout=100, check=True)
+    assert (done.stdout, done.stderr) == ('node 1 is a voter already\n', '')
     assert 'Leader' in image.script(node.root, 'kafka-metadata-quorum', '--bootstrap-controller', node.bootstrap, 'describe', '--replication')
     image.script(node.root, 'cub', 'kafka-ready', '-b', node.address, '1', '30')
     assert 'expected 2 brokers' in image.script(node.root, 'cub', 'kafka-ready', '2', '0', '-b', node.address, status=1)
+
+
+def test_zookeeper_beside_a_broker_is_not_called_a_service(tmp_path):
+    port, = kraft.free_ports(1)
+    (tmp_path / 'zookeeper.properties').write_text(f'clientPort={port}\n')
+    with subprocess.Popen([image.script_path(tmp_path, 'zookeeper-server-start'), tmp_path / 'zookeeper.properties'], env={'PATH': image.PATH},
+                          stderr=subprocess.PIPE, text=True, start_new_session=True) as process:
+        line = process.stderr.readline()
+        os.killpg(process.pid, signal.SIGKILL)
+    assert 'needs no ZooKeeper' in line and 'service' not in line
 
 
 def test_an_init_container_that_starts_first_waits_for_all_brokers(cluster, background):
