@@ -1,19 +1,41 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# KAFKA_CREATE_TOPICS of wurstmeister's image: NAME:PARTITIONS:REPLICAS[:CLEANUP-POLICY], separated by commas.
-# Also KRAFT_APPLY, which names a file or folder for kraft-admin apply.
-apply_file='' topics=() most_replicas=0
+# Runs kraft-admin apply for KRAFT_APPLY and for KAFKA_CREATE_TOPICS of wurstmeister's image, and holds the health check back meanwhile.
+#
+# `kraft-server --health` fails while $config.pending exists, and prints it. A wait for more brokers counts as healthy until
+# START_TIMEOUT, because they may start only once this one is.
+# The volume's .created-topics names the topics that the variable has dealt with. It is empty until the first start has done so.
+apply_file='' topics='' most_replicas=0 single_node='' start_timeout=${START_TIMEOUT:-600}
 
+read_topic_options() { # read_topic_options ENTRY WORD...: appends KEY=VALUE of each --config to `topics`
+    local entry=$1 word
+    for word in "${@:2}"; do
+        [[ $word != --@(config|if-not-exists) ]] || continue
+        [[ ${word#--config=} == [!-]*=* ]] || die "KAFKA_CREATE_TOPICS: in '$entry', only --config KEY=VALUE may follow the cleanup policy"
+        topics+=" ${word#--config=}"
+    done
+}
+
+# An entry is NAME:PARTITIONS:REPLICAS[:CLEANUP-POLICY].
+# `topics` gets a line for each: NAME PARTITIONS REPLICAS KEY=VALUE..., with -1 for a default.
 read_topics() {
-    local entries topic
+    local entries topic name partitions replicas rest options
     IFS=${KAFKA_CREATE_TOPICS_SEPARATOR:-,} read -rd '' -a entries <<<"${KAFKA_CREATE_TOPICS:-}" || true
     for topic in "${entries[@]}"; do
         read -rd '' topic <<<"${topic//\"/}" || true # trims it
         [ -n "$topic" ] || continue
-        [[ $topic =~ ^[A-Za-z0-9._-]+(:[0-9]{1,9}(:([0-9]{1,4})(:.*)?)?)?$ ]] ||
+        [[ $topic =~ ^[A-Za-z0-9._-]+(:[0-9]{1,9}(:[0-9]{1,4}(:.*)?)?)?$ ]] ||
             die "KAFKA_CREATE_TOPICS: '$topic' is not of the form NAME:PARTITIONS:REPLICAS, such as orders:3:1 or prices:1:1:compact"
-        ((10#${BASH_REMATCH[3]:-0} <= most_replicas)) || most_replicas=$((10#${BASH_REMATCH[3]}))
-        topics+=("$topic")
+        IFS=: read -r name partitions replicas rest <<<"${topic//$'\n'/ }"
+        ((10#${replicas:-0} <= most_replicas)) || most_replicas=$((10#$replicas))
+        if [[ $name == __@(consumer_offsets|transaction_state|share_group_state) ]]; then
+            warn "KAFKA_CREATE_TOPICS: ignoring $name: the brokers create it when it is needed"
+            continue
+        fi
+        topics+="$name $((${partitions:+10#}${partitions:--1})) $((${replicas:+10#}${replicas:--1}))"
+        read -ra options <<<"${rest:+cleanup.policy=$rest}"
+        read_topic_options "$topic" "${options[@]}"
+        topics+=$'\n'
     done
     unset KAFKA_CREATE_TOPICS KAFKA_CREATE_TOPICS_SEPARATOR
 }
@@ -21,43 +43,102 @@ read_topics() {
 read_apply_file() {
     apply_file=${KRAFT_APPLY:-}
     [[ -z $apply_file || -r $apply_file ]] || die "KRAFT_APPLY: cannot read the file $apply_file"
+    [[ -z $topics$apply_file || $start_timeout =~ ^(0|[1-9][0-9]{0,8})$ ]] || die "START_TIMEOUT must be a number of seconds, not '$start_timeout'"
     unset KRAFT_APPLY
 }
 
-# Other brokers may still be starting, or applying the same file.
-apply() {
-    local output status said=''
-    while kill -0 $$ 2>/dev/null; do
-        status=0
-        output=$(kraft-admin apply "$apply_file" --bootstrap-server "$(own_address)" --command-config "$config.client" 2>&1 </dev/null) || status=$?
-        [[ $status != [02] ]] && ((SECONDS < ${START_TIMEOUT:-600})) || break
-        if [ "$output" != "$said" ] && ((SECONDS > 15)); then warn "KRAFT_APPLY: trying again: $output" && said=$output; fi
-        sleep 1
-    done
-    warn "KRAFT_APPLY: ${output:-}"
+node_admin() { kraft-admin "$@" --bootstrap-server "$(own_address)" --command-config "$config.client"; }
+
+# Reads the output of `kraft-admin export`, and prints warnings and then the document as one line. A topic that exists is in it only at the first start,
+# and only while it is as automatic creation or an interrupted apply leaves it: a new volume may join a cluster whose operator has changed it.
+topics_document() {
+    local partitions replicas first_start=false
+    partitions=$(get num.partitions) replicas=$(get default.replication.factor)
+    [[ ! -e $created || -s $created ]] || first_start=true
+    jq -rc --arg lines "$topics" --argjson first_start $first_start --arg partitions "${partitions:-1}" --arg replicas "${replicas:-1}" '
+        def entry: split(" ") | {name: .[0], partitions: (.[1] | tonumber), replicationFactor: (.[2] | tonumber),
+            configs: (.[3:] | map(capture("(?<key>[^=]*)=(?<value>.*)")) | from_entries)} | with_entries(select(.value != -1));
+        def unfinished($now): ($now.replicationFactor | tostring) == $replicas and .configs + $now.configs == .configs
+            and (($now.partitions | tostring) == $partitions or $now.partitions == .partitions and $now.configs == .configs);
+        (.topics // [] | map(.configs |= (. // {} | map_values(tostring))) | INDEX(.name)) as $existing
+        | [$lines | split("\n") | map(select(. != "") | entry) | unique_by(.name)[] | $existing[.name] as $now
+            | if $now == null then .
+              elif $now * . == $now then empty
+              elif $first_start and unfinished($now) | not then "warning: \(.name) exists with other settings, and stays as it is"
+              elif (.partitions // $now.partitions) >= $now.partitions then .
+              else "warning: \(.name) keeps the \($now.partitions) partitions that it was created with", del(.partitions) end]
+        | (.[] | strings), {topics: map(objects)}'
 }
 
-create_topic() { # create_topic ENTRY
-    local name partitions replicas rest more output status
-    IFS=: read -r name partitions replicas rest <<<"$1"
-    read -ra more <<<"${rest:+--config=cleanup.policy=$rest}" # further options may follow the policy
-    while kill -0 $$ 2>/dev/null; do
-        status=0
-        output=$(kraft-admin topics create --bootstrap-server "$(own_address)" --command-config "$config.client" --if-not-exists --topic="$name" \
-            ${partitions:+--partitions="$partitions"} ${replicas:+--replication-factor="$replicas"} "${more[@]}" 2>&1) || status=$?
-        [[ $status == 3 || $output == *INVALID_REPLICATION_FACTOR* ]] && ((SECONDS < ${START_TIMEOUT:-600})) || break
-        sleep 0.5 # the other brokers are still starting
-    done
-    [ -z "${output:-}" ] || warn "KAFKA_CREATE_TOPICS: $output"
+apply_topics() {
+    local existing document
+    existing=$(node_admin export --only topics --output json) && document=$(topics_document <<<"$existing") || return
+    sed '$d' <<<"$document"
+    node_admin apply --fit brokers - <<<"${document##*$'\n'}" || return
+    cut -d ' ' -f 1 <<<"$topics" >>"$created" || true # a full disk only makes the next start look again
 }
 
-create_topics_when_ready() {
-    local topic
-    [[ ${#topics[@]} -gt 0 || -n $apply_file ]] || return 0
+apply_files() { node_admin apply --fit brokers --file="$apply_file"; }
+
+# No other container reaches a lone controller at localhost.
+may_get_brokers() { [[ -z $single_node && $(get controller.quorum.voters) != +([0-9])@localhost:+([0-9]) ]] && ((SECONDS < start_timeout)); }
+
+# A failure may pass: other brokers apply the same, clients create topics, and a mounted file can be corrected. It is logged when it repeats.
+apply_until_done() { # apply_until_done VARIABLE:FUNCTION...
+    local left=("$@") step output status reasons
+    local -A last=() said=()
+    while kill -0 $$ 2>/dev/null; do
+        reasons=''
+        for step in "${!left[@]}"; do
+            output=$("${left[step]#*:}" 2>&1 </dev/null) && status=0 || status=$?
+            output="${left[step]%:*}: $output"
+            if [ $status = 0 ]; then
+                unset 'left[step]'
+            elif [ $status != 4 ]; then
+                output+=$'\nThe container is unhealthy until another try succeeds.' reasons+=$output$'\n'
+            elif ! may_get_brokers; then
+                output+=$'\nThe container is unhealthy until more brokers run, or fewer replicas are asked for.' reasons+=$output$'\n'
+            fi
+            if [[ $output != "${said[$step]:-}" && ($status == [024] || $output == "${last[$step]:-}") ]]; then
+                warn "$output"
+                said[$step]=$output
+            fi
+            last[$step]=$output
+        done
+        kill -0 $$ 2>/dev/null || return 0
+        if [ -n "$reasons" ]; then printf %s "$reasons" >"$config.pending"; else rm -f "$config.pending"; fi
+        [ ${#left[@]} -gt 0 ] || return 0
+        sleep $((SECONDS < start_timeout ? 1 : 10))
+    done
+}
+
+is_new_volume() { # no node has run on it
+    local dir logs
+    while read -r dir; do
+        logs=("$dir"/__cluster_metadata-0/*.log)
+        [ ! -e "${logs[0]}" ] || return 1
+    done < <(data_directories)
+}
+
+drop_created_topics() {
+    [[ -e $created ]] || ! is_new_volume || : >"$created"
+    topics=$(created=$created awk 'BEGIN { while ((getline name <ENVIRON["created"]) > 0) done[name] } NF && !($1 in done)' <<<"$topics")
+}
+
+apply_when_ready() {
+    local steps=() created
+    rm -f "$config.pending"
+    [ -n "$topics$apply_file" ] || return 0
     is_broker || { warn "ignoring KAFKA_CREATE_TOPICS and KRAFT_APPLY: this node is only a controller" && return; }
+    created=$(data_directories | head -1)/.created-topics
+    [ -z "$topics" ] || drop_created_topics
+    [ -z "$topics" ] || steps+=(KAFKA_CREATE_TOPICS:apply_topics)
+    [ -z "$apply_file" ] || steps+=(KRAFT_APPLY:apply_files)
+    [ ${#steps[@]} -gt 0 ] || return 0
+    echo "the container has yet to apply ${steps[*]%:*}" >"$config.pending"
     (
+        set +e
         until kraft-server --health "$config" 2>/dev/null; do kill -0 $$ 2>/dev/null && sleep 0.1 || exit 0; done
-        for topic in "${topics[@]}"; do create_topic "$topic"; done
-        [ -z "$apply_file" ] || apply
+        apply_until_done "${steps[@]}"
     ) &
 }

@@ -253,5 +253,5 @@ adopt_kafka_data
 env "${spent[@]}" kraft-format format --ignore-formatted --config "$config" --cluster-id="$id" ${quorum:+"$quorum"} "${scram_options[@]}" "${format_options[@]}"
 [ -z "$format_only" ] || exit 0
 run_init_scripts
-create_topics_when_ready
+apply_when_ready
 exec env "${spent[@]}" kraft-server "${options[@]}" "$config"

@@ -97,6 +97,7 @@ add_controller_login() { # add_controller_login PASSWORD
 become_single_node() { # become_single_node ZOOKEEPER
     local address
     is_on KRAFT_SINGLE_NODE || check_lone_broker "$1"
+    single_node=yes
     default node.id 1
     address=127.0.0.1:$(unused_port)
     force process.roles broker,controller

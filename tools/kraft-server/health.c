@@ -3,6 +3,10 @@
 // asked over HTTP if it can be, because a login would cost a token and depend on the provider.
 #include "tools/kraft-server/health.h"
 
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+
 #include "core/config/check.h"
 #include "core/config/listener_config.h"
 #include "core/protocol/gen/describe_cluster_request.h"
@@ -137,4 +141,18 @@ int health_check(const struct server_config *config, struct errmsg *msg)
         err = check_role(config, server_config_listener(config, config->inter_broker_listener), ROLE_BROKER,
                          msg);
     return err;
+}
+
+int health_check_container(const char *properties, struct errmsg *msg)
+{
+    char path[PATH_MAX];
+    char why[sizeof msg->text];
+    (void)snprintf(path, sizeof path, "%s.pending", properties);
+    FILE *pending = fopen(path, "re");
+    if (!pending)
+        return errno == ENOENT ? 0 : err_set(msg, ERR_IO, "%s: %s", path, strerror(errno));
+    size_t len = fread(why, 1, sizeof why, pending);
+    (void)fclose(pending);
+    len -= len > 0 && why[len - 1] == '\n';
+    return err_set(msg, ERR_NOTFOUND, "the node runs, but is not ready: %.*s", (int)len, why);
 }

@@ -9,5 +9,8 @@
 // active controller, a broker when its own metadata shows it unfenced. Blocks for a few seconds at most.
 // Returns 0 if every role of the node is ready; otherwise *msg says why not.
 int health_check(const struct server_config *config, struct errmsg *msg);
+// Fails while the image's start script has topics to make (deploy/image/create-topics.sh). It says why in a
+// file beside `properties`.
+int health_check_container(const char *properties, struct errmsg *msg);
 
 #endif

@@ -381,8 +381,11 @@ static int serve(void)
         printf("%s: the configuration is good\n", p->options.properties);
         return EXIT_OK;
     }
-    if (p->options.health)
-        return health_check(p->config, &msg) == 0 ? EXIT_OK : fail(EXIT_FAILED, &msg);
+    if (p->options.health) {
+        bool ready = health_check(p->config, &msg) == 0 &&
+                     (!p->options.of_container || health_check_container(p->options.properties, &msg) == 0);
+        return ready ? EXIT_OK : fail(EXIT_FAILED, &msg);
+    }
     systemd_check_directories(p->config);
     if (permissions_check(p->config, &p->loggers.sink, &msg) != 0 || check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);

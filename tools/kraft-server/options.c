@@ -15,7 +15,7 @@ static const struct args_option options[] = {
     {"check-config", NULL, "validate the configuration, print any warnings and exit"},
     {"health", NULL,
      "ask the running node of this configuration whether it is ready: exit 0 if it is, 1 if not; the file "
-     "defaults to $KRAFT_HEALTH_PROPERTIES"},
+     "defaults to $KRAFT_HEALTH_PROPERTIES, and then the image's topics must be made too"},
     {"log-file", "FILE", "log to FILE instead of standard error; SIGHUP reopens it"},
     {"debug", NULL, "log at DEBUG level"},
     {"disk-replaced", NULL, "confirm that this voter of a static quorum starts on a new, empty disk"},
@@ -127,6 +127,7 @@ enum options_verdict options_parse(int argc, char **argv, struct options *out)
     *out = (struct options){
         .properties = args.words_count ? args.words[0] : implied,
         .health = args_flag(&args, "health"),
+        .of_container = args.words_count == 0 && implied,
         .log_file = args_value(&args, "log-file"),
         .check_config = args_flag(&args, "check-config"),
         .disk_replaced = args_flag(&args, "disk-replaced"),
@@ -135,7 +136,7 @@ enum options_verdict options_parse(int argc, char **argv, struct options *out)
     };
     for (const char *value; (value = args_each(&args, "override", &next));)
         out->overrides[out->overrides_count++] = value;
-    if (args.words_count == 0 && implied)
-        restore_environment(implied);
+    if (out->health)
+        restore_environment(out->properties);
     return OPTIONS_RUN;
 }

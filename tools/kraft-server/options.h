@@ -33,6 +33,7 @@ struct options {
     unsigned overrides_count;                // of them
     bool check_config;                       // --check-config
     bool health;                             // --health
+    bool of_container;                       // --health without a file
     bool disk_replaced;                      // --disk-replaced
     bool debug;                              // --debug
     struct dev_options dev;                  // --dev and its options

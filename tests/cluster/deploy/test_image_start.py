@@ -42,10 +42,11 @@ def test_a_lone_zookeeper_broker_runs_as_a_combined_node_and_keeps_its_data(clus
 def test_wurstmeisters_variables_set_the_address_and_create_topics(cluster):
     node = cluster.add(1)
     image.start_like_a_container(node, KAFKA_ZOOKEEPER_CONNECT=f'localhost:{kraft.free_ports(1)[0]}', KAFKA_LOG_DIRS=node.data, KAFKA_HOST_NAME=node.host,
-                                 KAFKA_PORT=str(node.port), HOSTNAME_COMMAND='echo localhost', KAFKA_CREATE_TOPICS='a:3:1, b:1:1:compact,\nlast')
-    kraft.wait_for('topics', lambda: 'last' in quorum.topics(node))
+                                 KAFKA_PORT=str(node.port), HOSTNAME_COMMAND='echo localhost',
+                                 KAFKA_CREATE_TOPICS='a:03:1, b:1:1:compact --config retention.ms=5,a:9:1,__consumer_offsets:1:1,\nlast')
     topics = described(node.address)
     assert topics['a']['partition_count'] == 3 and topics['b']['configs']['cleanup.policy'] == 'compact'
+    assert topics['b']['configs']['retention.ms'] == '5' and 'last' in topics
     assert b'localhost' in kraft.call(node.port, 3, 1, bytes(4))
 
 
@@ -53,6 +54,7 @@ def test_wurstmeisters_variables_set_the_address_and_create_topics(cluster):
     ({'KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR': '3'}, 'offsets.topic.replication.factor is 3'),
     ({'KAFKA_CREATE_TOPICS': 'a:1:2'}, 'asks for 2 replicas'),
     ({'KAFKA_CREATE_TOPICS': 'a:one:1'}, 'NAME:PARTITIONS:REPLICAS'),
+    ({'KAFKA_CREATE_TOPICS': 'a:1:1:compact --dry-run'}, 'only --config KEY=VALUE'),
     ({'KUBERNETES_SERVICE_HOST': 'set', 'HOSTNAME': 'kafka-2'}, 'not the first pod'),
     ({'KAFKA_CLIENT_USERS': 'alice,bob', 'KAFKA_CLIENT_PASSWORDS': 'one', 'KAFKA_LISTENER_SECURITY_PROTOCOL_MAP': 'PLAINTEXT:SASL_PLAINTEXT'}, 'has 2 names'),
     ({**AUTHORIZER, 'KAFKA_CONTROLLER_QUORUM_VOTERS': '1@localhost:1'}, 'the same KAFKA_CONTROLLER_PASSWORD'),
@@ -95,10 +97,10 @@ def test_brokers_that_start_together_on_a_network_found_at_most_one_cluster(clus
 @pytest.mark.parametrize('acls', [{}, {**AUTHORIZER, 'KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND': 'true', 'KAFKA_CONTROLLER_PASSWORD': 'secret'}])
 def test_voters_make_zookeeper_brokers_one_cluster(cluster, acls):
     nodes = [cluster.add(1), cluster.add(2)]
-    more = {'KAFKA_CONTROLLER_QUORUM_VOTERS': f'1@{nodes[0].bootstrap}', 'KAFKA_CREATE_TOPICS': 'both:1:2', **acls}
-    for node in nodes:
+    more = {'KAFKA_CONTROLLER_QUORUM_VOTERS': f'1@{nodes[0].bootstrap}', 'KAFKA_CREATE_TOPICS': 'both:1:2,one:1:1', **acls}
+    for node, topics in zip(nodes, (['one'], ['both', 'one'])):  # as with depends_on: service_healthy
         image.start_like_a_container(node, **with_zookeeper(node, **more))
-    kraft.wait_for('the topic', lambda: 'both' in quorum.topics(nodes[1]))
+        assert sorted(described(node.address)) == topics
     assert sorted(described(nodes[1].address)['both']['partitions'][0]['replicas']) == [1, 2]
 
 
@@ -120,7 +122,7 @@ def test_a_lone_broker_with_acls_gives_anonymous_clients_no_rights(cluster, tmp_
         **AUTHORIZER, KAFKA_SUPER_USERS='User:alice',
         KAFKA_CLIENT_USERS='alice', KAFKA_CLIENT_PASSWORDS='alice-secret', KAFKA_CREATE_TOPICS='made:1:1'))
     alice = sasl.client_file(tmp_path / 'alice', 'SCRAM-SHA-256')
-    kraft.wait_for('the topic', lambda: 'made' in described(f'{node.host}:{port}', '--command-config', alice), step=0.1)
+    assert 'made' in described(f'{node.host}:{port}', '--command-config', alice)
     assert 'AUTHORIZATION_FAILED' in kraft.admin(node.address, 'topics', 'create', '--topic', 'other', check=False).stderr
 
 
@@ -255,10 +257,55 @@ def test_one_of_several_nodes_without_a_role_founds_no_cluster(cluster):
     assert node.process.wait(60) != 0 and 'process.roles' in node.log_tail()
 
 
-def test_a_file_is_applied_once_the_broker_runs(cluster, tmp_path):
-    node = cluster.add(1)
-    assert 'KRAFT_APPLY: cannot read' in image.refusal(node, KRAFT_APPLY=str(tmp_path / 'cluster.yaml'), **image.variables(node, 'KAFKA_'))
-    (tmp_path / 'cluster.yaml').write_text('topics: [{name: orders, partitions: 3}]')
-    image.start_like_a_container(node, KRAFT_APPLY=str(tmp_path / 'cluster.yaml'), **image.variables(node, 'KAFKA_'))
-    kraft.wait_for('the topic', lambda: 'orders' in quorum.topics(node), 60, 0.1)
+def unhealthy_because(words, env):
+    kraft.wait_for(words, lambda: words in image.health(**env).stderr, 60, 0.1)
+
+
+def test_the_container_is_healthy_only_once_its_file_is_applied(cluster, tmp_path):
+    node, file = cluster.add(1), tmp_path / 'cluster.yaml'
+    settings = {'KRAFT_APPLY': str(file), 'START_TIMEOUT': '100000', **image.variables(node, 'KAFKA_'), 'KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS': '',
+                'KAFKA_CONTROLLER_QUORUM_VOTERS': f'1@localhost:{node.controller_port}'}
+    assert 'KRAFT_APPLY: cannot read' in image.refusal(node, **settings)
+    file.write_text('topics: [{name: orders, partition: 3}]')
+    env = image.launch(node, **settings)
+    unhealthy_because("unknown key 'partition'", env)
+    assert "unknown key 'partition'" in node.log_tail(100) and image.health(node.config).returncode == 0
+    file.write_text('topics: [{name: orders, replicationFactor: 3}]')
+    unhealthy_because('orders is not created', env)
+    file.write_text('topics: [{name: orders, partitions: 3}]')
+    image.wait_healthy(node, env)
     assert described(node.address)['orders']['partition_count'] == 3
+
+
+def shapes(node):
+    return {name: (topic['partition_count'], topic['configs'].get('cleanup.policy')) for name, topic in described(node.address).items()}
+
+
+def test_topics_are_mended_at_the_first_start_and_belong_to_the_operator_afterwards(cluster):
+    node = cluster.add(1)
+    settings = {**image.variables(node, 'KAFKA_'), 'KAFKA_NUM_PARTITIONS': '2'}
+    env = image.launch(node, KAFKA_CREATE_TOPICS='raced:6:1:compcat', **settings)
+    unhealthy_because('compcat', env)
+    for topic in ('raced', 'wide', 'old'):
+        kraft.admin(node.address, 'produce', topic, '--auto-create', '--key', 'k', input='tea')
+    kraft.admin(node.address, 'topics', 'create', 'changed', '--partitions', '9')
+    node.stop()
+    topics = 'raced:6:1:compact,wide:1:1:compact,changed:3:1:compact,gone:1:1'
+    image.start_like_a_container(node, KAFKA_CREATE_TOPICS=topics, **settings)
+    kept = {'raced': (6, 'compact'), 'wide': (2, 'compact'), 'changed': (9, None), 'old': (2, None)}
+    assert shapes(node) == kept | {'gone': (1, None)} and 'changed exists with other settings' in node.log_tail(100)
+    kraft.admin(node.address, 'topics', 'delete', 'gone')
+    node.stop()
+    image.start_like_a_container(node, KAFKA_CREATE_TOPICS=topics + ',added:1:1', **settings)
+    assert shapes(node) == kept | {'added': (1, None)}
+    node.stop()
+    pathlib.Path(node.data, '.created-topics').unlink()  # as release 0.4.0 leaves a volume
+    image.start_like_a_container(node, KAFKA_CREATE_TOPICS='old:6:1:compact', **settings)
+    assert shapes(node)['old'] == (2, None)
+
+
+def test_a_wait_for_more_brokers_ends_unhealthy(cluster):
+    node = cluster.add(1)
+    env = image.launch(node, KAFKA_CREATE_TOPICS='usual,single:1:1', KAFKA_DEFAULT_REPLICATION_FACTOR='3', START_TIMEOUT='0', **image.variables(node, 'KAFKA_'))
+    unhealthy_because('usual is not created', env)
+    assert list(described(node.address)) == ['single']
