@@ -150,6 +150,8 @@ enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE
 enum quorum_link quorum_link_to(struct quorum *q, node_id node);
 // The last refusals of the voters that answer this node, but do not talk to it. Returns how many there are.
 uint32_t quorum_list_refusals(struct quorum *q, struct strbuf *out);
+// The refusal that `err` stands for when it ends a connection to a voter before its first answer, or NULL.
+const char *quorum_refusal_of(int err);
 bool quorum_may_be_clone(const struct quorum *q);     // it has yet to see who runs at its recorded address
 bool quorum_has_kafka_voter(const struct quorum *q);  // one of the voters was last seen running Apache Kafka
 int16_t quorum_kraft_version(const struct quorum *q); // as committed: 0 static, 1 dynamic

@@ -240,8 +240,11 @@ void returning_report(struct quorum *q)
         return;
     r->warn_at = now + RAFT_NO_QUORUM_AGAIN_MS * 1000ULL;
     const char *advice = "start the other voters; if no majority of them is intact, " ADVICE_RECOVER;
+    struct strbuf refusals = {0};
     if (has_leader) // one of an older release does not notice that a voter has fallen back
         advice = "if log_end does not grow, run kraft-admin quorum transfer";
+    else if (quorum_list_refusals(q, &refusals) > 0)
+        advice = "other voters run, but refuse this one; kraft-admin quorum describe shows why";
     else if (q->dynamic && q->state.lost == LOST_VOTE)
         advice = "start the other voters, also removed ones. If this goes on although kraft-admin quorum "
                  "describe shows a leader, " ADVICE_NEW_IDENTITY
@@ -251,6 +254,7 @@ void returning_report(struct quorum *q)
                  "run kraft-admin quorum add. Only if no majority of the voters is intact, " ADVICE_RECOVER;
     log_warn(q->log, "raft", "this controller lacks metadata and waits for a leader to send it",
              "log_end=%lld advice=\"%s\"", (long long)q->log_store->end, advice);
+    strbuf_fini(&refusals);
 }
 
 // ---- the leader ----

@@ -303,8 +303,7 @@ static void link_closed(struct node_conn *c, int reason)
                 dial(p);
         } else if (p->member && !q->transport.closed) {
             if (unanswered)
-                voter_search_note(p, "it closes the connection: this is no controller listener, or one with "
-                                     "other security settings");
+                voter_search_note(p, quorum_refusal_of(ERR_RESET));
             p->refused = p->refused || (refused && p->guess == 0);
             p->gone_suspected = p->gone_suspected && !refused;
             p->kafka.suspected = p->kafka.suspected || unanswered;
@@ -410,7 +409,7 @@ static void dial_done(struct node_conn *c, int err, void *data)
         return;
     }
     if (err) {
-        voter_search_note(p, err == ERR_LOGIN ? "the login fails" : NULL);
+        voter_search_note(p, quorum_refusal_of(err));
         if (err == ERR_REFUSED && p->gone_suspected)
             quorum__leader_process_gone(q, p->id);
 

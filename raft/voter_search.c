@@ -49,6 +49,13 @@ void voter_search_note(struct peer *p, const char *refusal)
         (void)snprintf(p->refusal, sizeof p->refusal, "%s", refusal ? refusal : "");
 }
 
+const char *quorum_refusal_of(int err)
+{
+    if (err == ERR_RESET)
+        return "it closes the connection: this is no controller listener, or the TLS or SASL settings differ";
+    return err == ERR_LOGIN ? "it refuses the login" : NULL;
+}
+
 uint32_t quorum_list_refusals(struct quorum *q, struct strbuf *out)
 {
     const struct voter_set *set = quorum__voters(q);

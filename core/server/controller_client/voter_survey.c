@@ -12,6 +12,7 @@
 #include "core/protocol/gen/describe_voters_request.h"
 #include "core/protocol/gen/describe_voters_response.h"
 #include "core/server/link/peer_line.h"
+#include "raft/quorum.h"
 
 #define RESPONSE_BYTES_MAX (64u << 10) // ApiVersions, or a step of the login
 
@@ -121,8 +122,8 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     struct probe *p = LIST_ENTRY(l, struct probe, line);
     if (!was_ready)
         p->state->error = err_text(err);
-    if (err == ERR_LOGIN)
-        (void)snprintf(p->state->refusal, sizeof p->state->refusal, "it refuses the login of this node");
+    if (!was_ready && quorum_refusal_of(err))
+        (void)snprintf(p->state->refusal, sizeof p->state->refusal, "%s", quorum_refusal_of(err));
     end_probe(p);
 }
 

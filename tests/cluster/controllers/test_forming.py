@@ -8,11 +8,13 @@ import subprocess
 
 import pytest
 
+import certificates
 import disaster
 import image
 import kraft
 import quorum
 import releases
+import tls_node
 
 COMBINED = 'broker,controller'
 QUICK = {'broker.heartbeat.interval.ms': 200}
@@ -279,6 +281,21 @@ def test_voters_with_a_longer_list_are_told_so_by_the_quorum(cluster):
     kraft.start_all(nodes)
     line = no_quorum_line(nodes[4])
     assert "not in this node's controller.quorum.voters" in line and 'recover' not in line
+
+
+@pytest.mark.slow
+def test_voters_that_mistrust_each_other_advise_no_recovery(cluster, tmp_path):
+    nodes, _ = quorum.build(cluster, combined=True, static=True)
+    for node in nodes:
+        identity = certificates.Authority(tmp_path).issue(f'node{node.id}')
+        node.extra = {**node.extra, 'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:SSL', **identity.properties()}
+        node.write_config()
+        node.start(wait=False)
+    line = no_quorum_line(nodes[0])
+    assert 'the TLS or SASL settings differ' in line and 'recover' not in line
+    client = tls_node.write_properties(tmp_path / 'client', {'security.protocol': 'SSL', **identity.authority.properties()})
+    done = subprocess.run([kraft.tool('kraft-admin'), 'quorum', 'describe', '-b', address_of(nodes[2]), '-F', client], capture_output=True, text=True, check=False)
+    assert 'the TLS or SASL settings differ' in done.stderr and 'recover' not in done.stderr
 
 
 @pytest.mark.slow
