@@ -79,6 +79,7 @@ def test_documents_files_and_folders_add_up_and_are_pruned_as_one(folder):
     ('b.yaml', 'topics:\n'), ('b.yaml', 'acls: ~\nusers:\n'),
     ('b.yaml', '{apiVersion: cluster.redpanda.com/v1alpha2, kind: Topic, metadata: {name: b}}'),
     ('b.yaml', KAFKA_USER.replace('KafkaUser', 'KafkaTopik')), ('b.yaml', '{apiVersion: v1, kind: ConfigMap, data: {b: "topics: [{name: b}]"}}'),
+    ('b.yaml', KAFKA_USER.replace('KafkaUser', 'KafkaConnect')), ('kustomization.yaml', 'namespace: kafka\nresources:\n'),
     ('kustomization.yaml', '{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {path: ./b}}')])
 def test_what_is_skipped_is_named_and_prevents_pruning(folder, name, text):
     folder.changes('-', text=topic('b'))
@@ -110,6 +111,18 @@ def test_a_kustomization_adds_the_files_that_it_lists(folder, name, head):
     folder.write('base/shared.txt', topic('shared'))
     for sources in (['prod'], [f'prod/{name}', 'prod/orders.yaml']):
         assert [change.split()[:2] for change in folder.changes(*sources, '--prune', 'topics', '--dry-run')] == [['create', 'orders'], ['delete', 'old']]
+
+
+def test_a_patch_is_no_resource_and_a_generated_config_map_prevents_pruning(folder):
+    folder.changes('-', text=topic('b'))
+    folder.write('prod/a.yaml', topic('a'))
+    folder.write('prod/pool.yaml', '- {op: replace, path: /spec/replicas, value: 3}')
+    folder.write('prod/kustomization.yaml', 'patches: [{path: pool.yaml, target: {kind: KafkaNodePool}}]')
+    assert len(folder.changes('prod', '--prune', 'topics', '--dry-run')) == 2
+    folder.write('base/topics.yaml', 'topics: [{name: b}]')
+    folder.write('prod/pool.yaml', topic('pool'))
+    folder.write('prod/kustomization.yaml', 'configMapGenerator: [{name: topics, files: [all=../base/topics.yaml]}]')
+    assert 'topics.yaml: --prune could delete' in folder.refusal('prod', '--prune', 'topics')
 
 
 def test_what_only_kustomize_can_do_prunes_nothing(folder):

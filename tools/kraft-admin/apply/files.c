@@ -40,6 +40,7 @@ static const char *const harmless_names[] = {".",
 struct walk {
     struct apply *p;
     json_t *visited; // a set of apply_file_id
+    json_t *patches; // the same
     size_t paths;
     size_t bytes; // that were read
     struct document_size expanded;
@@ -97,9 +98,41 @@ static void visit_resource(struct walk *w, const struct node *resource, int dept
         visit(w, path, depth);
 }
 
+// The files of a generated ConfigMap or Secret may be for apply. An entry is PATH or KEY=PATH.
+static void list_generator_files(struct walk *w, const struct node *generators)
+{
+    for (const struct node *g = generators ? generators->first : NULL; g; g = g->next) {
+        const struct node *files = document_get(g, "files");
+        for (const struct node *n = files ? files->first : NULL; n; n = n->next) {
+            if (!n->text)
+                continue;
+            const char *equals = strchr(n->text, '=');
+            const char *path = apply_path_beside(w->p->a, n->place.file, equals ? equals + 1 : n->text);
+            add_file(w, (struct apply_file){path, apply_file_id(w->p->a, path),
+                                            .unread = "it is only the content of a ConfigMap or Secret"});
+        }
+    }
+}
+
+// A patch that kustomization_check accepts is for another kind, and its file is no resource.
+static void note_patch_files(struct walk *w, const struct node *patches)
+{
+    for (const struct node *patch = patches ? patches->first : NULL; patch; patch = patch->next) {
+        const char *name = document_text(patch, "path");
+        const char *id =
+            name ? apply_file_id(w->p->a, apply_path_beside(w->p->a, patch->place.file, name)) : NULL;
+        if (id)
+            json_object_set_new(w->patches, id, json_true());
+    }
+}
+
 static void follow_kustomization(struct walk *w, const struct node *document, int depth)
 {
     kustomization_check(w->p, document);
+    list_generator_files(w, document_get(document, "configMapGenerator"));
+    list_generator_files(w, document_get(document, "secretGenerator"));
+    note_patch_files(w, document_get(document, "patches"));
+    note_patch_files(w, document_get(document, "patchesJson6902"));
     for (const struct node *list = document->first; list; list = list->next) {
         if (list->type == NODE_NULL || !kustomization_lists_resources(list->key))
             continue;
@@ -195,7 +228,7 @@ static void visit(struct walk *w, const char *path, int depth)
 const struct apply_file *files_read(struct apply *p)
 {
     struct apply_file *first = NULL;
-    struct walk w = {.p = p, .visited = json_object(), .end = &first};
+    struct walk w = {.p = p, .visited = json_object(), .patches = json_object(), .end = &first};
     int next = 0;
     for (const char *path; goes_on(&w) && (path = args_each(&p->a->args, "file", &next)) != NULL;) {
         if (strcmp(path, "-") == 0)
@@ -204,11 +237,13 @@ const struct apply_file *files_read(struct apply *p)
             visit(&w, path, 0);
     }
     for (struct apply_file **at = &first; *at;) { // what was read by another path is not skipped
-        if ((*at)->unread && (*at)->id && json_object_get(w.visited, (*at)->id))
+        const char *id = (*at)->id;
+        if (id && (json_object_get(w.patches, id) || ((*at)->unread && json_object_get(w.visited, id))))
             *at = (*at)->next;
         else
             at = &(*at)->next;
     }
     json_decref(w.visited);
+    json_decref(w.patches);
     return first;
 }

@@ -30,6 +30,14 @@ bool kustomization_lists_resources(const char *key)
     return document_is_one_of(key, (const char *[]){"resources", "bases", "components", NULL});
 }
 
+bool kustomization_has_blank_list(const struct node *document)
+{
+    for (const struct node *n = document->first; n; n = n->next)
+        if (n->type == NODE_NULL && kustomization_lists_resources(n->key))
+            return true;
+    return false;
+}
+
 bool kustomization_is_remote(const char *resource)
 {
     return strstr(resource, "://") || starts_with(resource, "git@") || starts_with(resource, "github.com/");

@@ -13,6 +13,7 @@ bool kustomization_is(const struct node *document);
 void kustomization_check(struct apply *p, const struct node *document);
 // Whether a key's values name files, folders or URLs with resources.
 bool kustomization_lists_resources(const char *key);
+bool kustomization_has_blank_list(const struct node *document); // as a failed template leaves it
 bool kustomization_is_remote(const char *resource);
 
 #endif

@@ -90,7 +90,7 @@ static bool may_declare_topics(const struct node *resource, const char *kind)
     return strcasestr(kind, "topic") || document_is_one_of(kind, sources) ||
            !document_get(resource, "apiVersion") || document_get(resource, "items") ||
            (spec && (document_get(spec, "partitions") || document_get(spec, "topicName"))) ||
-           strimzi_is_unknown_kind(resource) || mentions_topics(resource);
+           strimzi_may_own_topics(resource) || mentions_topics(resource);
 }
 
 static void read_kafka_topic(struct apply *p, struct sources *s, const struct node *resource)
@@ -135,10 +135,13 @@ void sources_read(struct apply *p, struct sources *out)
     for (const struct apply_file *f = files; f; f = f->next) {
         has_file |= !f->unread;
         for (const struct node *n = f->documents; n && apply_reads_on(p); n = n->next) {
-            if (kustomization_is(n))
+            if (kustomization_is(n)) {
                 has_kustomization = true;
-            else
+                if (kustomization_has_blank_list(n))
+                    skip(p, out, n->place, "its resources have no value; [] stands for none", true);
+            } else {
                 read_document(p, out, n, false);
+            }
             if (is_blank(n))
                 skip(p, out, n->place, "its sections have no value; [] stands for none", true);
             else

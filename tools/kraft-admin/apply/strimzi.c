@@ -24,19 +24,10 @@ const char *strimzi_cluster(const struct node *resource)
     return metadata_text(resource, "labels", "strimzi.io/cluster");
 }
 
-bool strimzi_is_unknown_kind(const struct node *resource)
+bool strimzi_may_own_topics(const struct node *resource)
 {
-    static const char *const kinds[] = {"Kafka",
-                                        "KafkaNodePool",
-                                        "KafkaTopic",
-                                        "KafkaUser",
-                                        "KafkaConnect",
-                                        "KafkaConnector",
-                                        "KafkaMirrorMaker",
-                                        "KafkaMirrorMaker2",
-                                        "KafkaBridge",
-                                        "KafkaRebalance",
-                                        NULL};
+    static const char *const kinds[] = {"Kafka",       "KafkaNodePool",  "KafkaUser",
+                                        "KafkaBridge", "KafkaRebalance", NULL};
     const char *version = document_text(resource, "apiVersion");
     return version && strncmp(version, API_GROUP, strlen(API_GROUP)) == 0 &&
            !document_is_one_of(document_text(resource, "kind"), kinds);

@@ -10,7 +10,8 @@
 const struct node *strimzi_topic(struct apply *p, const struct node *resource);
 // The label strimzi.io/cluster, or NULL.
 const char *strimzi_cluster(const struct node *resource);
-// Whether the resource is Strimzi's by its apiVersion, but of a kind that Strimzi does not have.
-bool strimzi_is_unknown_kind(const struct node *resource);
+// Whether the resource is Strimzi's, and of a kind that has topics of its own, as KafkaConnect, or an unknown
+// one.
+bool strimzi_may_own_topics(const struct node *resource);
 
 #endif
