@@ -49,13 +49,22 @@ read_apply_file() {
 
 node_admin() { kraft-admin "$@" --bootstrap-server "$(own_address)" --command-config "$config.client"; }
 
-# Reads the output of `kraft-admin export`, and prints warnings and then the document as one line. A topic that exists is in it only at the first start,
-# and only while it is as automatic creation or an interrupted apply leaves it: a new volume may join a cluster whose operator has changed it.
-topics_document() {
-    local partitions replicas first_start=false
+# Prints those of the wanted topics that a client may have been faster to create: they have no record from before the volume's first start.
+young_topics() { # young_topics EXPORT
+    local name since
+    [[ -e $created && ! -s $created ]] && since=$(date -u -r "$created" +%Y-%m-%dT%H:%M:%SZ) || return 0
+    for name in $(jq -r '.topics[]?.name' <<<"$1" | grep -Fx -f <(cut -d ' ' -f 1 <<<"$topics")); do
+        node_admin topics offsets --topic="$name" --at "$since" --output json 2>/dev/null |
+            jq -r --arg name "$name" 'select(all(.[]; .records == 0 or .offset == .start_offset)) | $name'
+    done
+}
+
+# Prints warnings and then the document as one line. A topic that exists is in it only if it is young, and as automatic creation or an
+# interrupted apply leaves it: a new volume may join a cluster that has used the topic for years.
+topics_document() { # topics_document EXPORT
+    local partitions replicas
     partitions=$(get num.partitions) replicas=$(get default.replication.factor)
-    [[ ! -e $created || -s $created ]] || first_start=true
-    jq -rc --arg lines "$topics" --argjson first_start $first_start --arg partitions "${partitions:-1}" --arg replicas "${replicas:-1}" '
+    jq -rc --arg lines "$topics" --arg young "$(young_topics "$1")" --arg partitions "${partitions:-1}" --arg replicas "${replicas:-1}" '
         def entry: split(" ") | {name: .[0], partitions: (.[1] | tonumber), replicationFactor: (.[2] | tonumber),
             configs: (.[3:] | map(capture("(?<key>[^=]*)=(?<value>.*)")) | from_entries)} | with_entries(select(.value != -1));
         def unfinished($now): ($now.replicationFactor | tostring) == $replicas and .configs + $now.configs == .configs
@@ -64,15 +73,15 @@ topics_document() {
         | [$lines | split("\n") | map(select(. != "") | entry) | unique_by(.name)[] | $existing[.name] as $now
             | if $now == null then .
               elif $now * . == $now then empty
-              elif $first_start and unfinished($now) | not then "warning: \(.name) exists with other settings, and stays as it is"
+              elif (.name | IN($young | split("\n")[])) and unfinished($now) | not then "warning: \(.name) exists with other settings, and stays as it is"
               elif (.partitions // $now.partitions) >= $now.partitions then .
               else "warning: \(.name) keeps the \($now.partitions) partitions that it was created with", del(.partitions) end]
-        | (.[] | strings), {topics: map(objects)}'
+        | (.[] | strings), {topics: map(objects)}' <<<"$1"
 }
 
 apply_topics() {
     local existing document
-    existing=$(node_admin export --only topics --output json) && document=$(topics_document <<<"$existing") || return
+    existing=$(node_admin export --only topics --output json) && document=$(topics_document "$existing") || return
     sed '$d' <<<"$document"
     node_admin apply --fit brokers - <<<"${document##*$'\n'}" || return
     cut -d ' ' -f 1 <<<"$topics" >>"$created" || true # a full disk only makes the next start look again
@@ -83,15 +92,26 @@ apply_files() { node_admin apply --fit brokers --file="$apply_file"; }
 # No other container reaches a lone controller at localhost.
 may_get_brokers() { [[ -z $single_node && $(get controller.quorum.voters) != +([0-9])@localhost:+([0-9]) ]] && ((SECONDS < start_timeout)); }
 
+# What a step that waits for brokers depends on.
+circumstances() {
+    node_admin cluster --output json | jq -c '[.nodes[]?.node]'
+    [ -z "$apply_file" ] || find -L "$apply_file" -type f -exec cat {} + | md5sum
+} 2>/dev/null
+
 # A failure may pass: other brokers apply the same, clients create topics, and a mounted file can be corrected. It is logged when it repeats.
+# A step that waits for brokers has applied the rest, so it runs again only after a change: each run would undo an operator's work.
 apply_until_done() { # apply_until_done VARIABLE:FUNCTION...
-    local left=("$@") step output status reasons
-    local -A last=() said=()
+    local left=("$@") step output status reasons now
+    local -A last=() said=() waits_at=() result=()
     while kill -0 $$ 2>/dev/null; do
-        reasons=''
+        reasons='' now=$(circumstances)
         for step in "${!left[@]}"; do
-            output=$("${left[step]#*:}" 2>&1 </dev/null) && status=0 || status=$?
-            output="${left[step]%:*}: $output"
+            status=4
+            if [ "$now" != "${waits_at[$step]-none}" ]; then
+                result[$step]=$("${left[step]#*:}" 2>&1 </dev/null) && status=0 || status=$?
+                if [ $status = 4 ]; then waits_at[$step]=$now; else unset 'waits_at[$step]'; fi
+            fi
+            output="${left[step]%:*}: ${result[$step]}"
             if [ $status = 0 ]; then
                 unset 'left[step]'
             elif [ $status != 4 ]; then

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import shutil
+import time
 
 import pytest
 
@@ -286,13 +287,16 @@ def test_topics_are_mended_at_the_first_start_and_belong_to_the_operator_afterwa
     settings = {**image.variables(node, 'KAFKA_'), 'KAFKA_NUM_PARTITIONS': '2'}
     env = image.launch(node, KAFKA_CREATE_TOPICS='raced:6:1:compcat', **settings)
     unhealthy_because('compcat', env)
+    kraft.admin(node.address, 'produce', 'used', '--auto-create', '--key', 'k', input='tea')
+    time.sleep(1.1)
+    pathlib.Path(node.data, '.created-topics').touch()  # the volume is now younger than that record
     for topic in ('raced', 'wide', 'old'):
         kraft.admin(node.address, 'produce', topic, '--auto-create', '--key', 'k', input='tea')
     kraft.admin(node.address, 'topics', 'create', 'changed', '--partitions', '9')
     node.stop()
-    topics = 'raced:6:1:compact,wide:1:1:compact,changed:3:1:compact,gone:1:1'
+    topics = 'used:6:1:compact,raced:6:1:compact,wide:1:1:compact,changed:3:1:compact,gone:1:1'
     image.start_like_a_container(node, KAFKA_CREATE_TOPICS=topics, **settings)
-    kept = {'raced': (6, 'compact'), 'wide': (2, 'compact'), 'changed': (9, None), 'old': (2, None)}
+    kept = {'raced': (6, 'compact'), 'wide': (2, 'compact'), 'changed': (9, None), 'old': (2, None), 'used': (2, None)}
     assert shapes(node) == kept | {'gone': (1, None)} and 'changed exists with other settings' in node.log_tail(100)
     kraft.admin(node.address, 'topics', 'delete', 'gone')
     node.stop()
