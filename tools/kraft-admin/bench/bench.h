@@ -116,6 +116,7 @@ struct bench {
     atomic_bool throttled;         // a response had a quota's throttle time
 
     pthread_mutex_t lock;               // guards this group of fields
+    char *cluster_id;                   // set once; NULL until the cluster has told it
     struct bench_phase phase;           // the current one
     struct bench_partition *partitions; // by index
     int32_t partitions_count;           // constant while there are workers

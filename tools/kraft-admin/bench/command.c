@@ -154,6 +154,7 @@ static int bench(struct admin *a, enum bench_load load)
         mem_free(b->partitions[i].retries);
     mem_free(b->partitions);
     mem_free(b->keys);
+    mem_free(b->cluster_id);
     json_decref(b->intervals);
     mem_free(b);
     return status;

@@ -102,6 +102,8 @@ static int follow(struct bench *b, const topic_metadata *topic)
     bool needs_offsets = false;
     int rc = 0;
     pthread_mutex_lock(&b->lock);
+    if (!b->cluster_id && client->cluster_id)
+        b->cluster_id = slice_dup_str(slice_str(client->cluster_id));
     int64_t now = kclient_now_ns();
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         struct bench_partition *p = find_partition(b, topic->partitions[i].partition_index);

@@ -112,8 +112,10 @@ int bench_worker_connect(struct bench_worker *w, int api_key, int version_max, i
         opts.context = w;
         pthread_mutex_lock(&w->b->lock);
         struct kclient_broker address = w->address;
+        struct slice cluster_id = slice_str(w->b->cluster_id);
         pthread_mutex_unlock(&w->b->lock);
-        int rc = kclient_dial(&w->conn, address.host, address.port, &opts, &w->err);
+        int rc =
+            kclient_dial_broker(&w->conn, address.host, address.port, cluster_id, w->broker, &opts, &w->err);
         if (rc)
             return rc;
     }
