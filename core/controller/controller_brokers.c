@@ -417,7 +417,7 @@ void controller_register_controller(struct controller *c, const struct kp_contro
 }
 
 // Before there is a record to unregister a controller, a registration with FEATURE_RETIRED stands for it.
-// Other releases keep that one, so it has this release's features, which hold nothing back.
+// Older releases keep that one, so it names 0.4.0, which neither holds them back nor looks newer.
 static void write_retirement(struct controller *c, const struct image_controller *gone,
                              struct record_list *records)
 {
@@ -437,7 +437,8 @@ static void write_retirement(struct controller *c, const struct image_controller
     for (int32_t i = 0; i < r->features_count; i++) {
         r->features[i].name = slice_str(own[i].name);
         r->features[i].min_supported_version = own[i].min;
-        r->features[i].max_supported_version = own[i].max;
+        bool is_release = strcmp(own[i].name, FEATURE_RELEASE) == 0;
+        r->features[i].max_supported_version = (int16_t)(is_release ? RELEASE_0_4 : own[i].max);
     }
 }
 
