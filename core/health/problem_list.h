@@ -173,9 +173,9 @@ PROBLEM(TOO_FEW_BROKERS, "too_few_brokers", FAILING, "brokers",
     "start the missing ones; 'kraft-admin brokers list' has those that have registered")
 PROBLEM(VOTER_BEHIND, "voter_behind", FAILING, "quorum",
     "voter {node} is down or behind", "{count} voters are down or behind",
-    "start it, with the controller role; 'kraft-admin quorum describe' shows how far it is. In a dynamic "
-    "quorum, run 'kraft-admin quorum replace {node}' if it runs on a new disk, or use kraft-admin quorum remove "
-    "{node} if it is gone for good. In a static one, start it once with --disk-replaced on a new disk")
+    "start it, with the controller role; 'kraft-admin quorum describe' shows how far it is. In a static "
+    "quorum, start it once with --disk-replaced on a new disk. In a dynamic one, run 'kraft-admin quorum replace "
+    "{node}' if it runs on a new disk, or use kraft-admin quorum remove {node} if it is gone for good")
 PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
     "the recovered quorum survives no failure, while controller {node} runs without a vote",
     "the recovered quorum survives no failure, while {count} controllers run without a vote",
@@ -335,5 +335,6 @@ PROBLEM(SINGLE_REPLICA, "single_replica", WARNING, "partitions",
 PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
     "1 node runs an older release than others", "{count} nodes run an older release than others",
     "finish the upgrade; 'kraft-admin cluster' lists the brokers, and 'kraft-admin quorum describe' the "
-    "controllers. If one is gone for good, use kraft-admin brokers unregister or kraft-admin quorum remove")
+    "controllers. If one is gone for good, use kraft-admin brokers unregister for a broker, kraft-admin "
+    "quorum remove for a voter and kraft-admin quorum unregister for another controller")
 // clang-format on

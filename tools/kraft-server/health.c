@@ -46,7 +46,8 @@ static int judge(const struct kp_describe_cluster_response *answer, enum role ro
         if (answer->brokers[i].broker_id == id)
             return 0;
     return err_set(msg, ERR_NOTFOUND,
-                   "it is fenced or not registered; check that it can reach the controllers");
+                   "the controllers count it as down, or have not registered it; check that it can reach the "
+                   "controllers");
 }
 
 static int check_role(const struct server_config *config, const struct config_endpoint *listener,

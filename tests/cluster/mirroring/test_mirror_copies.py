@@ -219,7 +219,7 @@ def test_copied_offsets_that_the_source_has_deleted_are_listed_with_their_remova
     east.admin('groups', 'delete-offsets', 'afresh-part', '--topic', 'afresh:1', '--yes')
 
     def advice():
-        return sorted(line.split("'")[1] for line in west.status('afresh')['not_copied'] if 'delete-offsets' in line)
+        return sorted(line.split('run here: ')[1] for line in west.status('afresh')['not_copied'] if 'delete-offsets' in line)
     commands = [f'kraft-admin groups delete-offsets afresh-{what}' for what in ('all --topic=afresh', 'part --topic=afresh:1')]
     until('the advice', lambda: advice() == commands)
     assert commands[0] in west.admin('mirror', 'reverse', 'afresh', '--dry-run').stdout
