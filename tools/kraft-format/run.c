@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/base/shell_word.h"
+#include "core/config/key.h"
 #include "raft/advice.h"
 #include "raft/format.h"
 #include "storage/format/meta_properties.h"
@@ -298,6 +299,20 @@ static int write_all(struct work *w, struct errmsg *msg)
     return rc == 0 && fresh ? write_properties(w, w->metadata, w->directory_id, msg) : rc;
 }
 
+// Ends the line. A secret is left for the reader to fill in.
+static void print_overrides(const struct format_options *o)
+{
+    for (unsigned i = 0; i < o->overrides_count; i++) {
+        struct slice name = slice_of(o->overrides[i], strcspn(o->overrides[i], "="));
+        const struct config_key *key = config_find(CONFIG_KIND_BROKER, name);
+        if (key && !config_is_sensitive(key))
+            printf(" --override %s", SHELL_WORD(o->overrides[i]));
+        else
+            printf(" --override %s=VALUE", shell_word(name).text);
+    }
+    printf("\n");
+}
+
 static void report(const struct work *w, const enum meta_dir_state *before)
 {
     char id[UUID_TEXT_BYTES];
@@ -321,8 +336,9 @@ static void report(const struct work *w, const enum meta_dir_state *before)
     if (made == 0) {
         printf("All directories are already formatted; nothing was changed.\n");
     } else if (!w->o->dry_run) {
-        printf("Node %d of cluster %s is ready: start it with kraft-server %s\n", w->c->id, w->o->cluster_id,
+        printf("Node %d of cluster %s is ready: start it with kraft-server %s", w->c->id, w->o->cluster_id,
                SHELL_WORD(w->o->config_path));
+        print_overrides(w->o);
     }
 }
 

@@ -37,6 +37,15 @@ def test_formatting_as_root_for_another_user_names_the_chown(cluster):
     node.start(prefix=as_user).stop()
 
 
+def test_the_printed_start_repeats_the_overrides_but_no_secret(cluster):
+    node = cluster.add(1)
+    node.write_config()
+    elsewhere = ['--override', f'log.dirs={node.data} moved']
+    formatted = subprocess.run([kraft.tool('kraft-format'), '-c', node.config, '-t', cluster.cluster_id, '--standalone', *elsewhere,
+                                '--override', 'ssl.key.password=hidden'], capture_output=True, text=True, check=True)
+    assert shlex.split(formatted.stdout.split('start it with ')[1]) == ['kraft-server', node.config, *elsewhere, '--override', 'ssl.key.password=VALUE']
+
+
 @pytest.mark.parametrize('api,version,fields', [(wire.CREATE_TOPICS, 1, 'api_name=CreateTopics served_versions=2..'),
                                                 (wire.PRODUCE, 2, 'api_name=Produce served_versions=3..'),
                                                 (999, 0, 'api_name=unknown served_versions=none')])
