@@ -249,7 +249,7 @@ PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
 PROBLEM(LISTENERS_DIFFER, "listeners_differ", WARNING, "brokers",
     "broker {node} {detail}", "the listeners of {count} brokers differ from those of others",
     "the clients of that listener cannot use the broker's partitions. Unless that is meant, correct its "
-    "listeners and restart it, before it gets replicas; 'kraft-admin brokers describe {node}' shows what it has")
+    "listeners and restart it, before it gets replicas; 'kraft-admin brokers describe {node}' counts those")
 PROBLEM(SHARED_NODE_ID, "shared_node_id", WARNING, "brokers",
     "a broker and a separate controller both have the id {node}",
     "{count} ids belong both to a broker and to a separate controller",
@@ -336,5 +336,6 @@ PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
     "1 node runs an older release than others", "{count} nodes run an older release than others",
     "finish the upgrade; 'kraft-admin cluster' lists the brokers, and 'kraft-admin quorum describe' the "
     "controllers. If one is gone for good, use kraft-admin brokers unregister for a broker, kraft-admin "
-    "quorum remove for a voter and kraft-admin quorum unregister for another controller")
+    "quorum remove for a voter of a dynamic quorum and kraft-admin quorum unregister for another controller. "
+    "Start a static voter once with --disk-replaced on a new disk")
 // clang-format on
