@@ -24,6 +24,7 @@ changes=$(git status --porcelain)
 [ -z "$changes" ] || die "a release is made from a commit. Commit or remove these changes first:"$'\n'"$changes"
 [ "$(grep -cxE "(version|appVersion): $version" deploy/helm/kraft/Chart.yaml)" = 2 ] ||
     die "set version and appVersion in deploy/helm/kraft/Chart.yaml to $version"
+grep -qF "newTag: $version}" deploy/kubernetes/kustomization.yaml || die "set newTag in deploy/kubernetes/kustomization.yaml to $version"
 [ ! -e "$out" ] || [ -z "$(ls -A "$out")" ] || die "$out is not empty. Remove it, or name another directory."
 engine=$(docker version --format '{{.Server.Os}}/{{.Server.Arch}}') || die "no Docker engine answers"
 [ "$engine" = linux/amd64 ] || die "the Docker engine runs on $engine. Use one on linux/amd64."

@@ -2,7 +2,7 @@
 # With these defaults, a release named kraft equals deploy/kubernetes. See docs/kubernetes.md.
 image:
   repository: kraft # the image in your registry
-  tag: latest # in quotes if it looks like a number
+  tag: "" # default: the chart's appVersion; in quotes if it looks like a number
   digest: "" # such as sha256:4f2a...; it takes the place of the tag
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets

@@ -60,6 +60,7 @@ def test_the_plain_manifests_equal_the_charts_defaults():
 def test_the_chart_has_the_version_of_the_release():
     version = subprocess.check_output([kraft.tool('kraft-server'), '--version'], text=True).split()[-1]
     assert f'appVersion: {version}\n' in chart.run('helm', 'show', 'chart', chart.CHART)
+    assert set(re.findall(r'image: "(.*)"', chart.template({}))) == {f'kraft:{version}'}
 
 
 @pytest.mark.parametrize('name', VARIANTS)

@@ -35,11 +35,13 @@ def machines_of(folder):
 
 @pytest.mark.parametrize(('mistake', 'message'), [
     ('touch notes', 'notes'), ('rm -rf .git', 'no git clone'), ('mkdir ../out && touch ../out/kept', 'is not empty'),
-    ('sed -i s/^appVersion.*/appVersion:\\ 0/ deploy/helm/kraft/Chart.yaml && git commit -qam old', 'Chart.yaml')])
+    ('sed -i s/^appVersion.*/appVersion:\\ 0/ deploy/helm/kraft/Chart.yaml && git commit -qam old', 'Chart.yaml'),
+    ('sed -i s/newTag:./newTag:\\ 9/ deploy/kubernetes/kustomization.yaml && git commit -qam old', 'kustomization.yaml')])
 def test_a_mistake_is_refused_before_anything_is_built(tmp_path, mistake, message):
     tree = tmp_path / 'tree'
     tree.mkdir()
-    subprocess.run(['cp', '--parents', 'meson.build', 'deploy/release.sh', 'deploy/helm/kraft/Chart.yaml', tree], cwd=kraft.TOP, check=True)
+    files = 'meson.build', 'deploy/release.sh', 'deploy/helm/kraft/Chart.yaml', 'deploy/kubernetes/kustomization.yaml'
+    subprocess.run(['cp', '--parents', *files, tree], cwd=kraft.TOP, check=True)
     commit = 'git init -q && git config user.name test && git config user.email test@example.com && git add . && git commit -qm all'
     subprocess.run(f'{commit} && {mistake}', shell=True, cwd=tree, env={'PATH': os.environ['PATH']}, check=True)
     before = set(tmp_path.rglob('out*'))

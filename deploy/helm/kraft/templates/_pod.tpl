@@ -28,7 +28,7 @@ securityContext:
 
 {{- define "kraft.container" }}
 {{- with .root.Values.image }}
-image: {{ empty .digest | ternary (print .repository ":" .tag) (print .repository "@" .digest) | quote }}
+image: {{ empty .digest | ternary (print .repository ":" (.tag | default $.root.Chart.AppVersion)) (print .repository "@" .digest) | quote }}
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
 securityContext:
