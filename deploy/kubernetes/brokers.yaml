@@ -44,6 +44,7 @@ spec:
                   matchLabels: {app: kraft, role: broker}
       containers:
         - name: kraft
+          args: [bash, /etc/kraft/lifecycle.sh, start-broker]
           readinessProbe: {httpGet: {path: "/readyz?replicas=1"}}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}

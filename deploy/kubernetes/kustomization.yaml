@@ -11,6 +11,6 @@ resources:
   - scale-guard.yaml # needs Kubernetes 1.30 and rights on the whole cluster; remove this line without them
 patches:
   - {path: common.yaml, target: {kind: StatefulSet}}
-configMapGenerator: # its name includes a hash, so a change restarts the pods
+configMapGenerator: # their names include a hash, so a change restarts the pods, and until then each keeps its files
   - {name: kraft, files: [server.properties]}
-  - {name: kraft-lifecycle, files: [lifecycle.sh], options: {disableNameSuffixHash: true}}
+  - {name: kraft-lifecycle, files: [lifecycle.sh]}

@@ -3,16 +3,19 @@
 # What the pods and the Helm chart's hooks run around a node. It comes from a ConfigMap, so it also works with the previous release's image.
 #
 #   start-controller   starts a controller, which founds the quorum, joins it or replaces its lost self
+#   start-broker       starts a broker, in the zone that read-zone has found
 #   read-zone DIR FILE writes the label ZONE_LABEL of the host HOST_NAME to FILE; DIR has the API server's ca.crt and a token. Needs 0.4.0.
 #   wait-to-stop       returns when this node can stop without an outage
-#   before-change      fails if the cluster is unhealthy (with REQUIRE_HEALTHY), and drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
-#   after-change       unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
+#   check TEXT         fails if this image's node would refuse these variables and this file
+#   before-change TEXT fails if the cluster is unhealthy and needs a node of FIRST_TO_STOP, and drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
+#   after-change TEXT  unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
 #
-# BROKERS is the address of the brokers' headless Service.
+# BROKERS is the address of the brokers' headless Service. TEXT is the content of server.properties.
 set -eu
 shopt -s extglob
 run=/etc/kafka/docker/run
 properties=/mnt/shared/config/server.properties
+zone_file=/etc/kraft-zone/zone
 client=$KRAFT_HEALTH_PROPERTIES.client
 
 say() { printf 'kraft: %s\n' "$*" >&2; }
@@ -20,11 +23,20 @@ die() { say "$*"; exit 1; }
 say_once() { [ "$1" = "${said:-}" ] || say "$1"; said=$1; }
 admin() { kraft-admin --command-config "$client" --bootstrap-server "$BROKERS" "$@"; }
 
-# The start script writes the client properties with which tools act as the node.
+# The start script writes the node's whole configuration, and the client properties with which tools act as the node. It changes no volume.
+configure() { KRAFT_ADOPT=false $run --config="$properties" --format-only --format-option={--dry-run,--no-initial-controllers} 2>&1; }
+
 log_in() {
-    local output scratch=$KRAFT_HEALTH_PROPERTIES.scratch
-    output=$($run --config="$properties" --override={log.dirs,metadata.log.dir}="$scratch" \
-        --format-only --format-option={--dry-run,--no-initial-controllers} 2>&1) || [ -e "$client" ] || die "$output"
+    local output
+    output=$(configure) || [ -e "$client" ] || die "$output"
+}
+
+check() {
+    local output variables
+    printf %s "$1" >"$properties"
+    output=$(configure) && mapfile -d '' variables <"$KRAFT_HEALTH_PROPERTIES.environment" &&
+        output=$(env -i "${variables[@]}" kraft-server --check-config "$KRAFT_HEALTH_PROPERTIES" 2>&1) ||
+        die "nothing was changed, because a $KAFKA_PROCESS_ROLES would not start with these values:"$'\n'"$output"
 }
 
 # DNS answers, but does not know the name: its pod or its Service is gone.
@@ -75,6 +87,11 @@ start_controller() {
     KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE=true exec $run --config="$properties" --format-option=--no-initial-controllers
 }
 
+start_broker() {
+    [ -e "$zone_file" ] || exec $run
+    KAFKA_BROKER_RACK=$(<"$zone_file") exec $run
+}
+
 # get_host DIR: the API server's whole answer. The token is sent only once the certificate is verified.
 get_host() {
     local address=$KUBERNETES_SERVICE_HOST
@@ -123,12 +140,20 @@ surplus() {
     jq -r --arg pods "${BROKERS%:*}" "map(select(.broker >= 100 + $BROKER_COUNT and (.address // \$pods | startswith(\$pods)) and ($1)).broker) | join(\" \")" <<<"$brokers"
 }
 
+# An unhealthy cluster may need the change. It can begin if the first pods are down already or can be spared; each later one waits for its turn.
+can_begin() {
+    local id
+    ! admin health --wait 20 || return 0
+    for id in $FIRST_TO_STOP; do admin --timeout 10 brokers can-restart "$id" || return; done
+}
+
 before_change() {
     local undrained name=${BROKERS%:*}
     if is_gone "$name"; then say "no broker is running" && return; fi
+    printf %s "$1" >"$properties"
     log_in
-    [ -z "${REQUIRE_HEALTHY:-}" ] || admin health --wait "20" ||
-        die "nothing was changed, because the cluster is not healthy. If this change is the remedy, set update.requireHealthy=false"
+    [ -z "${FIRST_TO_STOP:-}" ] || can_begin ||
+        die "nothing was changed, because the cluster is not healthy, or the new values cannot log in to it. To go on anyway, set update.requireHealthy=false"
     if ! undrained=$(surplus '.replicas > 0 or (.drained | not)'); then
         is_gone "$name-$BROKER_COUNT.$name" || die "nothing was changed, because the cluster cannot tell whether $name-$BROKER_COUNT is drained"
     fi
@@ -141,6 +166,7 @@ before_change() {
 # A registered broker that is gone would keep the cluster unhealthy.
 after_change() {
     local id status running
+    printf %s "$1" >"$properties"
     log_in
     while running=$(surplus '.drained and .state != "fenced"') && [ -n "$running" ] && ((SECONDS < 240)); do sleep 2; done
     for id in $(surplus '.drained and .replicas == 0 and .state == "fenced"'); do admin brokers unregister "$id"; done
@@ -153,6 +179,6 @@ after_change() {
 }
 
 case ${1:-} in
-start-controller | read-zone | wait-to-stop | before-change | after-change) "${1//-/_}" "${@:2}" ;;
-*) die "usage: lifecycle.sh start-controller|read-zone|wait-to-stop|before-change|after-change" ;;
+start-controller | start-broker | read-zone | wait-to-stop | check | before-change | after-change) "${1//-/_}" "${@:2}" ;;
+*) die "usage: lifecycle.sh start-controller|start-broker|read-zone|wait-to-stop|check|before-change|after-change" ;;
 esac

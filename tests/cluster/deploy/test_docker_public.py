@@ -147,7 +147,7 @@ def test_the_pods_of_the_secured_chart_form_a_cluster(compose, tmp_path):  # noq
     objects, authority = chart.objects(chart.template(chart.SECURED)), certificates.Authority(tmp_path)
     identity = authority.issue('kraft', 'DNS:*.kraft-controller,DNS:*.kraft-controller.shop.svc,DNS:*.kraft-broker.shop.svc')
     files = {'config': {'server.properties': objects['ConfigMap', 'kraft']['data']['server.properties']},
-             'lifecycle': objects['ConfigMap', 'kraft-lifecycle']['data'],
+             'lifecycle': next(one['data'] for (_, name), one in objects.items() if name.startswith('kraft-lifecycle')),
              'tls': {'tls.key': certificates.text(identity.key), 'tls.crt': certificates.text(identity.cert), 'ca.crt': certificates.text(authority.cert)}}
     for volume, contents in files.items():  # links into a hidden directory, as a kubelet makes them
         (tmp_path / volume / '..data').mkdir(parents=True)

@@ -40,6 +40,7 @@ VARIANTS = {
 
 def essence(manifests):
     """Without what Helm and Kustomize each add to track a release and a changed ConfigMap, and their guards of a change."""
+    manifests = re.sub(r'\b(kraft(?:-lifecycle)?)-(?!controller)[0-9a-z]{10}\b', r'\1', manifests)
     found = {name: one for name, one in chart.objects(manifests).items() if one['kind'] != 'Job' and not one['kind'].startswith('Validating')}
     for one in found.values():
         one['metadata'] = one['metadata']['name']
@@ -52,9 +53,7 @@ def essence(manifests):
 
 
 def test_the_plain_manifests_equal_the_charts_defaults():
-    plain = chart.run('kubectl', 'kustomize', PLAIN)
-    hashed = re.search(r'kind: ConfigMap\nmetadata:\n  name: (kraft-(?!lifecycle)\S+)', plain)[1]
-    assert essence(plain.replace(hashed, 'kraft')) == essence(chart.template({}))
+    assert essence(chart.run('kubectl', 'kustomize', PLAIN)) == essence(chart.template({}))
 
 
 def test_the_chart_has_the_version_of_the_release():
@@ -107,7 +106,7 @@ def test_settings_keep_their_form():
 
 
 def pod_of(found, name):
-    return found['Job' if 'before' in name or 'after' in name else 'StatefulSet', name]['spec']['template']
+    return (found.get(('Job', name)) or found['StatefulSet', name])['spec']['template']
 
 
 def test_only_controllers_get_the_autopilots_initial_mode():
@@ -150,7 +149,7 @@ def test_a_rollback_does_not_apply_the_older_file():
     found = chart.objects(chart.template({'apply': {'topics': [{'name': 'orders'}], 'prune': ['topics']}}))
     applies = {event: any(variable['name'] == 'APPLY_FILE' for variable in pod_of(found, name)['spec']['containers'][0]['env'])
                for (kind, name), job in found.items() if kind == 'Job' for event in job['metadata']['annotations']['helm.sh/hook'].split(',')}
-    assert applies == {'pre-upgrade': False, 'pre-rollback': False, 'post-install': True, 'post-upgrade': True, 'post-rollback': False}
+    assert applies == {'pre-install': False, 'pre-upgrade': False, 'pre-rollback': False, 'post-install': True, 'post-upgrade': True, 'post-rollback': False}
 
 
 def test_brokers_read_their_zone_and_both_roles_spread():
@@ -189,7 +188,7 @@ def test_the_digest_and_the_priority_class_reach_every_pod():
     found = chart.objects(chart.template(VARIANTS['zoned']))
     pods = {name: pod_of(found, name)['spec'] for kind, name in found if kind in ('Job', 'StatefulSet')}
     assert {one['image'] for pod in pods.values() for one in pod['containers'] + pod.get('initContainers', [])} == {f'kraft@{DIGEST}'}
-    assert pods.pop('kraft-controller')['priorityClassName'] == 'higher' and {pod['priorityClassName'] for pod in pods.values()} == {'high'}
+    assert all(pod['priorityClassName'] == ('higher' if 'controller' in name else 'high') for name, pod in pods.items())
 
 
 def test_the_network_policy_admits_nodes_and_hooks_and_others_only_to_their_ports():

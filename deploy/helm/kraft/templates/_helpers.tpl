@@ -15,6 +15,28 @@
 {{ with .Values.serviceAccount }}{{ .name | default (.create | default false | ternary (include "kraft.name" $) "") }}{{ end }}
 {{- end }}
 
+{{/* A parent chart can bring Secrets and volumes that do not exist before the installation. */}}
+{{- define "kraft.isSubchart" -}}
+{{ if contains "/charts/" .Template.BasePath }}yes{{ end }}
+{{- end }}
+
+{{- define "kraft.configMap" -}}
+{{ include "kraft.name" . }}-{{ include "kraft.properties" . | sha256sum | trunc 10 }}
+{{- end }}
+
+{{- define "kraft.lifecycleMap" -}}
+{{ include "kraft.name" . }}-lifecycle-{{ .Files.Get "files/lifecycle.sh" | sha256sum | trunc 10 }}
+{{- end }}
+
+{{/* A JSON list of the nodes' pods as they are now. It is empty in `helm template`. */}}
+{{- define "kraft.pods" -}}
+{{- $pods := list }}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- if eq (dig "metadata" "labels" "app" "" .) (include "kraft.name" $) }}{{ $pods = append $pods . }}{{ end }}
+{{- end }}
+{{- toJson $pods }}
+{{- end }}
+
 {{/* (list ROOT ROLE-VALUES KEY): the value that a node gets for KEY from its `env`, or else from `config`. */}}
 {{- define "kraft.setting" -}}
 {{- $key := last . }}

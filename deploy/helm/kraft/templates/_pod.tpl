@@ -39,6 +39,24 @@ securityContext:
 
 {{- define "kraft.env" }}
 {{- $all := .root.Values }}
+{{- $broker := eq .role "broker" }}
+{{- $name := print (include "kraft.name" .root) "-" .role }}
+{{- $protocol := include "kraft.protocol" .root }}
+- {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+- {name: NODE_ID_OFFSET, value: {{ $broker | ternary 100 0 | quote }}}
+{{- $advertised := printf "%s://%s-{ordinal}.%s.$(NAMESPACE).svc:%d" ($broker | ternary $protocol "CONTROLLER") $name $name ($broker | ternary 9092 9093) }}
+{{- if and $broker $all.external.type }}
+{{- $advertised = print $advertised ",EXTERNAL://" (include "kraft.externalAddress" .root) }}
+- {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+- {name: KAFKA_LISTENERS, value: "{{ $protocol }}://:9092,EXTERNAL://:9094"}
+{{- end }}
+- {name: KAFKA_CFG_ADVERTISED_LISTENERS, value: {{ quote $advertised }}}
+{{- with and (not $broker) (dig "initialMode" "" ($all.autopilot | default dict)) }}
+- {name: KRAFT_AUTOPILOT_INITIAL_MODE, value: {{ . }}}
+{{- end }}
+{{- if and $broker (include "kraft.zoneLabel" .root) (not (include "kraft.setting" (list .root .values "replica.selector.class"))) }}
+- {name: KAFKA_REPLICA_SELECTOR_CLASS, value: org.apache.kafka.common.replica.RackAwareReplicaSelector}
+{{- end }}
 - {name: KAFKA_PROCESS_ROLES, value: {{ .role }}}
 - {name: CLUSTER_ID, value: {{ quote $all.clusterId }}}
 - {name: BROKERS, value: "{{ include "kraft.name" .root }}-broker:9092"}
@@ -48,7 +66,7 @@ securityContext:
 - {name: {{ $prefix }}_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote $all.sasl.secretName }}, key: node-password}}}
 {{- end }}
 {{- end }}
-{{- if ne (include "kraft.protocol" .root) "PLAINTEXT" }}
+{{- if ne $protocol "PLAINTEXT" }}
 - {name: KRAFT_COMMAND_CONFIG, value: /dev/shm/kraft-server.properties.client} # kraft-admin acts as the node
 {{- end }}
 {{- with $all.monitoring.consoleSecretName }}

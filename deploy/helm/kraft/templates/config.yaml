@@ -1,26 +1,28 @@
-# SPDX-License-Identifier: Apache-2.0
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "kraft.name" . }}
-  labels: {{- include "kraft.labels" . | nindent 4 }}
-data:
-  server.properties: | {{- include "kraft.properties" . | trim | nindent 4 }}
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "kraft.name" . }}-lifecycle
-  labels: {{- include "kraft.labels" . | nindent 4 }}
-data:
-  lifecycle.sh: {{ .Files.Get "files/lifecycle.sh" | toJson }}
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{/* The pods' files. A pod keeps those that it was made with: their ConfigMap is named by its content, and stays until no pod mounts it. */}}
+{{- $app := include "kraft.name" . }}
+{{- $maps := dict }}
+{{- range include "kraft.pods" . | fromJsonArray }}
+{{- range .spec.volumes }}
+{{- if and .configMap (has .name (list "config" "lifecycle")) (not (hasKey $maps .configMap.name)) }}
+{{- $name := .configMap.name }}
+{{- with (lookup "v1" "ConfigMap" $.Release.Namespace $name).data }}{{ $_ := set $maps $name . }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $properties := dict "server.properties" (include "kraft.properties" .) }}
+{{- $_ := set $maps (include "kraft.configMap" .) $properties }}
+{{- $_ := set $maps (include "kraft.lifecycleMap" .) (dict "lifecycle.sh" (.Files.Get "files/lifecycle.sh")) }}
+{{- $_ := set $maps $app $properties }}{{/* for the next upgrade, and for the pods and hooks of charts up to 0.4.0 */}}
 {{- if include "kraft.applyFile" . | ne "{}" }}
+{{- $_ := set $maps (print $app "-apply") (dict "apply.json" (include "kraft.applyFile" .)) }}
+{{- end }}
+{{- range $name, $data := $maps }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "kraft.name" . }}-apply
-  labels: {{- include "kraft.labels" . | nindent 4 }}
-data:
-  apply.json: | {{- include "kraft.applyFile" . | nindent 4 }}
+  name: {{ $name }}
+  labels: {{- include "kraft.labels" $ | nindent 4 }}
+data: {{- toYaml $data | nindent 2 }}
 {{- end }}

@@ -1,14 +1,27 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The Jobs that check and drain before a change, and unregister brokers and apply the file after it. */}}
+{{/* Each is like the first pod of a role under the new values, so what would keep that pod from starting fails a check first. */}}
 {{/* A rollback applies nothing: the older file would prune newer topics, shorten retention, and fail on added partitions. */}}
 {{- $app := include "kraft.name" . }}
 {{- $apply := .Values.apply | default dict }}
 {{- $applies := include "kraft.applyFile" . | ne "{}" }}
-{{- $hooks := dict "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback" "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
+{{- $checks := include "kraft.isSubchart" . | empty | ternary "pre-install,pre-upgrade" "pre-upgrade" }}
+{{- $hooks := dict "check-controller" $checks "check-broker" $checks "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback"
+  "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
+
+{{/* A pod that does not start may need this very change. The containers of a dead host stay ready, since no kubelet reports on them. */}}
+{{- $requireHealthy := dig "requireHealthy" true (.Values.update | default dict) }}
+{{- range include "kraft.pods" . | fromJsonArray }}
+{{- range .status.containerStatuses }}{{ $requireHealthy = and $requireHealthy .ready }}{{ end }}
+{{- end }}
+
 {{- range $name, $events := $hooks }}
+{{- $check := hasPrefix "check-" $name }}
 {{- $after := hasPrefix "after-" $name }}
 {{- $withFile := and $applies (eq $name "after-change") }}
-{{- $pod := dict "root" $ "role" "broker" "values" $.Values.brokers }}
+{{- $role := $check | ternary (trimPrefix "check-" $name) "broker" }}
+{{- $values := get $.Values (print $role "s") }}
+{{- $pod := dict "root" $ "role" $role "values" $values }}
 {{- if or $after (not (dig "create" false ($.Values.serviceAccount | default dict))) }}{{/* else it may not exist yet */}}
 {{- $_ := set $pod "account" (include "kraft.serviceAccount" $) }}
 {{- end }}
@@ -20,33 +33,41 @@ metadata:
   labels: {{- include "kraft.labels" $ | nindent 4 }}
   annotations:
     helm.sh/hook: {{ $events }}
+    helm.sh/hook-weight: {{ $check | ternary "-1" "0" | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
+  {{- if and $check $.Release.IsUpgrade }}{{/* an installation may have to wait for new hosts */}}
+  activeDeadlineSeconds: 90 # for a pod that gets no image, host or volume
+  {{- end }}
   ttlSecondsAfterFinished: 86400
   template:
     metadata:
-      labels: {{ merge (dict "app" (print $app "-hook")) ($.Values.brokers.podLabels | default dict) | toJson }}
-      annotations: {{ toJson $.Values.brokers.podAnnotations }}
+      labels: {{ merge (dict "app" (print $app "-hook")) ($values.podLabels | default dict) | toJson }}
+      annotations: {{ toJson $values.podAnnotations }}
     spec:
       {{- include "kraft.pod" $pod | trim | nindent 6 }}
+      hostname: {{ $app }}-{{ $role }}-0
       restartPolicy: Never
       terminationGracePeriodSeconds: 1
       containers:
         - name: kraft
           {{- include "kraft.container" $pod | trim | nindent 10 }}
-          # The release's ConfigMaps are still the old ones before a change, so the script is given here.
-          args: [bash, -c, {{ $.Files.Get "files/lifecycle.sh" | replace "$" "$$" | toJson }}, lifecycle.sh, {{ $after | ternary "after-change" "before-change" }}]
+          args: # the release's ConfigMaps are still the old ones before a change, so the files are given here
+            - bash
+            - -c
+            - {{ $.Files.Get "files/lifecycle.sh" | replace "$" "$$" | toJson }}
+            - lifecycle.sh
+            - {{ $check | ternary "check" ($after | ternary "after-change" "before-change") }}
+            - {{ include "kraft.properties" $ | replace "$" "$$" | toJson }}
           env:
-            - {name: KAFKA_NODE_ID, value: "100"}
-            - {name: KAFKA_CFG_ADVERTISED_LISTENERS, value: "{{ include "kraft.protocol" $ }}://localhost:9092"}
             - {name: BROKER_COUNT, value: {{ quote $.Values.brokers.replicas }}}
             {{- if or $.Values.brokers.drainOnScaleDown (eq $name "before-rollback") }}{{/* a refused rollback would leave the release pending */}}
             - {name: DRAIN, value: "yes"}
             {{- end }}
-            {{- if and (eq $name "before-upgrade") (dig "requireHealthy" true ($.Values.update | default dict)) }}
-            - {name: REQUIRE_HEALTHY, value: "yes"}
+            {{- if and (eq $name "before-upgrade") $requireHealthy }}
+            - {name: FIRST_TO_STOP, value: "{{ add $.Values.controllers.replicas -1 }} {{ add $.Values.brokers.replicas 99 }}"}
             {{- end }}
             {{- if $withFile }}
             - {name: APPLY_FILE, value: /etc/kraft/apply.json}
@@ -55,12 +76,14 @@ spec:
             {{- include "kraft.env" $pod | trim | nindent 12 }}
           resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {cpu: 1, memory: 512Mi}}
           volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
             {{- if $withFile }}
             - {name: apply, mountPath: /etc/kraft}
             {{- end }}
             {{- include "kraft.volumeMounts" $pod | trim | nindent 12 }}
       volumes:
-        - {name: config, configMap: {name: {{ $app }}, optional: true}} # some tools run these hooks at the installation too
+        - {name: data, emptyDir: {}}
+        - {name: config, emptyDir: {}}
         {{- if $withFile }}
         - name: apply
           projected:

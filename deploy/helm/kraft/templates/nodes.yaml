@@ -1,12 +1,10 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The controllers, with node ids from 0, and the brokers, with node ids from 100. */}}
 {{- $app := include "kraft.name" . }}
-{{- $protocol := include "kraft.protocol" . }}
 {{- $update := .Values.update | default dict }}
 {{- range $role, $values := dict "controller" .Values.controllers "broker" .Values.brokers }}
 {{- $name := print $app "-" $role }}
 {{- $broker := eq $role "broker" }}
-{{- $external := and $broker $.Values.external.type }}
 {{- $zoned := and $broker (include "kraft.zoneLabel" $) }}
 {{- $selector := dict "app" $app "role" $role | toJson }}
 {{- $pod := dict "root" $ "role" $role "values" $values "account" (include "kraft.serviceAccount" $) }}
@@ -59,12 +57,7 @@ spec:
   template:
     metadata:
       labels: {{ merge (fromJson $selector) ($values.podLabels | default dict) | toJson }}
-      annotations:
-        kraft/config: {{ include "kraft.properties" $ | sha256sum | quote }} # a change restarts the pods
-        {{- if and $zoned (not (hasKey ($values.podAnnotations | default dict) "kubectl.kubernetes.io/default-container")) }}
-        kubectl.kubernetes.io/default-container: kraft
-        {{- end }}
-        {{- with $values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+      annotations: {{ merge dict ($values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "kraft") | toJson }}
     spec:
       {{- include "kraft.pod" $pod | trim | nindent 6 }}
       terminationGracePeriodSeconds: {{ add (dig "waitSeconds" 86400 $update) 120 }}
@@ -85,27 +78,8 @@ spec:
       containers:
         - name: kraft
           {{- include "kraft.container" $pod | trim | nindent 10 }}
-          {{- if not $broker }}
-          args: [bash, /etc/kraft/lifecycle.sh, start-controller]
-          {{- else if $zoned }}{{/* not in lifecycle.sh, which a rollback replaces under running pods */}}
-          args: [bash, -ec, 'read -r zone </etc/kraft-zone/zone; KAFKA_BROKER_RACK=$zone exec /etc/kafka/docker/run']
-          {{- end }}
+          args: [bash, /etc/kraft/lifecycle.sh, start-{{ $role }}]
           env:
-            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: NODE_ID_OFFSET, value: {{ $broker | ternary 100 0 | quote }}}
-            {{- $advertised := printf "%s://%s-{ordinal}.%s.$(NAMESPACE).svc:%d" ($broker | ternary $protocol "CONTROLLER") $name $name ($broker | ternary 9092 9093) }}
-            {{- if $external }}
-            {{- $advertised = print $advertised ",EXTERNAL://" (include "kraft.externalAddress" $) }}
-            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
-            - {name: KAFKA_LISTENERS, value: "{{ $protocol }}://:9092,EXTERNAL://:9094"}
-            {{- end }}
-            - {name: KAFKA_CFG_ADVERTISED_LISTENERS, value: {{ quote $advertised }}}
-            {{- with and (not $broker) (dig "initialMode" "" ($.Values.autopilot | default dict)) }}
-            - {name: KRAFT_AUTOPILOT_INITIAL_MODE, value: {{ . }}}
-            {{- end }}
-            {{- if and $zoned (not (include "kraft.setting" (list $ $values "replica.selector.class"))) }}
-            - {name: KAFKA_REPLICA_SELECTOR_CLASS, value: org.apache.kafka.common.replica.RackAwareReplicaSelector}
-            {{- end }}
             {{- include "kraft.env" $pod | trim | nindent 12 }}
           ports:
             - {name: http, containerPort: 9404}
@@ -135,8 +109,8 @@ spec:
             {{- end }}
             {{- include "kraft.volumeMounts" $pod | trim | nindent 12 }}
       volumes:
-        - {name: lifecycle, configMap: {name: {{ $app }}-lifecycle}}
-        - {name: config, configMap: {name: {{ $app }}}}
+        - {name: lifecycle, configMap: {name: {{ include "kraft.lifecycleMap" $ }}}}
+        - {name: config, configMap: {name: {{ include "kraft.configMap" $ }}}}
         {{- if $zoned }}{{ include "kraft.zoneVolumes" $pod | trim | nindent 8 }}{{ end }}
         {{- include "kraft.volumes" $pod | trim | nindent 8 }}
   volumeClaimTemplates:
