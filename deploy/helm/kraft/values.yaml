@@ -61,7 +61,7 @@ brokers:
 zones:
   enabled: false # needs serviceAccount.create or serviceAccount.name
   label: topology.kubernetes.io/zone # of the hosts
-  spread: preferred # or required: a pod stays pending rather than crowd a zone
+  spread: preferred # or required: a pod stays pending rather than crowd a zone; needs three zones and Kubernetes 1.27
   createClusterRole: true # false if the service account may already get nodes
 
 # Only the cluster's own pods reach the controllers. The lists take peers of a NetworkPolicy; an empty one means this namespace.

@@ -167,6 +167,13 @@ def test_brokers_read_their_zone_and_both_roles_spread():
     assert found['ClusterRoleBinding', 'kraft.shop.zones']['subjects'] == [{'kind': 'ServiceAccount', 'name': 'kraft', 'namespace': 'shop'}]
 
 
+@pytest.mark.parametrize('spread, zones', [('required', 3), ('preferred', None)])
+def test_a_zone_without_a_usable_host_still_counts_if_the_spread_is_required(spread, zones):
+    found = chart.objects(chart.template(ZONED | {'zones': {'enabled': True, 'spread': spread}}))
+    for name in 'kraft-broker', 'kraft-controller':
+        assert [one.get('minDomains') for one in pod_of(found, name)['spec']['topologySpreadConstraints']] == [zones]
+
+
 def test_own_constraints_selectors_and_rights_take_the_place_of_the_charts():
     own = {'topologyKey': 'example.com/room', 'maxSkew': 2, 'whenUnsatisfiable': 'ScheduleAnyway'}
     text = chart.template({'zones': {'enabled': True, 'label': 'example.com/room', 'spread': 'required', 'createClusterRole': False},

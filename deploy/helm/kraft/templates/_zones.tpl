@@ -12,9 +12,10 @@
 {{- $constraints := .values.topologySpreadConstraints | default list }}
 {{- range $constraints }}{{ if eq (toString .topologyKey) $label }}{{ $label = "" }}{{ end }}{{ end }}
 {{- if $label }}
-{{- $otherwise := eq (dig "spread" "" .root.Values.zones) "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+{{/* The scheduler compares only the zones that have a usable host, unless minDomains says how many there must be. */}}
+{{- $rule := eq (dig "spread" "" .root.Values.zones) "required" | ternary (dict "whenUnsatisfiable" "DoNotSchedule" "minDomains" 3) (dict "whenUnsatisfiable" "ScheduleAnyway") }}
 {{- $selector := dict "matchLabels" (dict "app" (include "kraft.name" .root) "role" .role) }}
-{{- $constraints = append $constraints (dict "topologyKey" $label "maxSkew" 1 "whenUnsatisfiable" $otherwise "nodeTaintsPolicy" "Honor" "labelSelector" $selector) }}
+{{- $constraints = append $constraints (merge $rule (dict "topologyKey" $label "maxSkew" 1 "nodeTaintsPolicy" "Honor" "labelSelector" $selector)) }}
 {{- end }}
 {{- toJson $constraints }}
 {{- end }}

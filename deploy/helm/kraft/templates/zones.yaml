@@ -3,7 +3,8 @@
 {{- $app := include "kraft.name" . }}
 {{- $label := include "kraft.zoneLabel" . }}
 {{- $account := include "kraft.serviceAccount" . }}
-{{- if and (not $label) (eq (dig "spread" "" (.Values.zones | default dict)) "required") }}
+{{- $required := eq (dig "spread" "" (.Values.zones | default dict)) "required" }}
+{{- if and $required (not $label) }}
 {{- fail "zones.spread=required needs zones.enabled=true" }}
 {{- end }}
 {{- if $label }}
@@ -15,14 +16,24 @@
 {{- end }}
 {{- if dig "createClusterRole" true .Values.zones }}
 
-{{/* Whoever can grant the right has it, and so can look at the hosts before any broker stops. */}}
-{{- range until (int .Values.brokers.replicas) }}
-{{- $pod := printf "%s-broker-%d" $app . }}
+{{/* Whoever can grant the right has it, and so can look at the hosts before any pod stops. */}}
+{{- range $role, $values := dict "controller" .Values.controllers "broker" .Values.brokers }}
+{{- $zones := list }}
+{{- range until (int $values.replicas) }}
+{{- $pod := printf "%s-%s-%d" $app $role . }}
 {{- with lookup "v1" "Pod" $.Release.Namespace $pod | dig "spec" "nodeName" "" }}
 {{- $host := lookup "v1" "Node" "" . }}
-{{- if and $host (not (dig "metadata" "labels" $label "" $host)) }}
+{{- $zone := dig "metadata" "labels" $label "" $host }}
+{{- if and $host (not $zone) (or (eq $role "broker") $required) }}
 {{- fail (printf "%s could not start again, because its host has no zone: run 'kubectl label node %s %s=ZONE', or correct zones.label" $pod . $label) }}
 {{- end }}
+{{- if $zone }}{{ $zones = append $zones $zone }}{{ end }}
+{{- end }}
+{{- end }}
+{{- $live := lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $app "-" $role) | dig "spec" "template" "spec" "topologySpreadConstraints" list }}
+{{- $new := include "kraft.spread" (dict "root" $ "role" $role "values" $values) }}
+{{- if and $required (contains "minDomains" $new) (not (contains "minDomains" (toJson $live))) (lt (len (uniq $zones)) (min 3 (len $zones))) }}
+{{- fail (printf "the %ss are in the zones %s, so zones.spread=required would leave one pending: keep zones.spread=preferred until they span three (see docs/zones.md)" $role (join ", " $zones)) }}
 {{- end }}
 {{- end }}
 {{- $name := printf "%s.%s.zones" $app .Release.Namespace }}
