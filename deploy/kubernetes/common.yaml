@@ -36,7 +36,7 @@ spec:
           startupProbe: # with kraft.http.tls=true, add scheme: HTTPS to the three probes
             httpGet: {path: /startupz, port: http}
             periodSeconds: 2
-            failureThreshold: 900
+            failureThreshold: 1000000 # a held pod must not be restarted
             terminationGracePeriodSeconds: 120
           livenessProbe:
             httpGet: {path: /livez, port: http}
@@ -53,9 +53,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: lifecycle, mountPath: /etc/kraft}
+            - {name: kraft-hold, mountPath: /etc/kraft-hold}
             - {name: config, mountPath: /mnt/shared/config}
       volumes:
         - name: lifecycle
           configMap: {name: kraft-lifecycle}
         - name: config
           configMap: {name: kraft}
+        - name: kraft-hold # its keys name the pods that wait for a repair
+          configMap: {name: kraft-hold, optional: true}

@@ -10,6 +10,7 @@
 #   before-change TEXT fails if the cluster is unhealthy and needs a node of FIRST_TO_STOP, and drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
 #   after-change TEXT  unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
 #
+# A pod does not start its node while /etc/kraft-hold has a file of its name.
 # BROKERS is the address of the brokers' headless Service. TEXT is the content of server.properties.
 set -eu
 shopt -s extglob
@@ -42,6 +43,16 @@ check() {
 # DNS answers, but does not know the name: its pod or its Service is gone.
 is_gone() { ! getent hosts "$1" >/dev/null && getent hosts kubernetes.default >/dev/null; }
 
+is_held() { [ -e "/etc/kraft-hold/${HOSTNAME%%.*}" ]; }
+
+wait_while_held() {
+    trap 'exit 0' TERM
+    is_held || return 0
+    configure >/dev/null || true # the fault may be what is to be repaired
+    say "this pod is held, and its node is stopped. For a shell: kubectl exec -it $HOSTNAME -- bash. The node's file is $KRAFT_HEALTH_PROPERTIES"
+    while is_held; do sleep 1; done
+}
+
 # survey ADDRESS...: prints `dynamic` or `static` if the other controllers have a leader, `new` if none of them knows any voter, or nothing.
 survey() {
     local address answer new=new
@@ -59,8 +70,8 @@ survey() {
 start_controller() {
     local ordinal=${HOSTNAME%%.*} servers state=/var/lib/kafka/data kind=dynamic voters='' id
     ordinal=${ordinal##*-}
+    wait_while_held
     ! grep -q '^controller\.quorum\.voters=' "$properties" || exec $run --config="$properties"
-    trap 'exit 0' TERM
     IFS=, read -ra servers < <(sed -n 's/^controller\.quorum\.bootstrap\.servers=//p' "$properties" | tail -1)
     if [ -n "$(find "$state" -maxdepth 3 -name meta.properties 2>/dev/null)" ]; then
         ! grep -qs '"data_version":0' "$state"/{,*/}__cluster_metadata-0/quorum-state || kind=static
@@ -88,6 +99,7 @@ start_controller() {
 }
 
 start_broker() {
+    wait_while_held
     [ -e "$zone_file" ] || exec $run
     KAFKA_BROKER_RACK=$(<"$zone_file") exec $run
 }

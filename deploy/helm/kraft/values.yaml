@@ -22,6 +22,10 @@ update:
   dnsCacheSeconds: 35 # a new pod is not ready before DNS caches have dropped its old address; CoreDNS keeps it for 30
   strategy: RollingUpdate # or OnDelete: a pod changes only when you delete it
 
+# Pods that wait instead of starting their node, so that you can repair their volumes, such as [kraft-controller-0].
+# A change restarts no pod. See docs/container-repairs.md.
+hold: []
+
 controllers:
   replicas: 3 # cannot change after the first start
   storage: {size: 2Gi, className: ""}

@@ -137,7 +137,7 @@ def containers_of(stateful_set, mounts, values):
             env[entry['name']] = re.sub(r'\$\((\w+)\)', lambda m, env=env: env[m[1]], entry.get('value') or values[source.get('key') or source['fieldPath']])
         yield host, {'image': 'kraft', 'pull_policy': 'never', 'hostname': host, 'environment': env, 'read_only': True, 'cap_drop': ['ALL'],
                      'command': pod.get('args'), 'networks': {'default': {'aliases': [f'{host}.{name}', f'{host}.{name}.shop.svc']}},
-                     'volumes': [f'{mounts[m["name"]]}:{m["mountPath"]}:ro' for m in pod['volumeMounts'] if m['name'] != 'data'],
+                     'volumes': [f'{mounts[m["name"]]}:{m["mountPath"]}:ro' for m in pod['volumeMounts'] if m['name'] in mounts],
                      'healthcheck': {'start_period': '5m',
                                      'test': ['CMD', 'wget', '-qO-', f'http://127.0.0.1:9404{pod["readinessProbe"]["httpGet"]["path"]}']}}
 

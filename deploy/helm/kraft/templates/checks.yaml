@@ -20,6 +20,14 @@
 {{- end }}
 {{- end }}
 
+{{- $pods := list }}
+{{- range $role, $values := dict "controller" .controllers "broker" .brokers }}
+{{- range until (int $values.replicas) }}{{ $pods = append $pods (printf "%s-%s-%d" (include "kraft.name" $) $role .) }}{{ end }}
+{{- end }}
+{{- range compact (.hold | default list) }}
+{{- if not (has . $pods) }}{{ fail (printf "hold names %s, which is none of the pods: %s" . (join ", " $pods)) }}{{ end }}
+{{- end }}
+
 {{/* YAML reads 1.10 as 1.1, 010 as 8 and off as false, which matters where text is meant. */}}
 {{- if kindIs "float64" .image.tag }}
 {{- fail "image.tag was read as a number: write it in quotes" }}

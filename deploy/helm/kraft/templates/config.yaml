@@ -14,6 +14,9 @@
 {{- $_ := set $maps (include "kraft.configMap" .) $properties }}
 {{- $_ := set $maps (include "kraft.lifecycleMap" .) (dict "lifecycle.sh" (.Files.Get "files/lifecycle.sh")) }}
 {{- $_ := set $maps $app $properties }}{{/* for the next upgrade, and for the pods and hooks of charts up to 0.4.0 */}}
+{{- $held := dict }}
+{{- range compact (.Values.hold | default list) }}{{ $_ := set $held . "" }}{{ end }}
+{{- if $held }}{{ $_ := set $maps (print $app "-hold") $held }}{{ end }}
 {{- if include "kraft.applyFile" . | ne "{}" }}
 {{- $_ := set $maps (print $app "-apply") (dict "apply.json" (include "kraft.applyFile" .)) }}
 {{- end }}

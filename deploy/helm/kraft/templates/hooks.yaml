@@ -4,13 +4,14 @@
 {{/* A rollback applies nothing: the older file would prune newer topics, shorten retention, and fail on added partitions. */}}
 {{- $app := include "kraft.name" . }}
 {{- $apply := .Values.apply | default dict }}
-{{- $applies := include "kraft.applyFile" . | ne "{}" }}
+{{- $holds := compact (.Values.hold | default list) }}
+{{- $applies := and (not $holds) (include "kraft.applyFile" . | ne "{}") }}
 {{- $checks := include "kraft.isSubchart" . | empty | ternary "pre-install,pre-upgrade" "pre-upgrade" }}
 {{- $hooks := dict "check-controller" $checks "check-broker" $checks "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback"
   "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
 
 {{/* A pod that does not start may need this very change. The containers of a dead host stay ready, since no kubelet reports on them. */}}
-{{- $requireHealthy := dig "requireHealthy" true (.Values.update | default dict) }}
+{{- $requireHealthy := and (not $holds) (dig "requireHealthy" true (.Values.update | default dict)) }}
 {{- range include "kraft.pods" . | fromJsonArray }}
 {{- range .status.containerStatuses }}{{ $requireHealthy = and $requireHealthy .ready }}{{ end }}
 {{- end }}

@@ -87,7 +87,7 @@ spec:
           startupProbe:
             httpGet: {path: /startupz, port: http{{ $https }}}
             periodSeconds: 2
-            failureThreshold: 900
+            failureThreshold: 1000000 # a held pod must not be restarted
             terminationGracePeriodSeconds: 120
           livenessProbe:
             httpGet: {path: /livez, port: http{{ $https }}}
@@ -104,6 +104,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: lifecycle, mountPath: /etc/kraft}
+            - {name: kraft-hold, mountPath: /etc/kraft-hold}
             {{- if $zoned }}
             - {name: kraft-zone, mountPath: /etc/kraft-zone, readOnly: true}
             {{- end }}
@@ -111,6 +112,7 @@ spec:
       volumes:
         - {name: lifecycle, configMap: {name: {{ include "kraft.lifecycleMap" $ }}}}
         - {name: config, configMap: {name: {{ include "kraft.configMap" $ }}}}
+        - {name: kraft-hold, configMap: {name: {{ $app }}-hold, optional: true}}
         {{- if $zoned }}{{ include "kraft.zoneVolumes" $pod | trim | nindent 8 }}{{ end }}
         {{- include "kraft.volumes" $pod | trim | nindent 8 }}
   volumeClaimTemplates:
