@@ -29,6 +29,11 @@ RUN bash -ec '. deploy/libraries.sh; install_stripped build/tools/kraft-peers /i
 
 FROM scratch
 COPY --from=build /image /
+# deploy/release.sh adds org.opencontainers.image.revision and .created.
+LABEL org.opencontainers.image.title="Kraft" \
+      org.opencontainers.image.version="0.5.0" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.description="A replicated log cluster that speaks Apache Kafka's protocol. Debian's packages in it have their licences in /usr/share/doc, and their sources at snapshot.debian.org."
 ENV PATH=/usr/bin:/opt/kafka/bin \
     DEFAULT_HTTP_LISTENER=0.0.0.0:9404 \
     KRAFT_HEALTH_PROPERTIES=/dev/shm/kraft-server.properties \

@@ -25,6 +25,7 @@ changes=$(git status --porcelain)
 [ "$(grep -cxE "(version|appVersion): $version" deploy/helm/kraft/Chart.yaml)" = 2 ] ||
     die "set version and appVersion in deploy/helm/kraft/Chart.yaml to $version"
 grep -qF "newTag: $version}" deploy/kubernetes/kustomization.yaml || die "set newTag in deploy/kubernetes/kustomization.yaml to $version"
+grep -qF "image.version=\"$version\"" deploy/Dockerfile || die "set org.opencontainers.image.version in deploy/Dockerfile to $version"
 [ ! -e "$out" ] || [ -z "$(ls -A "$out")" ] || die "$out is not empty. Remove it, or name another directory."
 engine=$(docker version --format '{{.Server.Os}}/{{.Server.Arch}}') || die "no Docker engine answers"
 [ "$engine" = linux/amd64 ] || die "the Docker engine runs on $engine. Use one on linux/amd64."
@@ -36,6 +37,7 @@ trap 'rm -rf "$work"' EXIT
 files=$work/files tree=$work/$name
 mkdir "$files"
 stamp=$(git log -1 --format=%ct)
+labels=(--label=org.opencontainers.image.{revision="$(git rev-parse HEAD)",created="$(git log -1 --format=%cI)"})
 git -c tar.umask=022 archive --prefix="$name/" -o "$files/$name-source.tar.gz" HEAD
 tar -xpzf "$files/$name-source.tar.gz" --no-same-owner -C "$work"
 
@@ -48,7 +50,7 @@ make_architecture() { # make_architecture ARCH [BUILD-OPTION...]
     local arch=$1 image=kraft:$version-$1
     say "building for $arch"
     build "${@:2}" -f "$work/Dockerfile" --target build -t "kraft-build:$arch" "$tree"
-    build "${@:2}" -f "$work/Dockerfile" --platform "linux/$arch" -t "$image" "$tree"
+    build "${@:2}" -f "$work/Dockerfile" --platform "linux/$arch" "${labels[@]}" -t "$image" "$tree"
     [ "$(docker image inspect --format '{{.Architecture}}' "$image")" = "$arch" ] || die "the engine has not marked $image as $arch"
     docker save "$image" | gzip >"$files/$name-image-$arch.tar.gz"
     tar -C "$tree" -c README.md SECURITY.md docs deploy |
@@ -62,7 +64,10 @@ make_architecture arm64 --build-arg BASE=kraft-build:arm64-base
 
 tar -C "$tree/deploy/helm" --dereference --owner=0 --group=0 --sort=name -czf "$files/$name.tgz" kraft
 cd "$files"
-{ printf 'in\tarchitecture\tpackage\tversion\tsource package\n' && cat libraries-*.tsv; } >libraries.tsv
+# Debian's mirrors drop a version once it is replaced. Its snapshot archive keeps each.
+awk -F '\t' 'BEGIN { print "in\tarchitecture\tpackage\tversion\tsource package\tsources" }
+    { path = $5; sub(/=/, "/", path); gsub(/:/, "%3A", path); gsub(/[+]/, "%2B", path); print $0 "\thttps://snapshot.debian.org/package/" path "/" }' \
+    libraries-*.tsv >libraries.tsv
 rm libraries-*.tsv
 sha256sum -- * >"$work/SHA256SUMS"
 mv "$work/SHA256SUMS" .

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import tarfile
 from pathlib import Path
+from urllib.parse import unquote
 
 import pytest
 
@@ -36,11 +37,12 @@ def machines_of(folder):
 @pytest.mark.parametrize(('mistake', 'message'), [
     ('touch notes', 'notes'), ('rm -rf .git', 'no git clone'), ('mkdir ../out && touch ../out/kept', 'is not empty'),
     ('sed -i s/^appVersion.*/appVersion:\\ 0/ deploy/helm/kraft/Chart.yaml && git commit -qam old', 'Chart.yaml'),
-    ('sed -i s/newTag:./newTag:\\ 9/ deploy/kubernetes/kustomization.yaml && git commit -qam old', 'kustomization.yaml')])
+    ('sed -i s/newTag:./newTag:\\ 9/ deploy/kubernetes/kustomization.yaml && git commit -qam old', 'kustomization.yaml'),
+    ('sed -i s/image.version=./\\&9/ deploy/Dockerfile && git commit -qam old', 'Dockerfile')])
 def test_a_mistake_is_refused_before_anything_is_built(tmp_path, mistake, message):
     tree = tmp_path / 'tree'
     tree.mkdir()
-    files = 'meson.build', 'deploy/release.sh', 'deploy/helm/kraft/Chart.yaml', 'deploy/kubernetes/kustomization.yaml'
+    files = 'meson.build', 'deploy/release.sh', 'deploy/Dockerfile', 'deploy/helm/kraft/Chart.yaml', 'deploy/kubernetes/kustomization.yaml'
     subprocess.run(['cp', '--parents', *files, tree], cwd=kraft.TOP, check=True)
     commit = 'git init -q && git config user.name test && git config user.email test@example.com && git add . && git commit -qm all'
     subprocess.run(f'{commit} && {mistake}', shell=True, cwd=tree, env={'PATH': os.environ['PATH']}, check=True)
@@ -75,7 +77,8 @@ def test_every_file_has_its_checksum(release):
 @pytest.mark.parametrize('arch', MACHINES)
 def test_the_libraries_are_listed(release, arch):
     rows = [line.split('\t') for line in (release / 'libraries.tsv').read_text().splitlines()]
-    assert all(len(row) == 5 and all(row) for row in rows)
+    assert all(len(row) == 6 and all(row) for row in rows)
+    assert all(unquote(row[5]) == f'https://snapshot.debian.org/package/{row[4].replace("=", "/")}/' for row in rows[1:])
     listed = {kind: {row[2] for row in rows if row[:2] == [kind, arch]} for kind in ('tarball', 'image', 'package')}
     assert {'libc6', 'libraft0', 'libsnappy-dev', 'libcjose0'} <= listed['tarball'] & listed['image']
     assert {'bash', 'busybox', 'jq', 'libjq1'} <= listed['image']
@@ -105,7 +108,10 @@ def test_the_image_is_for_its_architecture(release, tmp_path, arch):
     with tarfile.open(release / f'kraft-{VERSION}-image-{arch}.tar.gz') as archive:
         manifest, = json.load(archive.extractfile('manifest.json'))
         assert manifest['RepoTags'] == [f'kraft:{VERSION}-{arch}']
-        assert json.load(archive.extractfile(manifest['Config']))['architecture'] == arch
+        config = json.load(archive.extractfile(manifest['Config']))
+        labels = {key.removeprefix('org.opencontainers.image.'): value for key, value in config['config']['Labels'].items()}
+        assert config['architecture'] == arch and labels['version'] == VERSION and re.fullmatch('[0-9a-f]{40}', labels['revision'])
+        assert all(labels[key] for key in ('title', 'description', 'licenses', 'created'))
         layer, = manifest['Layers']
         (tmp_path / 'layer').write_bytes(archive.extractfile(layer).read())
     subprocess.run(['tar', '-xf', 'layer'], cwd=tmp_path, check=True)
