@@ -7,7 +7,8 @@
 #   read-zone DIR FILE writes the label ZONE_LABEL of the host HOST_NAME to FILE; DIR has the API server's ca.crt and a token. Needs 0.4.0.
 #   wait-to-stop       returns when this node can stop without an outage
 #   check TEXT         fails if this image's node would refuse these variables and this file
-#   before-change TEXT fails if the cluster is unhealthy and needs a node of FIRST_TO_STOP, and drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
+#   before-change TEXT fails if it cannot log in to READY_BROKER, or if the cluster is unhealthy and needs a node of FIRST_TO_STOP;
+#                      drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
 #   after-change TEXT  unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
 #
 # A pod does not start its node while /etc/kraft-hold has a file of its name.
@@ -164,8 +165,10 @@ before_change() {
     if is_gone "$name"; then say "no broker is running" && return; fi
     printf %s "$1" >"$properties"
     log_in
+    [ -z "${READY_BROKER:-}" ] || BROKERS=$READY_BROKER admin --timeout 10 cluster >/dev/null ||
+        die "nothing was changed, because a node with these values could not log in to the running ones. Correct tls and sasl; to change them, stop all pods first"
     [ -z "${FIRST_TO_STOP:-}" ] || can_begin ||
-        die "nothing was changed, because the cluster is not healthy, or the new values cannot log in to it. To go on anyway, set update.requireHealthy=false"
+        die "nothing was changed, because the cluster is not healthy and cannot spare a node. If this change is the remedy, set update.requireHealthy=false"
     if ! undrained=$(surplus '.replicas > 0 or (.drained | not)'); then
         is_gone "$name-$BROKER_COUNT.$name" || die "nothing was changed, because the cluster cannot tell whether $name-$BROKER_COUNT is drained"
     fi

@@ -47,6 +47,21 @@
 {{- if eq (include "kraft.setting" (list $ $values "listener.name.http.ssl.client.auth")) "required" }}
 {{- fail "the kubelet's probes have no certificate, so listener.name.http.ssl.client.auth cannot be required" }}
 {{- end }}
+{{- $mounts := list "/var/lib/kafka/data" }}
+{{- range $values.volumeMounts }}{{ $mounts = append $mounts (.mountPath | toString | clean | lower | regexQuoteMeta) }}{{ end }}
+{{- range $key := list "log.dirs" "metadata.log.dir" }}
+{{- range include "kraft.setting" (list $ $values $key) | nospace | splitList "," | compact }}
+{{- if not (or (contains "$" .) (regexMatch (printf "^(%s)(/|$)" (join "|" $mounts)) (clean .))) }}
+{{- fail (printf "%s names %s, which is on no volume of the pods: leave it unset, or add the volume to volumes and volumeMounts" $key .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $key := list "default.replication.factor" "min.insync.replicas" }}
+{{- $count := include "kraft.setting" (list $ $values $key) | atoi }}
+{{- if gt $count (int $.Values.brokers.replicas) }}
+{{- fail (printf "%s is %d, but there are only %d brokers: lower it, or raise brokers.replicas" $key $count (int $.Values.brokers.replicas)) }}
+{{- end }}
+{{- end }}
 {{- range list "app" "role" }}
 {{- if hasKey ($values.podLabels | default dict) . }}{{ fail (printf "podLabels cannot set %s, by which the chart selects its pods" .) }}{{ end }}
 {{- end }}

@@ -11,9 +11,18 @@
   "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
 
 {{/* A pod that does not start may need this very change. The containers of a dead host stay ready, since no kubelet reports on them. */}}
-{{- $requireHealthy := and (not $holds) (dig "requireHealthy" true (.Values.update | default dict)) }}
-{{- range include "kraft.pods" . | fromJsonArray }}
-{{- range .status.containerStatuses }}{{ $requireHealthy = and $requireHealthy .ready }}{{ end }}
+{{- $guarded := and (not $holds) (dig "requireHealthy" true (.Values.update | default dict)) }}
+{{- $brokers := .Values.brokers.replicas }}
+{{- $brokers = lookup "apps/v1" "StatefulSet" .Release.Namespace (print $app "-broker") | dig "spec" "replicas" $brokers | min $brokers }}
+{{- $started := true }}
+{{- $serving := "" }}
+{{- range $pod := include "kraft.pods" . | fromJsonArray }}
+{{- range .status.containerStatuses }}{{ $started = and $started .ready }}{{ end }}
+{{- range .status.conditions }}
+{{- if and (eq .type "Ready") (eq .status "True") (eq $pod.metadata.labels.role "broker") (not $pod.metadata.deletionTimestamp) }}
+{{- $serving = $serving | default (printf "%s.%s-broker:9092" $pod.metadata.name $app) }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- range $name, $events := $hooks }}
@@ -67,8 +76,9 @@ spec:
             {{- if or $.Values.brokers.drainOnScaleDown (eq $name "before-rollback") }}{{/* a refused rollback would leave the release pending */}}
             - {name: DRAIN, value: "yes"}
             {{- end }}
-            {{- if and (eq $name "before-upgrade") $requireHealthy }}
-            - {name: FIRST_TO_STOP, value: "{{ add $.Values.controllers.replicas -1 }} {{ add $.Values.brokers.replicas 99 }}"}
+            {{- if and (eq $name "before-upgrade") $guarded }}
+            - {name: READY_BROKER, value: {{ quote $serving }}}
+            - {name: FIRST_TO_STOP, value: "{{ if $started }}{{ add $.Values.controllers.replicas -1 }} {{ add $brokers 99 }}{{ end }}"}
             {{- end }}
             {{- if $withFile }}
             - {name: APPLY_FILE, value: /etc/kraft/apply.json}
