@@ -67,7 +67,7 @@ survey() {
     echo "$new"
 }
 
-# Only the first controller founds a quorum, and only when all others have shown that they belong to none.
+# Only the first controller founds a quorum, and only when all others have shown that they belong to none and no broker serves.
 start_controller() {
     local ordinal=${HOSTNAME%%.*} servers state=/var/lib/kafka/data kind=dynamic voters='' id
     ordinal=${ordinal##*-}
@@ -81,6 +81,10 @@ start_controller() {
         until kind=$(survey "${servers[@]:0:ordinal}" "${servers[@]:ordinal+1}") && [[ -n $kind || $ordinal != 0 ]]; do
             say_once "the volume is empty; waiting for the other controllers, to learn whether the cluster exists"
             sleep 1
+        done
+        while [[ $ordinal-$kind == 0-new ]] && admin --timeout 3 topics list &>/dev/null; do
+            say_once "all controllers are empty, but the brokers have a cluster: recover its quorum (docs/container-repairs.md)"
+            sleep 5
         done
         [ "$kind" != static ] || export KRAFT_DISK_REPLACED=true
     fi
@@ -132,11 +136,11 @@ read_zone() {
     say "host $HOST_NAME is in zone $zone"
 }
 
-# It does not wait for a node that serves nobody, or while the cluster is being deleted.
+# It does not wait for a node that serves nobody or is to be held, or while the cluster is being deleted.
 wait_to_stop() {
     local ordinal=${HOSTNAME%%.*} unready=0 answer own=$BROKERS
     [[ $KAFKA_PROCESS_ROLES != *broker* ]] || own=localhost:9092
-    until answer=$(BROKERS=$own admin --timeout 5 brokers can-restart $((NODE_ID_OFFSET + ${ordinal##*-})) 2>&1); do
+    until is_held || answer=$(BROKERS=$own admin --timeout 5 brokers can-restart $((NODE_ID_OFFSET + ${ordinal##*-})) 2>&1); do
         if kraft-server --health 2>/dev/null; then unready=0; else unready=$((unready + 1)); fi
         ((unready < 10)) && ! is_gone "${BROKERS%:*}" || return 0
         say_once "waiting to stop; 'kubectl exec $HOSTNAME -- kill 1' stops the node now. $answer" 2>>"/proc/1/fd/2" || true
