@@ -17,7 +17,7 @@ serviceAccount:
   annotations: {} # such as eks.amazonaws.com/role-arn
 
 update:
-  requireHealthy: true # refuse an upgrade while `kraft-admin health` fails
+  requireHealthy: true # refuse an upgrade that cannot log in, or would stop a pod that an unhealthy cluster needs
   waitSeconds: 86400 # how long a pod that is told to stop waits until that is safe
   dnsCacheSeconds: 35 # a new pod is not ready before DNS caches have dropped its old address; CoreDNS keeps it for 30
   strategy: RollingUpdate # or OnDelete: a pod changes only when you delete it
