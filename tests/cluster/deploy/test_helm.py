@@ -92,6 +92,10 @@ def test_lint(name, tmp_path):
     (ZONED | {'config': {'broker.rack': 'one'}}, 'remove broker.rack'),
     (ZONED | {'brokers': {'env': [{'name': 'KAFKA_BROKER_RACK', 'value': 'one'}]}}, 'remove broker.rack'),
     ({'image': {'digest': 'abcd'}}, 'digest'),
+    ({'hold': ['broker-0']}, 'none of the pods'),
+    ({'config': {'log.dirs': '/var/lib/kafka/data/log,/data'}}, '/data, which is on no volume'),
+    ({'controllers': {'env': [{'name': 'KAFKA_METADATA_LOG_DIR', 'value': '/var/lib/kafka/data2'}]}}, 'on no volume'),
+    ({'config': {'min.insync.replicas': 4}}, 'only 3 brokers'),
     ({'networkPolicy': {'clients': [SHOP]}}, 'need networkPolicy.enabled'),
     ({'networkPolicy': {'enabled': True, 'clients': [{'podSelector': {'app': 'shop'}}]}}, 'podSelector'),
 ])
@@ -107,6 +111,33 @@ def test_settings_keep_their_form():
 
 def pod_of(found, name):
     return (found.get(('Job', name)) or found['StatefulSet', name])['spec']['template']
+
+
+def variables_of(pod):
+    return {variable['name']: variable.get('value') for variable in pod['spec']['containers'][0]['env']}
+
+
+@pytest.mark.parametrize('role', ['controller', 'broker'])
+def test_a_check_comes_first_and_has_all_that_the_roles_pods_get(role):
+    own = {'env': [{'name': 'KAFKA_NUM_IO_THREADS', 'value': '2'}], 'nodeSelector': {'pool': role},
+           'volumes': [{'name': 'ca', 'configMap': {'name': 'ca'}}], 'volumeMounts': [{'name': 'ca', 'mountPath': '/ca'}]}
+    found = chart.objects(chart.template(chart.SECURED | {f'{role}s': own}))
+    hook = found['Job', f'kraft-check-{role}']['metadata']['annotations']
+    assert (hook['helm.sh/hook'], hook['helm.sh/hook-weight']) == ('pre-install,pre-upgrade', '-1')
+    check, node = (pod_of(found, name)['spec'] for name in (f'kraft-check-{role}', f'kraft-{role}'))
+    assert (check['nodeSelector'], check['volumes'][-2:]) == (node['nodeSelector'], node['volumes'][-2:])
+    (check,), (node,) = check['containers'], node['containers']
+    assert check['image'] == node['image'] and all(variable in check['env'] for variable in node['env'])
+    assert check['args'][-1].replace('$$', '$') == found['ConfigMap', 'kraft']['data']['server.properties']
+
+
+def test_a_list_of_held_pods_changes_no_pod_and_is_never_refused_or_followed_by_apply():
+    values = {'apply': {'topics': [{'name': 'orders'}]}}
+    free, held = (chart.objects(chart.template(values | {'hold': pods})) for pods in ([''], ['kraft-broker-1']))
+    assert held['ConfigMap', 'kraft-hold']['data'] == {'kraft-broker-1': ''} and ('ConfigMap', 'kraft-hold') not in free
+    assert all(pod_of(free, name) == pod_of(held, name) for name in ('kraft-broker', 'kraft-controller'))
+    for job, variable in ('kraft-before-upgrade', 'FIRST_TO_STOP'), ('kraft-after-change', 'APPLY_FILE'):
+        assert [variable in variables_of(pod_of(found, job)) for found in (free, held)] == [True, False]
 
 
 def test_only_controllers_get_the_autopilots_initial_mode():
@@ -186,7 +217,7 @@ def test_own_constraints_selectors_and_rights_take_the_place_of_the_charts():
 
 
 def test_values_that_an_upgrade_reuses_may_lack_the_newer_keys():
-    absent = {'zones': None, 'networkPolicy': None, 'image': {'digest': None}, 'brokers': {'priorityClassName': None}}
+    absent = {'hold': None, 'zones': None, 'networkPolicy': None, 'image': {'digest': None}, 'brokers': {'priorityClassName': None}}
     assert chart.template(absent) == chart.template({})
     assert chart.template(ZONED | {'zones': {'enabled': True, 'label': None, 'spread': None, 'createClusterRole': None}}) == chart.template(ZONED)
 
@@ -290,6 +321,8 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
     kubectl('apply', '-n', 'plain', '--validate=strict', '-k', PLAIN)
     for name, values in VARIANTS.items():
         kubectl('create', '-n', name, '--dry-run=server', '--validate=strict', '-f', '-', input=chart.template(values))
+        for secret in 'tls', 'logins', 'console':
+            kubectl('create', '-n', name, 'secret', 'generic', secret, '--from-literal=node-password=a', '--from-literal=token=b')
         helm_install(name, values)
     helm_install('default', {'brokers': {'replicas': 5}, 'update': {'strategy': 'OnDelete'}})
     assert 'this release has 5 brokers' in helm_install('default', {'brokers': {'replicas': 3}}, check=False)
@@ -313,3 +346,50 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
     kubectl(*shrink)
     for count in 4, 0, 4:
         kubectl('scale', '-n', 'plain', 'statefulset/kraft-broker', '--replicas', count)
+
+
+@pytest.mark.extended
+def test_an_upgrade_looks_at_the_secrets_pods_and_hosts(api_server):
+    """No controller runs, so the test makes the pods and reports their state."""
+    def kubectl(*args, **options):
+        return chart.run('kubectl', *api_server, *args, **options)
+
+    def upgrade(values, **options):
+        return chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', 'kraft', chart.CHART, '--values', '-', input=json.dumps(values), **options)
+
+    def guard():
+        upgrade(ZONED)
+        variables = variables_of(pod_of(chart.objects(chart.run('helm', *api_server, 'get', 'hooks', 'kraft')), 'kraft-before-upgrade'))
+        return variables['READY_BROKER'], variables['FIRST_TO_STOP']
+
+    def report(name, ready):
+        status = {'conditions': [{'type': 'Ready', 'status': str(ready)}],
+                  'containerStatuses': [{'name': 'kraft', 'ready': ready, 'restartCount': 0, 'image': 'kraft', 'imageID': ''}]}
+        kubectl('patch', 'pod', name, '--subresource=status', '--type=merge', '-p', json.dumps({'status': status}))
+
+    kubectl('create', 'secret', 'generic', 'empty')
+    assert 'tls.secretName names the Secret none' in upgrade({'tls': {'secretName': 'none'}}, check=False)
+    assert 'needs the key node-password' in upgrade({'sasl': {'secretName': 'empty'}}, check=False)
+    variable = {'name': 'A', 'valueFrom': {'secretKeyRef': {'name': 'empty', 'key': 'a'}}}
+    assert 'controllers.env needs the key a' in upgrade({'controllers': {'env': [variable]}}, check=False)
+
+    upgrade(ZONED)
+    pod = json.loads(kubectl('get', 'statefulset/kraft-broker', '-o', 'jsonpath={.spec.template}'))
+    pod['spec']['volumes'].append({'name': 'data', 'emptyDir': {}})
+    kubectl('create', '-f', '-', input=json.dumps({'apiVersion': 'v1', 'kind': 'Node', 'metadata': {'name': 'host', 'labels': {ZONE: 'a'}}}))
+    for name in 'kraft-broker-0', 'kraft-broker-1':
+        kubectl('create', '-f', '-', input=json.dumps(
+            {'apiVersion': 'v1', 'kind': 'Pod', 'metadata': pod['metadata'] | {'name': name}, 'spec': pod['spec'] | {'nodeName': 'host'}}))
+        report(name, True)
+    assert 'are in the zones a, a' in upgrade(ZONED | {'zones': {'enabled': True, 'spread': 'required'}}, check=False)
+    assert guard() == ('kraft-broker-0.kraft-broker:9092', '2 102')
+    report('kraft-broker-0', False)
+    assert guard() == ('kraft-broker-1.kraft-broker:9092', '')
+
+    mounted = next(volume['configMap']['name'] for volume in pod['spec']['volumes'] if volume['name'] == 'config')
+    for partitions in 2, 3:
+        upgrade(ZONED | {'config': {'num.partitions': partitions}})
+        assert 'num.partitions' not in kubectl('get', 'configmap', mounted, '-o', 'jsonpath={.data}')
+    kubectl('delete', 'pods', '--all', '--force', '--grace-period=0')
+    upgrade(ZONED | {'config': {'num.partitions': 3}})
+    assert 'not found' in kubectl('get', 'configmap', mounted, check=False)

@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Helm chart under a real kubelet, while a default producer writes. The tests can run at the same time.
 
-The image is made from the built programs. KRAFT_IMAGE_ARCHIVE names another one instead: the output of `docker save kraft:latest`.
+The image is made from the built programs. KRAFT_IMAGE_ARCHIVE names another one instead: the output of `docker save kraft:VERSION`.
 """
 import contextlib
+import functools
 import json
 import os
+import re
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -21,6 +24,7 @@ from releases import FOURTH_RELEASE, THIRD_RELEASE, release_tools
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
 WAIT_SECONDS_MAX = 3
 PATIENCE = 600
+VERSION = re.search(r'appVersion: (.*)', Path(chart.CHART, 'Chart.yaml').read_text())[1]
 RELEASES = {'0.2.0': THIRD_RELEASE, '0.3.0': FOURTH_RELEASE}
 ZONE = 'topology.kubernetes.io/zone'
 
@@ -44,9 +48,15 @@ def previous(earlier, tmp_path_factory):
 
 
 @pytest.fixture(scope='module')
-def images(earlier, previous, tmp_path_factory):
+def new_image(tmp_path_factory):
+    kubelet.search_path()
+    return os.environ.get('KRAFT_IMAGE_ARCHIVE') or kubelet.make_image(tmp_path_factory.mktemp('new'), f'kraft:{VERSION}', kraft.TOP, f'{kraft.BUILD}/tools')
+
+
+@pytest.fixture(scope='module')
+def images(earlier, previous, new_image, tmp_path_factory):
     old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(earlier))
-    return [old, os.environ.get('KRAFT_IMAGE_ARCHIVE') or kubelet.make_image(tmp_path_factory.mktemp('new'), 'kraft:latest', kraft.TOP, f'{kraft.BUILD}/tools')]
+    return [old, new_image]
 
 
 def step(text):
@@ -132,10 +142,10 @@ class Release:
 
 
 @pytest.fixture
-def start(images, background, tmp_path):
+def start(background, tmp_path):
     nodes = []
 
-    def start_node(dns_seconds):
+    def start_node(images, dns_seconds):
         nodes.append(kubelet.Node(tmp_path / 'node', background, dns_seconds, images))
         step('Kubernetes is ready')
         return Release(nodes[0])
@@ -143,13 +153,13 @@ def start(images, background, tmp_path):
     print(*(node.describe() for node in nodes))
 
 
-def test_the_previous_chart_upgrades_and_changes_without_a_stall(start, previous):
-    release = start(dns_seconds=30)
+def test_the_previous_chart_upgrades_and_changes_without_a_stall(start, images, previous):
+    release = start(images, dns_seconds=30)
     release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft')
     release.admin('topics', 'create', 'events', '--partitions', 12)
     with release.writing():
         step('upgrading')
-        release.change('--reuse-values', '--set', 'image.tag=latest')
+        release.change('--reuse-values', '--set', 'image.tag=')
         assert not release.is_dynamic()
         release.roll()
         release.grow_and_shrink(lambda: release.node.run('helm', 'rollback', 'kraft', '--timeout', f'{PATIENCE}s'))
@@ -158,13 +168,13 @@ def test_the_previous_chart_upgrades_and_changes_without_a_stall(start, previous
 
 
 @pytest.mark.parametrize('earlier', ['0.3.0'], indirect=True)
-def test_an_installation_upgrades_in_place_and_brokers_get_their_hosts_zone(start, previous):
+def test_an_installation_upgrades_in_place_and_brokers_get_their_hosts_zone(start, images, previous):
     """The one host changes its label between the starts of pods, and so stands for three."""
-    release = start(dns_seconds=2)
+    release = start(images, dns_seconds=2)
     release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft', update={'dnsCacheSeconds': 4})
     release.admin('topics', 'create', 'events', '--partitions', 12)
     claims = [claim['metadata']['uid'] for claim in release.node.get('pvc')['items']]
-    upgrade = '--reuse-values', '--set', 'image.tag=latest,zones.enabled=true,serviceAccount.create=true,networkPolicy.enabled=true'
+    upgrade = '--reuse-values', '--set', 'image.tag=,zones.enabled=true,serviceAccount.create=true,networkPolicy.enabled=true'
     with release.writing():
         assert 'its host has no zone' in release.helm(*upgrade).stderr
 
@@ -198,6 +208,39 @@ def test_an_installation_upgrades_in_place_and_brokers_get_their_hosts_zone(star
     print(release.admin('brokers', 'list'))
 
 
+def test_bad_values_stop_no_write_and_the_manual_recovers_a_lost_quorum(start, new_image):
+    release = start([new_image], dns_seconds=2)
+    kubectl = functools.partial(release.node.run, 'kubectl')
+
+    def refusal(role, **values):
+        assert f'kraft-check-{role}' in release.helm(**values).stderr
+        return kubectl('logs', f'job/kraft-check-{role}')
+
+    assert 'log.retention.ms' in refusal('broker', config={'log.retention.ms': '7d'}) and not release.pods()
+    release.change(update={'dnsCacheSeconds': 4})
+    release.admin('topics', 'create', 'events', '--partitions', 12)
+    with release.writing():
+        before = release.pods()
+        assert 'num.io.threads' in refusal('controller', controllers={'env': [{'name': 'KAFKA_NUM_IO_THREADS', 'value': 'many'}]})
+        assert release.pods() == before
+
+        step('a value that passes the check, and its correction')
+        assert release.helm(config={'controller.quorum.bootstrap.servers': 'nowhere:9093'}).returncode == 0
+        kraft.wait_for('the harm', lambda: release.json('brokers', 'list')[2]['state'] != 'running', PATIENCE, 2)
+        release.change()
+
+        step('losing all controllers')
+        brokers = {name: pod['uid'] for name, pod in release.pods().items() if 'broker' in name}
+        kubectl('delete', 'pvc', '--wait=false', *(f'data-kraft-controller-{n}' for n in range(3)))
+        kubectl('delete', 'pod', '--now', '-l', 'role=controller')
+        kraft.wait_for('the advice', lambda: 'recover its quorum' in release.node.attempt('kubectl', 'logs', 'kraft-controller-0').stdout, PATIENCE, 2)
+        steps = Path(kraft.TOP, 'docs/container-repairs.md').read_text().split('## Recover a lost quorum on Kubernetes')[1].split('\n## ')[0]
+        for command in re.findall(r'^ +(?:\$ )?((?:helm|kubectl) .*)', steps, re.M):
+            step(command)
+            release.node.run('sh', '-c', f'cd {kraft.TOP} && {command}')
+        assert release.is_dynamic() and all(release.pods()[name]['uid'] == uid for name, uid in brokers.items())
+
+
 def secure(release, directory):
     authority = certificates.Authority(directory)
     names = 'kraft', '*.kraft-controller', '*.kraft-controller.default.svc', '*.kraft-broker.default.svc'
@@ -210,8 +253,8 @@ def secure(release, directory):
                        'sasl.username': 'shop', 'sasl.password': 'of the shop'}
 
 
-def test_with_tls_and_logins(start, previous, tmp_path):
-    release = start(dns_seconds=5)
+def test_with_tls_and_logins(start, images, previous, tmp_path):
+    release = start(images, dns_seconds=5)
     secure(release, tmp_path)
     release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft')
     release.admin('topics', 'create', 'events', '--partitions', 12)
@@ -238,8 +281,8 @@ def test_with_tls_and_logins(start, previous, tmp_path):
         release.node.run('kubectl', 'delete', 'pod', 'kraft-broker-1')
         release.node.run('kubectl', 'rollout', 'restart', 'statefulset/kraft-broker')
         kraft.wait_for('hold of the update', lambda: 'waiting to stop' in release.node.run('kubectl', 'logs', 'kraft-broker-2'), PATIENCE, 2)
-        tolerant = {'replicas': 3, 'tolerations': [{'operator': 'Exists'}]}  # for the hook's pod
-        assert release.helm(brokers=tolerant).returncode != 0
+        tolerant = {'replicas': 3, 'tolerations': [{'operator': 'Exists'}]}  # for the hooks' pods
+        assert release.helm(brokers=tolerant, controllers={'tolerations': tolerant['tolerations']}).returncode != 0
         assert 'not healthy' in release.node.run('kubectl', 'logs', 'job/kraft-before-upgrade')
         assert [row['state'] for row in release.json('brokers', 'list')] == ['running', 'fenced', 'running']
         step('letting it back')
