@@ -131,6 +131,11 @@ def test_a_check_comes_first_and_has_all_that_the_roles_pods_get(role):
     assert check['args'][-1].replace('$$', '$') == found['ConfigMap', 'kraft']['data']['server.properties']
 
 
+def test_an_installation_does_not_wait_for_an_image_that_is_loaded_by_hand():
+    found = chart.objects(chart.template({'image': {'pullPolicy': 'Never'}}))
+    assert found['Job', 'kraft-check-broker']['metadata']['annotations']['helm.sh/hook'] == 'pre-upgrade'
+
+
 def test_a_list_of_held_pods_changes_no_pod_and_is_never_refused_or_followed_by_apply():
     values = {'apply': {'topics': [{'name': 'orders'}]}}
     free, held = (chart.objects(chart.template(values | {'hold': pods})) for pods in ([''], ['kraft-broker-1']))

@@ -216,6 +216,9 @@ def test_bad_values_stop_no_write_and_the_manual_recovers_a_lost_quorum(start, n
         assert f'kraft-check-{role}' in release.helm(**values).stderr
         return kubectl('logs', f'job/kraft-check-{role}')
 
+    def await_log(text):
+        kraft.wait_for(text, lambda: text in release.node.attempt('kubectl', 'logs', 'kraft-controller-0').stdout, PATIENCE, 2)
+
     assert 'log.retention.ms' in refusal('broker', config={'log.retention.ms': '7d'}) and not release.pods()
     release.change(update={'dnsCacheSeconds': 4})
     release.admin('topics', 'create', 'events', '--partitions', 12)
@@ -225,7 +228,7 @@ def test_bad_values_stop_no_write_and_the_manual_recovers_a_lost_quorum(start, n
         assert release.pods() == before
 
         step('a value that passes the check, and its correction')
-        assert release.helm(config={'controller.quorum.bootstrap.servers': 'nowhere:9093'}).returncode == 0
+        assert release.helm(brokers={'env': [{'name': 'KAFKA_LISTENERS', 'value': 'PLAINTEXT://192.0.2.1:9092'}]}).returncode == 0
         kraft.wait_for('the harm', lambda: release.json('brokers', 'list')[2]['state'] != 'running', PATIENCE, 2)
         release.change()
 
@@ -233,11 +236,13 @@ def test_bad_values_stop_no_write_and_the_manual_recovers_a_lost_quorum(start, n
         brokers = {name: pod['uid'] for name, pod in release.pods().items() if 'broker' in name}
         kubectl('delete', 'pvc', '--wait=false', *(f'data-kraft-controller-{n}' for n in range(3)))
         kubectl('delete', 'pod', '--now', '-l', 'role=controller')
-        kraft.wait_for('the advice', lambda: 'recover its quorum' in release.node.attempt('kubectl', 'logs', 'kraft-controller-0').stdout, PATIENCE, 2)
+        await_log('recover its quorum')
         steps = Path(kraft.TOP, 'docs/container-repairs.md').read_text().split('## Recover a lost quorum on Kubernetes')[1].split('\n## ')[0]
         for command in re.findall(r'^ +(?:\$ )?((?:helm|kubectl) .*)', steps, re.M):
             step(command)
             release.node.run('sh', '-c', f'cd {kraft.TOP} && {command}')
+            if 'delete pod' in command:
+                await_log('this pod is held')
         assert release.is_dynamic() and all(release.pods()[name]['uid'] == uid for name, uid in brokers.items())
 
 

@@ -6,7 +6,8 @@
 {{- $apply := .Values.apply | default dict }}
 {{- $holds := compact (.Values.hold | default list) }}
 {{- $applies := and (not $holds) (include "kraft.applyFile" . | ne "{}") }}
-{{- $checks := include "kraft.isSubchart" . | empty | ternary "pre-install,pre-upgrade" "pre-upgrade" }}
+{{/* An installation cannot be checked if its parts may come later: from a parent chart, or as an image that is loaded onto the hosts by hand. */}}
+{{- $checks := or (include "kraft.isSubchart" . | ne "") (eq .Values.image.pullPolicy "Never") | ternary "pre-upgrade" "pre-install,pre-upgrade" }}
 {{- $hooks := dict "check-controller" $checks "check-broker" $checks "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback"
   "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
 
