@@ -94,7 +94,8 @@ bool access_check(const struct server_config *config, struct http_call *call, en
         reply_text(
             call, 403,
             "The console is locked because other machines may reach this listener. Set kraft.http.token, or "
-            "kraft.http.console=open (KRAFT_HTTP_TOKEN or KRAFT_HTTP_CONSOLE in a container).\n");
+            "kraft.http.console=open (KRAFT_HTTP_TOKEN or KRAFT_HTTP_CONSOLE in a container,\n"
+            "monitoring.consoleSecretName in the Helm chart).\n");
     else
         return true;
     return false;
