@@ -3,7 +3,7 @@
 # What the pods and the Helm chart's hooks run around a node. It comes from a ConfigMap, so it also works with the previous release's image.
 #
 #   start-controller   starts a controller, which founds the quorum, joins it or replaces its lost self
-#   start-broker       starts a broker, in the zone that read-zone has found
+#   start-broker       starts a broker
 #   read-zone DIR FILE writes the label ZONE_LABEL of the host HOST_NAME to FILE; DIR has the API server's ca.crt and a token. Needs 0.4.0.
 #   wait-to-stop       returns when this node can stop without an outage
 #   check TEXT         fails if this image's node would refuse these variables and this file
@@ -11,6 +11,7 @@
 #                      drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
 #   after-change TEXT  unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
 #
+# A node's rack is the zone that read-zone has found.
 # A pod does not start its node while /etc/kraft-hold has a file of its name.
 # BROKERS is the address of the brokers' headless Service. TEXT is the content of server.properties.
 set -eu
@@ -19,6 +20,7 @@ run=/etc/kafka/docker/run
 properties=/mnt/shared/config/server.properties
 zone_file=/etc/kraft-zone/zone
 client=$KRAFT_HEALTH_PROPERTIES.client
+[ ! -e "$zone_file" ] || { KAFKA_BROKER_RACK=$(<"$zone_file") && export KAFKA_BROKER_RACK; }
 
 say() { printf 'kraft: %s\n' "$*" >&2; }
 die() { say "$*"; exit 1; }
@@ -99,14 +101,13 @@ start_controller() {
         ;;
     esac
     # After a lost volume, the quorum still counts the old directory as this voter.
-    (while sleep 5 && kill -0 $$ && ! kraft-server --health; do admin --timeout 10 quorum replace "$ordinal" || true; done 2>/dev/null) &
+    (while sleep 5 && kill -0 $$ && ! kraft-server --health "$KRAFT_HEALTH_PROPERTIES"; do admin --timeout 10 quorum replace "$ordinal" || true; done 2>/dev/null) &
     KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE=true exec $run --config="$properties" --format-option=--no-initial-controllers
 }
 
 start_broker() {
     wait_while_held
-    [ -e "$zone_file" ] || exec $run
-    KAFKA_BROKER_RACK=$(<"$zone_file") exec $run
+    exec $run
 }
 
 # get_host DIR: the API server's whole answer. The token is sent only once the certificate is verified.
@@ -141,7 +142,7 @@ wait_to_stop() {
     local ordinal=${HOSTNAME%%.*} unready=0 answer own=$BROKERS
     [[ $KAFKA_PROCESS_ROLES != *broker* ]] || own=localhost:9092
     until is_held || answer=$(BROKERS=$own admin --timeout 5 brokers can-restart $((NODE_ID_OFFSET + ${ordinal##*-})) 2>&1); do
-        if kraft-server --health 2>/dev/null; then unready=0; else unready=$((unready + 1)); fi
+        if kraft-server --health "$KRAFT_HEALTH_PROPERTIES" 2>/dev/null; then unready=0; else unready=$((unready + 1)); fi
         ((unready < 10)) && ! is_gone "${BROKERS%:*}" || return 0
         say_once "waiting to stop; 'kubectl exec $HOSTNAME -- kill 1' stops the node now. $answer" 2>>"/proc/1/fd/2" || true
         sleep 1

@@ -195,7 +195,7 @@ def test_brokers_read_their_zone_and_both_roles_spread():
         spread, = pod['topologySpreadConstraints']
         assert (spread['topologyKey'], spread['whenUnsatisfiable'], spread['labelSelector']['matchLabels']['role']) == (ZONE, 'ScheduleAnyway', role)
     (reader,), (server,) = broker['initContainers'], broker['containers']
-    assert {'name': 'ZONE_LABEL', 'value': ZONE} in reader['env'] and 'initContainers' not in controller
+    assert {'name': 'ZONE_LABEL', 'value': ZONE} in reader['env'] and controller['initContainers'][0]['args'][-1].endswith('|| true')
     assert [any(mount['name'] == 'kraft-api' for mount in one['volumeMounts']) for one in (reader, server)] == [True, False]
     assert not broker['automountServiceAccountToken']
     assert any(variable.get('value', '').endswith('.RackAwareReplicaSelector') for variable in server['env'])

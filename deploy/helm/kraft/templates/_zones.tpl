@@ -20,11 +20,16 @@
 {{- toJson $constraints }}
 {{- end }}
 
-{{/* Only this container gets a token for the API server. It has the broker's resources, which keeps the pod's requests and class. */}}
+{{/* Only this container gets a token for the API server. It has the node's resources, which keeps the pod's requests and class.
+     A controller starts without its zone too: only a warning of `health` needs it. */}}
 {{- define "kraft.zoneReader" }}
 - name: zone
   {{- include "kraft.container" . | trim | nindent 2 }}
+  {{- if eq .role "broker" }}
   args: [bash, /etc/kraft/lifecycle.sh, read-zone, /etc/kraft-api, /etc/kraft-zone/zone]
+  {{- else }}
+  args: [bash, -c, "bash /etc/kraft/lifecycle.sh read-zone /etc/kraft-api /etc/kraft-zone/zone || true"]
+  {{- end }}
   env:
     - {name: HOST_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
     - {name: ZONE_LABEL, value: {{ include "kraft.zoneLabel" .root | quote }}}

@@ -5,7 +5,7 @@
 {{- range $role, $values := dict "controller" .Values.controllers "broker" .Values.brokers }}
 {{- $name := print $app "-" $role }}
 {{- $broker := eq $role "broker" }}
-{{- $zoned := and $broker (include "kraft.zoneLabel" $) }}
+{{- $zoned := include "kraft.zoneLabel" $ }}
 {{- $selector := dict "app" $app "role" $role | toJson }}
 {{- $pod := dict "root" $ "role" $role "values" $values "account" (include "kraft.serviceAccount" $) }}
 {{- $https := eq (include "kraft.setting" (list $ $values "kraft.http.tls")) "true" | ternary ", scheme: HTTPS" "" }}
