@@ -75,7 +75,8 @@ def broker_without_the_clients_listener(cluster, operator):
 def listener_with_two_protocols(cluster, operator):
     ports = kraft.free_ports(2)
     first = first_with_outside(cluster, ports[0])
-    second = with_outside(add_broker(cluster, first, 2, replicated.SETTINGS | {'sasl.enabled.mechanisms': 'SCRAM-SHA-256'}), ports[1], protocol='SASL_PLAINTEXT')
+    second = with_outside(add_broker(cluster, first, 2, replicated.SETTINGS | {'sasl.enabled.mechanisms': 'SCRAM-SHA-256'}),
+                          ports[1], protocol='SASL_PLAINTEXT')
     second.start()
     assert operator.sees(first) == 'broker 2 has another security protocol on the listener OUTSIDE than broker 1'
     operator.follows()
