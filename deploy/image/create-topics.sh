@@ -49,22 +49,12 @@ read_apply_file() {
 
 node_admin() { kraft-admin "$@" --bootstrap-server "$(own_address)" --command-config "$config.client"; }
 
-# Prints those of the wanted topics that a client may have been faster to create: they have no record from before the volume's first start.
-young_topics() { # young_topics EXPORT
-    local name since
-    [[ -e $created && ! -s $created ]] && since=$(date -u -r "$created" +%Y-%m-%dT%H:%M:%SZ) || return 0
-    for name in $(jq -r '.topics[]?.name' <<<"$1" | grep -Fx -f <(cut -d ' ' -f 1 <<<"$topics")); do
-        node_admin topics offsets --topic="$name" --at "$since" --output json 2>/dev/null |
-            jq -r --arg name "$name" 'select(all(.[]; .records == 0 or .offset == .start_offset)) | $name'
-    done
-}
-
 # Prints warnings and then the document as one line. A topic that exists is in it only if it is young, and as automatic creation or an
 # interrupted apply leaves it: a new volume may join a cluster that has used the topic for years.
-topics_document() { # topics_document EXPORT
+topics_document() { # topics_document EXPORT YOUNG-TOPICS
     local partitions replicas
     partitions=$(get num.partitions) replicas=$(get default.replication.factor)
-    jq -rc --arg lines "$topics" --arg young "$(young_topics "$1")" --arg partitions "${partitions:-1}" --arg replicas "${replicas:-1}" '
+    jq -rc --arg lines "$topics" --arg young "$2" --arg partitions "${partitions:-1}" --arg replicas "${replicas:-1}" '
         def entry: split(" ") | {name: .[0], partitions: (.[1] | tonumber), replicationFactor: (.[2] | tonumber),
             configs: (.[3:] | map(capture("(?<key>[^=]*)=(?<value>.*)")) | from_entries)} | with_entries(select(.value != -1));
         def unfinished($now): ($now.replicationFactor | tostring) == $replicas and .configs + $now.configs == .configs
@@ -79,9 +69,21 @@ topics_document() { # topics_document EXPORT
         | (.[] | strings), {topics: map(objects)}' <<<"$1"
 }
 
+# Of the existing topics that would be changed, prints those without a record from before the volume's first start.
+young_topics() { # young_topics EXPORT
+    local name since changes offsets
+    [[ -e $created && ! -s $created ]] || return 0
+    since=$(date -u -r "$created" +%Y-%m-%dT%H:%M:%SZ) && changes=$(topics_document "$1" "$(cut -d ' ' -f 1 <<<"$topics")") || return
+    for name in $(jq -rs '(.[0].topics // [] | INDEX(.name)) as $existing | .[1].topics[].name | select($existing[.])' <<<"$1${changes##*$'\n'}"); do
+        offsets=$(node_admin topics offsets --topic="$name" --at "$since" --output json) || return
+        jq -r --arg name "$name" 'select(all(.[]; .records == 0 or .offset == .start_offset)) | $name' <<<"$offsets"
+    done
+}
+
 apply_topics() {
-    local existing document
-    existing=$(node_admin export --only topics --output json) && document=$(topics_document "$existing") || return
+    local existing young document
+    existing=$(node_admin export --only topics --output json) && young=$(young_topics "$existing") &&
+        document=$(topics_document "$existing" "$young") || return
     sed '$d' <<<"$document"
     node_admin apply --fit brokers - <<<"${document##*$'\n'}" || return
     cut -d ' ' -f 1 <<<"$topics" >>"$created" || true # a full disk only makes the next start look again
