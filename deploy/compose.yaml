@@ -36,7 +36,8 @@ x-controller: &controller
   <<: *cluster
   KAFKA_PROCESS_ROLES: controller
   KAFKA_LISTENERS: CONTROLLER://:19093
-  KRAFT_DISK_REPLACED: # from your shell, if it is set there; see docs/docker.md
+  # From your shell, if it is set there; see docs/docker.md.
+  KRAFT_DISK_REPLACED:
   KRAFT_AUTOPILOT_INITIAL_MODE: ${KRAFT_AUTOPILOT_INITIAL_MODE:-heal} # of a new cluster; or advise, balance
   KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: 10 # after `down` and `up`, the broker that stopped last leads everything
 

@@ -294,7 +294,8 @@ def test_voters_that_mistrust_each_other_advise_no_recovery(cluster, tmp_path):
     line = no_quorum_line(nodes[0])
     assert 'the TLS or SASL settings differ' in line and 'recover' not in line
     client = tls_node.write_properties(tmp_path / 'client', {'security.protocol': 'SSL', **identity.authority.properties()})
-    done = subprocess.run([kraft.tool('kraft-admin'), 'quorum', 'describe', '-b', address_of(nodes[2]), '-F', client], capture_output=True, text=True, check=False)
+    done = subprocess.run([kraft.tool('kraft-admin'), 'quorum', 'describe', '-b', address_of(nodes[2]), '-F', client],
+                          capture_output=True, text=True, check=False)
     assert 'the TLS or SASL settings differ' in done.stderr and 'recover' not in done.stderr
 
 
