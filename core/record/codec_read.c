@@ -3,6 +3,7 @@
 // claims.
 #include "core/record/codec_internal.h"
 
+#include <isa-l/igzip_lib.h>
 #include <lz4frame.h>
 #include <snappy-c.h>
 #include <zlib.h>
@@ -11,6 +12,9 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/record/deflate_block.h"
+
+enum gzip_step { GZIP_HEADER, GZIP_ZLIB, GZIP_ISAL };
 
 struct codec_reader {
     enum codec codec;                       // which of the members below are in use
@@ -21,6 +25,8 @@ struct codec_reader {
     int err;                                // sticky
     bool live;                              // z holds state of zlib
     z_stream z;                             // gzip
+    struct inflate_state *isal;             // gzip; owned. NULL before its first use
+    enum gzip_step gzip;                    // gzip: who reads the member
     LZ4F_dctx *lz4;                         // lz4
     ZSTD_DCtx *zstd;                        // zstd
     bool xerial;                            // snappy: Java's framing, else one raw block
@@ -32,6 +38,7 @@ static void reader_start(struct codec_reader *r)
 {
     switch (r->codec) {
     case CODEC_GZIP:
+        r->gzip = GZIP_HEADER;
         if (r->live) {
             MUST(inflateReset(&r->z) == Z_OK);
         } else {
@@ -87,35 +94,96 @@ struct codec_reader *codec_reader_open(enum codec c, struct slice packed, struct
     return r;
 }
 
+// ISA-L is several times as fast as zlib, but takes incomplete Huffman codes, which a Java consumer cannot
+// read, and does not stop between blocks. So it gets only a member of one plain block, as is usual up to
+// roughly 100 KiB of text. zlib reads every member's header, and all other blocks.
+
+#define GZIP_TRAILER_BYTES 8
+#define ZLIB_BEFORE_BLOCK 128 // a bit of z_stream.data_type
+
+static int run_zlib(struct codec_reader *r, int flush, uint8_t *buf, size_t cap, size_t *got)
+{
+    size_t left = r->in.len - r->pos;
+    r->z.next_in = (Bytef *)(uintptr_t)(r->in.data + r->pos);
+    r->z.avail_in = (uInt)(left < UINT32_MAX ? left : UINT32_MAX);
+    r->z.next_out = buf + *got;
+    r->z.avail_out = (uInt)(cap - *got);
+    int rc = inflate(&r->z, flush);
+    r->pos = (size_t)(r->z.next_in - r->in.data);
+    *got = cap - r->z.avail_out;
+    return rc;
+}
+
+// Another member may follow; what is no member is ignored, as Java does.
+static void end_gzip_member(struct codec_reader *r)
+{
+    r->done = r->in.len - r->pos <= 2 || r->in.data[r->pos] != 0x1f || r->in.data[r->pos + 1] != 0x8b;
+    r->gzip = GZIP_HEADER;
+    MUST(inflateReset(&r->z) == Z_OK);
+}
+
+static int read_gzip_header(struct codec_reader *r, uint8_t *buf, size_t cap, size_t *got)
+{
+    if (run_zlib(r, Z_BLOCK, buf, cap, got) != Z_OK || !(r->z.data_type & ZLIB_BEFORE_BLOCK)) {
+        return ERR_CORRUPT;
+    }
+    struct slice rest = slice_of(r->in.data + r->pos, r->in.len - r->pos);
+    r->gzip = rest.len <= UINT32_MAX && deflate_is_one_plain_block(rest) ? GZIP_ISAL : GZIP_ZLIB;
+    if (r->gzip == GZIP_ISAL) {
+        r->isal = r->isal ? r->isal : mem_alloc(sizeof *r->isal);
+        isal_inflate_init(r->isal);
+        r->isal->crc_flag = ISAL_GZIP_NO_HDR;
+        r->isal->next_in = (uint8_t *)(uintptr_t)rest.data;
+        r->isal->avail_in = (uint32_t)rest.len;
+    }
+    return 0;
+}
+
+static int read_gzip_by_isal(struct codec_reader *r, uint8_t *buf, size_t cap, size_t *got)
+{
+    struct inflate_state *s = r->isal;
+    s->next_out = buf + *got;
+    s->avail_out = (uint32_t)(cap - *got);
+    if (isal_inflate(s) != ISAL_DECOMP_OK) {
+        return ERR_CORRUPT;
+    }
+    *got = cap - s->avail_out;
+    if (s->block_state != ISAL_BLOCK_FINISH) {
+        return *got == cap ? 0 : ERR_CORRUPT; // cut off
+    }
+    size_t left = s->avail_in + (size_t)s->read_in_length / 8; // it reads ahead
+    const uint8_t *trailer = r->in.data + r->in.len - left;
+    if (left < GZIP_TRAILER_BYTES || bytes_load_le32(trailer) != s->crc ||
+        bytes_load_le32(trailer + 4) != s->total_out) {
+        return ERR_CORRUPT;
+    }
+    r->pos = r->in.len - left + GZIP_TRAILER_BYTES;
+    end_gzip_member(r);
+    return 0;
+}
+
+static int read_gzip_by_zlib(struct codec_reader *r, uint8_t *buf, size_t cap, size_t *got)
+{
+    int rc = run_zlib(r, Z_NO_FLUSH, buf, cap, got);
+    if (rc == Z_STREAM_END) {
+        end_gzip_member(r);
+    }
+    return rc == Z_OK || rc == Z_STREAM_END ? 0 : ERR_CORRUPT; // damage, or cut off
+}
+
 static int read_gzip(struct codec_reader *r, uint8_t *buf, size_t cap, size_t *got)
 {
-    r->z.next_out = buf;
-    r->z.avail_out = (uInt)cap;
-    while (r->z.avail_out > 0 && !r->done) {
-        r->z.next_in = (Bytef *)(uintptr_t)(r->in.data + r->pos);
-        size_t left = r->in.len - r->pos;
-        r->z.avail_in = (uInt)(left < UINT32_MAX ? left : UINT32_MAX);
-        size_t before = r->z.avail_in, room = r->z.avail_out;
-        int rc = inflate(&r->z, Z_NO_FLUSH);
-        r->pos += before - r->z.avail_in;
-        if (rc == Z_STREAM_END) {
-            // Another member may follow; what is no member is ignored, as Java does.
-            left = r->in.len - r->pos;
-            if (left > 2 && r->in.data[r->pos] == 0x1f && r->in.data[r->pos + 1] == 0x8b) {
-                uint8_t *out = r->z.next_out;
-                uInt out_left = r->z.avail_out;
-                MUST(inflateReset(&r->z) == Z_OK);
-                r->z.next_out = out;
-                r->z.avail_out = out_left;
-            } else {
-                r->done = true;
-            }
-        } else if ((rc != Z_OK && rc != Z_BUF_ERROR) || (before == r->z.avail_in && room == r->z.avail_out)) {
-            return ERR_CORRUPT; // damage, or cut off: neither input was taken nor output made
+    int rc = 0;
+    while (rc == 0 && *got < cap && !r->done) {
+        if (r->gzip == GZIP_HEADER) {
+            rc = read_gzip_header(r, buf, cap, got);
+        } else if (r->gzip == GZIP_ISAL) {
+            rc = read_gzip_by_isal(r, buf, cap, got);
+        } else {
+            rc = read_gzip_by_zlib(r, buf, cap, got);
         }
     }
-    *got = cap - r->z.avail_out;
-    return 0;
+    return rc;
 }
 
 static int read_lz4(struct codec_reader *r, uint8_t *buf, size_t cap, size_t *got)
@@ -285,6 +353,7 @@ void codec__reader_free(struct codec_reader *r)
     if (r->zstd) {
         (void)ZSTD_freeDCtx(r->zstd);
     }
+    mem_free(r->isal);
     mem_free(r->block);
     mem_free(r);
 }

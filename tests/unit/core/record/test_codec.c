@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The codecs: what is packed unpacks to the same, damage is an error, and a bomb never takes memory.
+#include "core/record/deflate_block.h"
 #include "tests/unit/core/record/fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -226,6 +227,44 @@ static void joined_zstd_frames_and_gzip_members_are_one_stream(void **state)
     }
 }
 
+#define GZIP_HEADER_BYTES 10
+
+// Java's reader is zlib. Returns whether that reads one whole member.
+static bool zlib_unpacks(uint8_t *packed, size_t packed_len, uint8_t *out, size_t cap, size_t *len)
+{
+    z_stream z = {.next_in = packed, .avail_in = (uInt)packed_len, .next_out = out, .avail_out = (uInt)cap};
+    assert_int_equal(inflateInit2(&z, 16 + MAX_WBITS), Z_OK);
+    int rc = inflate(&z, Z_FINISH);
+    *len = z.total_out;
+    assert_int_equal(inflateEnd(&z), Z_OK);
+    return rc == Z_STREAM_END;
+}
+
+static void gzip_is_read_if_and_only_if_zlib_reads_it(void **state)
+{
+    static uint8_t data[700], ours[400000], theirs[sizeof ours];
+    uint64_t seed = 11;
+    struct codec_cache *cache = codec_cache_create();
+    for (size_t size = 0; size <= sizeof data; size = 3 * size + 25) { // fixed codes, then dynamic ones
+        struct buffer_sink s;
+        fill_text(data, size, &seed);
+        pack(&s, CODEC_GZIP, CODEC_LEVEL_DEFAULT, data, size, sizeof data, NULL);
+        assert_true(size < 100 || deflate_is_one_plain_block(
+                                      slice_of(s.data + GZIP_HEADER_BYTES, s.len - GZIP_HEADER_BYTES)));
+        for (size_t bit = 0; bit < 8 * s.len; bit++) {
+            size_t our_len, their_len;
+            s.data[bit / 8] ^= (uint8_t)(1U << bit % 8);
+            int rc = unpack(CODEC_GZIP, slice_of(s.data, s.len), ours, sizeof ours, 1 + bit % 500, &our_len,
+                            cache);
+            assert_int_equal(rc == 0, zlib_unpacks(s.data, s.len, theirs, sizeof theirs, &their_len));
+            assert_true(rc != 0 || slice_equal(slice_of(ours, our_len), slice_of(theirs, their_len)));
+            s.data[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        }
+        free(s.data);
+    }
+    codec_cache_destroy(cache);
+}
+
 static void names_of_codecs(void **state)
 {
     enum codec c;
@@ -247,6 +286,7 @@ TEST_GROUP("codec")
         cmocka_unit_test(a_raw_snappy_block_that_claims_gigabytes_is_refused_before_memory_is_taken),
         cmocka_unit_test(lz4_frames_with_linked_blocks_and_checksums_are_read),
         cmocka_unit_test(joined_zstd_frames_and_gzip_members_are_one_stream),
+        cmocka_unit_test(gzip_is_read_if_and_only_if_zlib_reads_it),
         cmocka_unit_test(names_of_codecs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
