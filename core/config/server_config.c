@@ -430,6 +430,11 @@ static void make_quick_paths(struct server_config *c)
     }
 }
 
+static int32_t given_or_most(const struct server_config *c, const char *key)
+{
+    return config__given(c, key) ? (int32_t)config__long(c, key) : INT32_MAX;
+}
+
 static void make_rest(struct server_config *c)
 {
     make_quick_paths(c);
@@ -464,7 +469,7 @@ static void make_rest(struct server_config *c)
     c->receive_buffer_bytes = config__given(c, "socket.receive.buffer.bytes")
                                   ? (int32_t)config__long(c, "socket.receive.buffer.bytes")
                                   : -1;
-    c->listen_backlog = (int32_t)config__long(c, "socket.listen.backlog.size");
+    c->listen_backlog = given_or_most(c, "socket.listen.backlog.size"); // the kernel lowers it to somaxconn
     c->connection_idle_ms = config__long(c, "connections.max.idle.ms");
     c->rack_aware_reads = slice_equal_str(config__text(c, "replica.selector.class"),
                                           "org.apache.kafka.common.replica.RackAwareReplicaSelector");
@@ -473,7 +478,7 @@ static void make_rest(struct server_config *c)
     c->dir_backlog_bytes = (uint64_t)config__long(c, "kraft.log.dir.backlog.bytes");
     c->dir_stall_ms = config__long(c, "kraft.log.dir.stall.timeout.ms");
     c->fetch_max_bytes = (int32_t)config__long(c, "fetch.max.bytes");
-    c->fetch_sessions_max = (int32_t)config__long(c, "max.incremental.fetch.session.cache.slots");
+    c->fetch_sessions_max = given_or_most(c, "max.incremental.fetch.session.cache.slots");
     c->request_partitions_max = (int32_t)config__long(c, "max.request.partition.size.limit");
 
     c->log_retention_check_ms = config__long(c, "log.retention.check.interval.ms");

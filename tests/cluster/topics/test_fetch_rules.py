@@ -13,7 +13,7 @@ import wire
 RECORDS = 20
 
 
-NODE_SETTINGS = {'socket.request.max.bytes': 20000000, 'kraft.memory.frames.bytes': 64 << 20, 'socket.listen.backlog.size': 1000}
+NODE_SETTINGS = {'socket.request.max.bytes': 20000000, 'kraft.memory.frames.bytes': 64 << 20, 'max.incremental.fetch.session.cache.slots': 1000}
 
 
 @pytest.fixture(scope='module')
@@ -49,6 +49,12 @@ def test_a_negative_or_endless_wait_is_bounded(node):
     with wire.Client(node.port) as c:  # waits for ever, and the node is still well after it has hung up
         c.fetch('read', RECORDS, max_wait=2147483647, send_only=True)
     kraft.api_versions(node.port)
+
+
+def test_only_the_memory_budget_limits_sessions_by_default(cluster):
+    with wire.Client(cluster.single().port) as client:
+        assert client.create_topics(['read'])[0][1] == 0
+        assert len({client.fetch('read', 0, epoch=0)[1] for _ in range(1200)} - {0}) == 1200
 
 
 def test_thousands_of_sessions_are_kept_within_the_limit(client):
