@@ -16,6 +16,8 @@
     X(LOCK_QUOTA_USAGE, "one entity's quota usage") \
     X(LOCK_SHARE_PARTITION, "a share partition") \
     X(LOCK_SHARE_PARTITIONS, "the table of share partitions") \
+    X(LOCK_FETCHER_ROUTES, "the fetchers' routes") \
+    X(LOCK_FLUSH_TOGETHER, "the sync of a log directory's file system") \
     X(LOCK_PARTITION_IO, "a partition's io_lock") \
     X(LOCK_PARTITION, "a partition") \
     X(LOCK_LOG_LOAN, "the loan of an idle log") \

@@ -289,6 +289,8 @@ struct plog_range {
 // it or the writer stopped.
 int plog_read(struct partition_log *log, const struct plog_read_args *args, struct plog_range *out,
               struct errmsg *msg);
+// Changes whenever batches of the loaded log are removed or replaced.
+uint64_t plog_generation(const struct partition_log *log);
 void plog_range_release(struct plog_range *r);              // no lock
 int plog_range_readahead(const struct plog_range *r);       // may block; no lock
 int plog_range_copy(const struct plog_range *r, void *buf); // r->len bytes; may block; no lock
@@ -381,18 +383,22 @@ unsigned plog_expire_producers(struct partition_log *log, time_ms now);
 
 // ---- flush ------------------------------------------------------------------------------------------------
 #define PLOG_FLUSH_FILES 14
+// A log's counts of the changes, other than appends, that a sync covers.
+struct plog_changes {
+    uint32_t cuts;  // after failed writes
+    uint32_t small; // writes of its small files
+    uint32_t names; // files made, renamed or removed
+    unsigned marks; // see marks_changed
+    bool metadata;  // partition.metadata was not synced
+};
 struct plog_flush {
     struct partition_log *log;
     log_offset up_to;                         // recovery point after success
     struct vfs_file *files[PLOG_FLUSH_FILES]; // counted handles to sync
     unsigned count;                           // of them
     uint64_t generation;                      // guards against a truncation meanwhile
-    uint32_t cuts;                            // cuts after failed writes until then
-    bool metadata;                            // partition.metadata is among the files
-    bool epochs_behind;                       // the epoch, checksums and producer-batches files are to sync
-    uint32_t epochs;                          // epochs_written of the log then
-    uint32_t names;                           // names_changed of the log then
-    unsigned marks;                           // and its marks_changed
+    struct plog_changes changes;              // until then
+    bool sync_own_name;                       // the log directory is synced after `sync_dir`
     char *sync_dir;                           // directory to sync as well; NULL none
     unsigned through;                         // segments that it covers, from the first on
     log_offset active;                        // base of the active segment then

@@ -184,13 +184,12 @@ static int gather(struct iovec *iov, const struct slice *batches, unsigned count
     return n;
 }
 
-// An append makes the kernel read an evicted last page back, which must end the trust in it. A busy log is
-// spared the system call, since its last page stays in memory.
-static void check_last_page(struct log_loaded *l, struct vfs_file *f, uint64_t size, time_ms now)
+// An append makes the kernel read an evicted last page back, which must end the trust in it. The last page of
+// a busy log stays in memory.
+static void distrust_after_pause(struct log_loaded *l, struct vfs_file *f, uint64_t size, time_ms now)
 {
-    if (size > 0 && (now - l->appended_at >= IDLE_MS || now < l->appended_at - IDLE_MS) &&
-        file_trust_covers(f, size - 1, size, now))
-        (void)file_trust_holds(f, size - 1, size, now);
+    if (size > 0 && (now - l->appended_at >= IDLE_MS || now < l->appended_at - IDLE_MS))
+        file_trust_drop(f, size - 1, size);
     l->appended_at = now;
 }
 
@@ -201,7 +200,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     int rc = plog__open(log, s, &f, msg);
     if (rc)
         return rc;
-    check_last_page(log->loaded, f, s->size, now);
+    distrust_after_pause(log->loaded, f, s->size, now);
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
     uint64_t end = s->size;

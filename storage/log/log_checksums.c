@@ -63,7 +63,7 @@ int plog__checksums_load(struct partition_log *log, const struct log_files *file
 // Recovery has compared the indexes of the closed segments that it read with their batches.
 static void adopt_recovered_indexes(struct partition_log *log, struct segment *s)
 {
-    if (!s->index_unsynced || s->index || segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN)
+    if (!segment_unsynced_sides(s) || s->index || segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN)
         return;
     char dir[LAYOUT_PATH_BYTES];
     struct segment_place at;
@@ -223,7 +223,8 @@ static int replace_or_remove(struct partition_log *log, struct slice text, struc
         log->loaded->checksums.written = CHECKSUM_UNKNOWN;
     log->changed = true; // the manifest will have its checksum, so a clean stop must sync it
     log->loaded->names_changed += rc == 0;
-    log->loaded->epochs_written += rc == 0;
+    if (rc == 0)
+        plog__note_written(log->loaded, SMALL_CHECKSUMS);
     return rc;
 }
 

@@ -217,6 +217,11 @@ int log_dir_sync_all(struct log_dir *d, struct errmsg *msg)
     return err_set(msg, rc, "cannot sync the file system of %s: %s", d->path, err_text(rc));
 }
 
+void log_dir_write_all(struct log_dir *d)
+{
+    (void)d->fs->ops->sync_fs(d->fs, d->path);
+}
+
 // ---- reserve ----------------------------------------------------------------------------------------------
 bool log_dir__give_reserve(struct log_dir *d)
 {

@@ -103,6 +103,8 @@ int log_dir_checkpoint_emptied(struct log_dir *d, struct errmsg *msg);
 // syncfs: for many dirty logs at once. Slow. One caller at a time, because the kernel reports an error once.
 // ERR_UNSUPPORTED: it proves nothing on this file system, so sync each log.
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg);
+// The same where that returns ERR_UNSUPPORTED. It hides errors, so it only spares later flushes the writing.
+void log_dir_write_all(struct log_dir *d);
 
 // Renames a partition directory to TOPIC-N.UUID-SUFFIX (stray or delete); no log may be open there. Slow.
 int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, enum log_dir_kind kind,

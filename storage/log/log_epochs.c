@@ -285,7 +285,8 @@ int plog__write_epochs(struct partition_log *log, bool durable, struct errmsg *m
         l->checksums.epochs = crc32c(text.data, text.len);
         l->epochs.dirty = false;
         l->names_changed += !durable;
-        l->epochs_written += !durable;
+        if (!durable)
+            plog__note_written(l, SMALL_EPOCHS);
     }
     strbuf_fini(&text);
     return rc;

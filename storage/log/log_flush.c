@@ -14,9 +14,11 @@
 #define FILES_PER_SEGMENT                                                                                    \
     6 // .log, .index, .timeindex, .txnindex, the .snapshot of its end, the first one's own
 
+const char *const plog__small_names[SMALL_FILES] = {EPOCH_CACHE_NAME, CHECKSUMS_NAME, PRODUCER_BATCHES_NAME};
+
 static bool segment_dirty(const struct segment *s)
 {
-    return s->synced < s->size || s->cut_unsynced || s->index_unsynced;
+    return s->synced < s->size || s->cut_unsynced || segment_unsynced_sides(s);
 }
 
 bool plog__is_flushed_below(const struct partition_log *log, log_offset base)
@@ -61,14 +63,17 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
         rc = segment_open(s, at, 0, &f->files[f->count], NULL);
         f->count += rc == 0;
     }
-    for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX && rc == 0 && s->index_unsynced; k++)
-        rc = take_side(f, at, s->base, (enum layout_kind)k);
-    if (rc == 0 && s->index_unsynced && i == 0)
+    unsigned sides = segment_unsynced_sides(s);
+    for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX && rc == 0; k++)
+        if (sides & (unsigned)SIDE_INDEX << (k - LAYOUT_INDEX))
+            rc = take_side(f, at, s->base, (enum layout_kind)k);
+    if (!(sides & SIDE_SNAPSHOTS))
+        return rc;
+    if (rc == 0 && i == 0)
         rc = take_side(f, at, s->base, LAYOUT_SNAPSHOT); // of a segment that is gone
-    if (rc == 0 && s->index_unsynced &&
-        i + 1 < log->loaded->count) // written at the roll, as the indexes were
+    if (rc == 0 && i + 1 < log->loaded->count)           // written at the roll, as the indexes were
         rc = take_side(f, at, log->loaded->segments[i + 1]->base, LAYOUT_SNAPSHOT);
-    else if (rc == 0 && s->index_unsynced && log->loaded->producers_saved > s->base) // of a sync point
+    else if (rc == 0 && log->loaded->producers_saved > s->base) // of a sync point
         rc = take_side(f, at, log->loaded->producers_saved, LAYOUT_SNAPSHOT);
     return rc;
 }
@@ -84,6 +89,37 @@ static int write_side_files(struct partition_log *log)
     return rc == 0 && l->checksums.names != l->names_changed ? plog__checksums_write(log, &msg) : rc;
 }
 
+static struct plog_changes changes_of(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    return (struct plog_changes){l->cuts, l->small_written, l->names_changed, atomic_load(&l->marks_changed),
+                                 log->metadata_unsynced};
+}
+
+static bool is_later(uint32_t count, uint32_t than)
+{
+    return (int32_t)(count - than) > 0;
+}
+
+// More may have changed meanwhile, and another flush may have covered that.
+static void note_changes_synced(struct partition_log *log, const struct plog_changes *c, bool with_names)
+{
+    struct log_loaded *l = log->loaded;
+    if (c->metadata)
+        log->metadata_unsynced = false;
+    if (l && is_later(c->small, l->small_synced))
+        l->small_synced = c->small;
+    if (!l || !with_names)
+        return;
+    if (is_later(c->names, l->names_synced))
+        l->names_synced = c->names;
+    if (is_later(c->marks, l->marks_synced))
+        l->marks_synced = c->marks;
+    l->own_name_synced = true;
+    if (l->names_synced == l->names_changed)
+        plog__note_first(log);
+}
+
 // Leaves out the segments from index `stop` on.
 static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f)
 {
@@ -95,17 +131,13 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     struct segment_place at;
     plog__place(log, dir, &at);
     f->generation = l->generation;
-    f->cuts = l->cuts;
     f->result = write_side_files(log);
-    f->epochs = l->epochs_written;
-    f->epochs_behind = l->epochs_written != l->epochs_synced;
-    static const char *const small_files[] = {EPOCH_CACHE_NAME, CHECKSUMS_NAME, PRODUCER_BATCHES_NAME};
-    size_t small_count = log->no_producers ? 1 : sizeof small_files / sizeof *small_files;
-    for (size_t i = 0; i < small_count && f->result == 0 && f->epochs_behind; i++)
-        f->result = take_named(f, &at, small_files[i]);
-    f->metadata = log->metadata_unsynced;
+    f->changes = changes_of(log);
+    for (enum small_file_kind kind = 0; kind < SMALL_FILES && f->result == 0; kind++)
+        if (is_later(l->small_written_at[kind], l->small_synced))
+            f->result = take_named(f, &at, plog__small_names[kind]);
     // A log whose topic id is lost would be taken for that of a new topic of the same name.
-    if (f->result == 0 && f->metadata)
+    if (f->result == 0 && f->changes.metadata)
         f->result = take_named(f, &at, PARTITION_METADATA_NAME);
     f->up_to = plog__load(&log->end);
     f->through = l->count;
@@ -123,11 +155,9 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     f->covers_journal = f->up_to >= l->journaled.end;
     f->active = plog__active(log)->base;
     f->size = plog__active(log)->size;
-    f->marks = atomic_load(&l->marks_changed);
-    if (l->names_changed != l->names_synced || f->marks != l->marks_synced) {
+    if (f->changes.names != l->names_synced || f->changes.marks != l->marks_synced)
         f->sync_dir = mem_strdup(dir);
-        f->names = l->names_changed;
-    }
+    f->sync_own_name = !l->own_name_synced;
     return f->result || f->count || f->sync_dir || f->up_to > plog__load(&log->recovery);
 }
 
@@ -164,7 +194,7 @@ int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
     }
     if (f->result == 0 && f->sync_dir) {
         f->result = file_cache_sync_dir(f->log->dir->files, fs, f->sync_dir);
-        if (f->result == 0) // its own name, where it is new
+        if (f->result == 0 && f->sync_own_name)
             f->result = file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir));
         if (f->result)
             (void)err_set(msg, f->result, "cannot sync the directory %s: %s", f->sync_dir,
@@ -195,25 +225,17 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
     if (rc == 0 && log_dir__has_failed(log->dir))
         rc = ERR_IO;
     bool same = l && l->generation == f->generation;
-    if (rc == 0 && f->metadata)
-        log->metadata_unsynced = false;
-    if (rc == 0 && l && f->epochs_behind && (int32_t)(f->epochs - l->epochs_synced) > 0)
-        l->epochs_synced = f->epochs;
-    if (rc == 0 && l && f->sync_dir && (int32_t)(f->names - l->names_synced) > 0)
-        l->names_synced = f->names; // more may have been made meanwhile
-    if (rc == 0 && l && f->sync_dir && (int32_t)(f->marks - l->marks_synced) > 0)
-        l->marks_synced = f->marks;
-    if (rc == 0 && l && f->sync_dir && l->names_synced == l->names_changed)
-        plog__note_first(log);
+    if (rc == 0)
+        note_changes_synced(log, &f->changes, f->sync_dir != NULL);
     if (rc == 0 && same) {
         for (unsigned i = 0; i < f->through; i++) {
             struct segment *s = l->segments[i];
             bool was_active = s->base == f->active;
             s->synced = was_active ? (f->size > s->synced ? f->size : s->synced) : s->size;
-            if (l->cuts == f->cuts) // else the sync may have come before the cut
+            if (l->cuts == f->changes.cuts) // else the sync may have come before the cut
                 s->cut_unsynced = false;
             if (!was_active || i + 1 == l->count)
-                s->index_unsynced = false;
+                s->sides_unsynced = s->sides_marked = 0;
         }
         raise_recovery_point(log, f->up_to);
         log_journal__flushed(log, f->journal, f->covers_journal);
@@ -266,11 +288,15 @@ bool plog_flush_mark(struct partition_log *log)
                                   .active = s->base,
                                   .size = s->size,
                                   .generation = l->generation,
-                                  .journal = log_journal__position(log->dir)};
+                                  .journal = log_journal__position(log->dir),
+                                  .changes = changes_of(log)};
+    for (unsigned i = 0; i < l->count; i++) { // what is written from now on sets its bit again
+        l->segments[i]->sides_marked |= l->segments[i]->sides_unsynced;
+        l->segments[i]->sides_unsynced = 0;
+    }
     return true;
 }
 
-// The side files still count as unsynced, because they may have been written again since the mark.
 void plog_flush_to_mark(struct partition_log *log, bool synced)
 {
     struct log_loaded *l = log->loaded;
@@ -280,10 +306,14 @@ void plog_flush_to_mark(struct partition_log *log, bool synced)
     l->mark.end = 0;
     if (!synced || mark.end == 0 || mark.generation != l->generation || log_dir__has_failed(log->dir))
         return;
+    note_changes_synced(log, &mark.changes, true);
     for (unsigned i = 0; i < l->count && l->segments[i]->base <= mark.active; i++) {
         struct segment *s = l->segments[i];
         uint64_t size = s->base == mark.active ? mark.size : s->size;
         s->synced = size > s->synced ? size : s->synced;
+        s->sides_marked = 0;
+        if (l->cuts == mark.changes.cuts)
+            s->cut_unsynced = false;
     }
     raise_recovery_point(log, mark.end);
     log_journal__flushed(log, mark.journal, true);

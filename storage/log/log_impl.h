@@ -40,6 +40,10 @@ struct log_sync_point {
     bool outdated; // records were appended since
 };
 
+// The files of a log that are replaced as a whole, and synced with its next flush.
+enum small_file_kind { SMALL_EPOCHS, SMALL_CHECKSUMS, SMALL_BATCHES, SMALL_FILES };
+extern const char *const plog__small_names[SMALL_FILES];
+
 // The end of a log before a sync of its file system.
 struct flush_mark {
     log_offset end;      // 0: there is no mark
@@ -47,6 +51,7 @@ struct flush_mark {
     uint64_t size;       // of that
     uint64_t generation; // of the log
     uint64_t journal;    // position
+    struct plog_changes changes;
 };
 
 // What a log has in memory once it is in use.
@@ -59,23 +64,25 @@ struct log_loaded {
     log_offset *snapshots;             // offsets of the .snapshot files, rising
     unsigned snapshots_count, snapshots_cap;
     log_offset *stale; // snapshots that may be of truncated batches: removed before the recovery point moves
-    unsigned stale_count;             // of them
-    log_offset producers_saved;       // offset of the newest snapshot; -1 none
-    struct log_hint hints[LOG_HINTS]; // ring
-    unsigned hint_next;               // next to replace
-    struct iovec *iov;                // for long runs; NULL before the first
-    unsigned iov_cap;                 // room
-    time_ms unflushed_since;          // wall clock of the oldest append that was not flushed; -1 none
-    time_ms appended_at;              // wall clock of the last append; 0 none
-    uint64_t generation;              // raised by each truncation
-    uint32_t cuts;                    // failed writes whose beginnings were cut off; it only rises
-    uint32_t epochs_written;          // writes of the epoch file and those synced with it; it only rises
-    uint32_t epochs_synced;           // what that was when it was last synced
+    unsigned stale_count;                   // of them
+    log_offset producers_saved;             // offset of the newest snapshot; -1 none
+    struct log_hint hints[LOG_HINTS];       // ring
+    unsigned hint_next;                     // next to replace
+    struct iovec *iov;                      // for long runs; NULL before the first
+    unsigned iov_cap;                       // room
+    time_ms unflushed_since;                // wall clock of the oldest append that was not flushed; -1 none
+    time_ms appended_at;                    // wall clock of the last append; 0 none
+    uint64_t generation;                    // raised by each truncation
+    uint32_t cuts;                          // failed writes whose beginnings were cut off; it only rises
+    uint32_t small_written;                 // writes of small files; it only rises
+    uint32_t small_written_at[SMALL_FILES]; // what that became at the last write of each
+    uint32_t small_synced;                  // what it was when they were last synced
     uint32_t names_changed;  // files made, renamed or removed; it only rises, as an append while a flush
                              // runs may flush itself
     uint32_t names_synced;   // what that was at the last directory sync
     uint64_t index_clock;    // rises with each load of an index
     uint64_t index_swept;    // its value at the last plog_drop_idle_indexes
+    bool own_name_synced;    // the log directory was synced since the log's folder was made or found
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset history_below;    // `epochs` can be relied on below this offset
@@ -179,6 +186,11 @@ static inline void plog__store(_Atomic int64_t *a, log_offset v)
     atomic_store_explicit(a, v, memory_order_release);
 }
 
+static inline void plog__note_written(struct log_loaded *l, enum small_file_kind kind)
+{
+    l->small_written_at[kind] = ++l->small_written;
+}
+
 void plog__dir(const struct partition_log *log,
                char buf[LAYOUT_PATH_BYTES]); // path of the partition's directory
 void plog__future_dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES]);
@@ -203,7 +215,8 @@ int plog__write_limit(const struct partition_log *log, const char *name, log_off
 int plog__set_directory_aside(const struct partition_log *log, const char *reason, struct errmsg *msg);
 int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg);
 // Replaces one of the files that the next flush syncs by name.
-int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg);
+int plog__save_file(struct partition_log *log, enum small_file_kind kind, struct slice bytes,
+                    struct errmsg *msg);
 int plog__need(struct partition_log *log, struct errmsg *msg); // loaded and online, or why not
 int plog__need_online(struct partition_log *log, struct errmsg *msg);
 // A call that writes has failed: ERR_NOSPACE is noted as a full disk, all else takes the directory offline.

@@ -131,7 +131,7 @@ static void adopt_indexes(struct partition_log *log, struct segment *s, struct i
     s->times_loaded = copy->times_loaded;
     s->index_read = copy->index_read;
     s->index_partial = copy->index_partial;
-    s->index_unsynced |= copy->index_unsynced;
+    s->sides_unsynced |= copy->sides_unsynced;
     s->load_error = 0;
     for (enum layout_kind kind = LAYOUT_INDEX; kind <= LAYOUT_TIMEINDEX; kind++)
         if (segment_checksum(copy, kind) != CHECKSUM_UNKNOWN)

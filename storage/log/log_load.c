@@ -132,7 +132,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     int rc = log_files_list(log_dir_fs(log->dir), dir, &files, msg);
     if (rc)
         return rc;
-    log->loaded->epochs_written += !clean;
+    for (enum small_file_kind kind = 0; kind < SMALL_FILES && !clean; kind++)
+        plog__note_written(log->loaded, kind);
     log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
     log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
     uint32_t names = log->loaded->names_changed;

@@ -156,7 +156,7 @@ static int flush_copy(struct partition_log *log, struct errmsg *msg)
     struct log_loaded *l = log->loaded;
     for (unsigned i = 0; i < l->count; i++) {
         l->segments[i]->synced = 0;
-        l->segments[i]->index_unsynced = true;
+        l->segments[i]->sides_unsynced = SIDES_ALL;
     }
     log->metadata_unsynced = log->metadata_written;
     return plog_flush_all(log, msg);

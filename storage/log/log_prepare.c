@@ -346,7 +346,7 @@ static void note_side_files(const struct roll *r, struct segment *old)
         return;
     r->log->changed = true;
     l->names_changed++;
-    old->index_unsynced = true;
+    old->sides_unsynced = SIDES_ALL;
     note_checksum(r, old, ROLL_INDEX, LAYOUT_INDEX);
     if (r->files[ROLL_TIMEINDEX].tried)
         note_checksum(r, old, ROLL_TIMEINDEX, LAYOUT_TIMEINDEX);
@@ -355,7 +355,8 @@ static void note_side_files(const struct roll *r, struct segment *old)
         old->has_aborted = r->files[ROLL_TXNINDEX].len > 0;
         l->aborted.dirty = false;
     }
-    l->epochs_written += r->files[ROLL_BATCHES].written;
+    if (r->files[ROLL_BATCHES].written)
+        plog__note_written(l, SMALL_BATCHES);
     if (r->files[ROLL_SNAPSHOT].tried)
         plog__snapshot_tried(r->log, r->base, r->files[ROLL_SNAPSHOT].written);
 }

@@ -214,7 +214,7 @@ int plog__write_recent_batches(struct partition_log *log, const struct producer_
     size_t len;
     producer_batches_encode(states, &bytes, &len);
     struct slice batches = slice_of(bytes, len);
-    int rc = is_stored(log, batches) ? 0 : plog__save_file(log, PRODUCER_BATCHES_NAME, batches, msg);
+    int rc = is_stored(log, batches) ? 0 : plog__save_file(log, SMALL_BATCHES, batches, msg);
     mem_free(bytes);
     return rc == ERR_NOSPACE ? 0 : rc;
 }

@@ -256,6 +256,11 @@ int plog_read(struct partition_log *log, const struct plog_read_args *args, stru
     return 0;
 }
 
+uint64_t plog_generation(const struct partition_log *log)
+{
+    return log->loaded->generation;
+}
+
 int plog_locate(struct partition_log *log, log_offset offset, log_offset *segment, uint64_t *pos,
                 struct errmsg *msg)
 {

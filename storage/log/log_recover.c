@@ -237,7 +237,7 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
 {
     sparse_index_close(s->index, s->base);
     s->max_timestamp = s->index->max_timestamp;
-    s->index_unsynced = true; // what is right in memory need not be on the disk
+    s->sides_unsynced = SIDES_ALL; // what is right in memory need not be on the disk
     int rc = 0;
     if (r->log->dir->in_doubt || !same_indexes(s, &r->at)) {
         r->report->indexes_rebuilt++;
@@ -425,7 +425,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     // The producer snapshot that the log begins with stays, and need not be on the disk: the segment that it
     // is the end of may have gone before a flush.
     if (l->count && r.first == 0)
-        l->segments[0]->index_unsynced = true;
+        l->segments[0]->sides_unsynced = SIDES_ALL;
     int rc = resumed ? 0 : plog__producers_rebuild(log, r.next, r.next, msg);
     for (unsigned i = r.first; i < l->count && rc == 0; i++)
         rc = recover_segment(&r, i, intact_below, msg);

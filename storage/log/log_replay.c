@@ -196,7 +196,7 @@ static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
         return rc;
     if ((renew && r->renew_snapshots) || !plog__has_snapshot(log, end)) {
         (void)plog__snapshot_write(log, r->states, end, NULL); // a later replay can do without it
-        s->index_unsynced = true;
+        s->sides_unsynced = SIDES_ALL;
         if (log->loaded->producers_saved == end && end == plog__active(log)->base)
             (void)plog__write_recent_batches(log, r->states, NULL);
     }

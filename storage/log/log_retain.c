@@ -157,8 +157,9 @@ static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
     for (unsigned i = 0; i < gone->count; i++) {
         struct segment *s = l->segments[i];
         plog__snapshot_forget(log, s->base);
-        if (s->index_unsynced) // with it goes the one that would sync the producer snapshot at its end
-            l->segments[i + 1]->index_unsynced = true;
+        if (segment_unsynced_sides(
+                s)) // with it goes the one that would sync the producer snapshot at its end
+            l->segments[i + 1]->sides_unsynced |= SIDE_SNAPSHOTS;
         gone->bytes += s->size;
         log->size -= s->size;
         segment_free(s, log_dir__files(log->dir));

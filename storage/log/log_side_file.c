@@ -60,11 +60,13 @@ int plog__remove_file(const struct partition_log *log, const char *name, struct 
     return rc;
 }
 
-int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg)
+int plog__save_file(struct partition_log *log, enum small_file_kind kind, struct slice bytes,
+                    struct errmsg *msg)
 {
-    int rc = plog__replace_file(log, name, bytes, false, msg);
+    int rc = plog__replace_file(log, plog__small_names[kind], bytes, false, msg);
     log->loaded->names_changed += rc == 0;
-    log->loaded->epochs_written += rc == 0;
+    if (rc == 0)
+        plog__note_written(log->loaded, kind);
     return rc;
 }
 
@@ -133,7 +135,7 @@ static void prepare_epochs(struct partition_log *log, struct mutex *lock)
     l->epochs.dirty = false;
     if (replace_unlocking(log, EPOCH_CACHE_NAME, strbuf_slice(&text), lock)) {
         l->checksums.epochs = crc32c(text.data, text.len);
-        l->epochs_written++;
+        plog__note_written(l, SMALL_EPOCHS);
     } else {
         l->epochs.dirty = true;
     }
@@ -151,7 +153,8 @@ static void prepare_aborted(struct partition_log *log, struct mutex *lock)
     txn_index_encode(&l->aborted, &data, &len);
     l->aborted.dirty = false;
     if (replace_unlocking(log, name, slice_of(data, len), lock)) {
-        s->has_aborted = s->index_unsynced = true;
+        s->has_aborted = true;
+        s->sides_unsynced |= SIDE_TXNINDEX;
         segment_set_checksum(s, LAYOUT_TXNINDEX, crc32c(data, len));
     } else {
         l->aborted.dirty = true;
@@ -169,7 +172,7 @@ static void prepare_checksums(struct partition_log *log, struct mutex *lock)
     if (crc != l->checksums.written && replace_unlocking(log, CHECKSUMS_NAME, strbuf_slice(&text), lock)) {
         l->checksums.written = crc;
         l->checksums.names = names + 1; // its own
-        l->epochs_written++;
+        plog__note_written(l, SMALL_CHECKSUMS);
     }
     log_witness__stamp(log, l->checksums.written);
     strbuf_fini(&text);

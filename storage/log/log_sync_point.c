@@ -171,9 +171,13 @@ void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock)
         segment_set_checksum(s, LAYOUT_INDEX, point.offsets_crc);
         segment_set_checksum(s, LAYOUT_TIMEINDEX, point.times_crc);
     }
-    log->changed = s->index_unsynced = true;
+    log->changed = true;
+    s->sides_unsynced |= files[POINT_INDEX].path[0] ? SIDE_INDEX : 0;
+    s->sides_unsynced |= files[POINT_TIMEINDEX].path[0] ? SIDE_TIMEINDEX : 0;
+    s->sides_unsynced |= files[POINT_SNAPSHOT].path[0] ? SIDE_SNAPSHOTS : 0;
     l->names_changed++;
-    l->epochs_written += files[POINT_BATCHES].len > 0;
+    if (files[POINT_BATCHES].len > 0)
+        plog__note_written(l, SMALL_BATCHES);
     if (tried == POINT_FILES && files[POINT_SNAPSHOT].path[0])
         plog__snapshot_tried(log, end, rc == 0);
     for (unsigned i = 0; i < POINT_FILES; i++)

@@ -92,7 +92,7 @@ int plog__store_aborted(struct partition_log *log, struct segment *s, const stru
     if (rc == 0) {
         s->has_aborted = len > 0;
         segment_set_checksum(s, LAYOUT_TXNINDEX, crc32c(data, len));
-        s->index_unsynced = true;
+        s->sides_unsynced |= SIDE_TXNINDEX;
     }
     mem_free(data);
     return rc;

@@ -197,7 +197,7 @@ int segment_write_indexes(struct segment *s, const struct segment_place *at, str
     MUST(s->index && s->offsets_loaded && s->times_loaded);
     uint8_t *data;
     size_t len;
-    s->index_unsynced = true;
+    s->sides_unsynced = SIDES_ALL;
     sparse_index_encode_offsets(s->index, &data, &len);
     int rc = write_file(at, s, LAYOUT_INDEX, data, len, msg);
     mem_free(data);

@@ -36,6 +36,15 @@ struct segment_pin {
     const struct txn_index *aborted; // contents of the .txnindex
 };
 
+// The side files of a segment, as bits.
+enum segment_side {
+    SIDE_INDEX = 1,
+    SIDE_TIMEINDEX = 2,
+    SIDE_TXNINDEX = 4,
+    SIDE_SNAPSHOTS = 8,
+    SIDES_ALL = 15
+};
+
 struct segment {
     log_offset base;         // first offset that it may hold
     log_offset epoch_limit;  // the log's: the leader epochs of batches below it prove nothing
@@ -45,17 +54,18 @@ struct segment {
     time_ms first_timestamp; // largest timestamp of its first batch; SEGMENT_TIME_UNKNOWN
     time_ms max_timestamp;   // closed segment: largest timestamp, -1 none, SEGMENT_TIME_UNKNOWN
     struct file_slot file;   // of the .log
-    struct sparse_index *index;       // in memory, or NULL
-    bool offsets_loaded;              // `index` has the offset index
-    bool times_loaded;                // `index` has the time index
-    bool index_read;                  // the offset index is that of the file
-    bool index_partial;               // it was rebuilt without the batches of holes, and is not written
-    bool cut_unsynced;                // was cut since the last sync
-    bool index_unsynced;              // index files were written and not synced
-    bool size_unproven;               // it was loaded as a closed one, and `checksums` did not have its size
-    bool has_aborted;                 // there is a .txnindex, or there should be
-    bool aborted_lost;                // it cannot be rebuilt, because the segment is damaged
-    uint8_t checksums_known;          // a bit for each enum layout_kind
+    struct sparse_index *index; // in memory, or NULL
+    bool offsets_loaded;        // `index` has the offset index
+    bool times_loaded;          // `index` has the time index
+    bool index_read;            // the offset index is that of the file
+    bool index_partial;         // it was rebuilt without the batches of holes, and is not written
+    bool cut_unsynced;          // was cut since the last sync
+    uint8_t sides_unsynced;     // enum segment_side: files that were written and not synced
+    uint8_t sides_marked;       // the same before plog_flush_mark, while the file system is being synced
+    bool size_unproven;         // it was loaded as a closed one, and `checksums` did not have its size
+    bool has_aborted;           // there is a .txnindex, or there should be
+    bool aborted_lost;          // it cannot be rebuilt, because the segment is damaged
+    uint8_t checksums_known;    // a bit for each enum layout_kind
     uint32_t checksums[LAYOUT_KINDS]; // what its index files must have (log_checksums.h)
 
     struct txn_index *aborted; // closed segment: its .txnindex in memory, or NULL
@@ -136,5 +146,10 @@ int segment_remove_files(log_offset base, const struct segment_place *at, enum l
 int segment_rename_file(log_offset base, const struct segment_place *at, enum layout_kind kind,
                         enum layout_state from, enum layout_state to, struct errmsg *msg);
 int segment_sync_names(const struct segment_place *at, struct errmsg *msg); // syncs the directory
+
+static inline unsigned segment_unsynced_sides(const struct segment *s)
+{
+    return s->sides_unsynced | s->sides_marked;
+}
 
 #endif

@@ -68,7 +68,7 @@ BUGS = [
     Bug('small-file-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync(f);', 'rc = 0;', LOG),
     Bug('small-file-name-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync_dir(fs, dir);', 'rc = 0;', LOG),
     Bug('flush-skips-segment', 'storage/log/log_flush.c', 'if (s->synced < s->size || s->cut_unsynced) {', 'if (false) {', LOG),
-    Bug('flush-skips-epochs', 'storage/log/log_flush.c', 'f->result == 0 && f->epochs_behind; i++', 'false; i++', LOG),
+    Bug('flush-skips-epochs', 'storage/log/log_flush.c', 'is_later(l->small_written_at[kind], l->small_synced)', 'false', LOG),
     Bug('flush-skips-segment-names', 'storage/log/log_flush.c', 'file_cache_sync_dir(f->log->dir->files, fs, f->sync_dir)', '0', LOG),
     Bug('flush-skips-log-name', 'storage/log/log_flush.c', 'file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir))', '0', LOG),
     Bug('flush-is-not-noted', 'storage/log/log_flush.c', 'log_synced__note(log);', '', LOG_SYNCED),

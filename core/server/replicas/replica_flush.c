@@ -17,7 +17,6 @@
 #include "core/server/replicas/disk_stats.h"
 #include "storage/log/log_journal.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_sync_point.h"
 #include "storage/log/log_write_back.h"
 
 #define FREE_RETRY_US 1000000              // after a log could not be flushed
@@ -35,6 +34,7 @@ struct flusher {
     struct log_dir *dir;
     struct node_pool *pool; // for all of its jobs
     struct mutex lock;      // guards the queues and the lanes; taken last
+    struct mutex together; // held from the first mark of a sync of the file system to its last result
     struct list wanted;     // partitions, one reference each
     struct list started;    // the same, after their writes were started
     unsigned queued;        // in both
@@ -99,7 +99,7 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
 }
 
 // Up to the present log end; one flush takes only a few segments.
-static bool flush_to_end(struct partition *p)
+bool replica_flush_to_end(struct partition *p)
 {
     mutex_lock(&p->lock);
     log_offset end = p->log != NULL ? plog_end_offset(p->log) : -1;
@@ -120,17 +120,6 @@ static bool flush_to_end(struct partition *p)
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
 {
     return flush(p, false, wl);
-}
-
-void replica_take_sync_point(struct partition *p)
-{
-    mutex_lock(&p->io_lock);
-    mutex_lock(&p->lock);
-    if (p->log != NULL)
-        plog_prepare_sync_point(p->log, &p->lock);
-    mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
-    (void)flush_to_end(p);
 }
 
 // ---- lanes ------------------------------------------------------------------------------------------------
@@ -296,21 +285,21 @@ static bool mark(const struct flusher *f, struct partition *p)
     return marked;
 }
 
-// False: some logs are left to be flushed one by one.
-static bool flush_together(const struct relying *r)
+bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count)
 {
-    struct flusher *f = r->flusher;
+    mutex_lock(&f->together);
     bool marked_all = true;
-    for (size_t i = 0; i < r->count && !atomic_load(&f->stopping); i++)
-        marked_all &= mark(f, r->partitions[i]);
+    for (size_t i = 0; i < count && !atomic_load(&f->stopping); i++)
+        marked_all &= mark(f, partitions[i]);
     bool synced = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
-    for (size_t i = 0; i < r->count; i++) {
-        struct partition *p = r->partitions[i];
+    for (size_t i = 0; i < count; i++) {
+        struct partition *p = partitions[i];
         mutex_lock(&p->lock);
         if (p->log != NULL && plog_dir(p->log) == f->dir)
             plog_flush_to_mark(p->log, synced);
         mutex_unlock(&p->lock);
     }
+    mutex_unlock(&f->together);
     return marked_all && synced;
 }
 
@@ -319,7 +308,7 @@ static void flush_one_by_one(void *data, unsigned thread)
     struct relying *r = data;
     struct flusher *f = r->flusher;
     for (size_t i = atomic_fetch_add(&r->next, 1); i < r->count; i = atomic_fetch_add(&r->next, 1)) {
-        if (relies_on_journal(f, r->partitions[i]) && !flush_to_end(r->partitions[i]))
+        if (relies_on_journal(f, r->partitions[i]) && !replica_flush_to_end(r->partitions[i]))
             atomic_store(&f->free_from, node_clock(f->manager->env->node) + FREE_RETRY_US);
     }
 }
@@ -332,7 +321,7 @@ static void run_freeing(struct node_job *j)
     replica_manager_each(f->manager, list_if_relying, &r);
     bool are_many = r.count >= env->settings->journal_bytes / JOURNAL_BYTES_PER_SYNC;
     size_t threads = 1 + r.count / LOGS_PER_THREAD;
-    if (!are_many || !flush_together(&r))
+    if (!are_many || !flusher_flush_together(f, r.partitions, r.count))
         node_run_parallel(env->node, "free-journal",
                           threads < POOL_FLUSH_LANES ? (unsigned)threads : POOL_FLUSH_LANES, flush_one_by_one,
                           &r);
@@ -364,6 +353,7 @@ struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)
     f->dir = dir;
     f->pool = pool_create(m->env->node, POOL_FLUSH);
     mutex_init(&f->lock, LOCK_FLUSH_QUEUE);
+    mutex_init(&f->together, LOCK_FLUSH_TOGETHER);
     list_init(&f->wanted);
     list_init(&f->started);
     for (unsigned i = 0; i < POOL_FLUSH_LANES; i++)
@@ -381,5 +371,6 @@ void flusher_destroy(struct flusher *f)
     for (struct list_node *n; (n = list_pop(&f->wanted)) != NULL;)
         partition_unref(LIST_ENTRY(n, struct partition, flush_link));
     mutex_fini(&f->lock);
+    mutex_fini(&f->together);
     mem_free(f);
 }

@@ -99,7 +99,10 @@ bool flusher_free_journal(struct flusher *f);
 void flusher_sweep(struct flusher *f); // flushes what nobody waits for, on its pool. Any thread
 void flusher_stop(struct flusher *f); // ends the freeing of the journal, which would delay a stop. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
-void replica_take_sync_point(struct partition *p);                          // blocks
+// These block. The first flushes up to the present log end. The second syncs the file system for all, and
+// returns false if some are left for the first.
+bool replica_flush_to_end(struct partition *p);
+bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count);
 // replica_removal.c
 bool replica_removal_due(struct replica_manager *m);
 void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks

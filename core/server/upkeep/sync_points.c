@@ -1,125 +1,141 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes the sync points of a log directory one at a time, spread evenly over the interval.
+// Takes the sync points of a log directory together, once in each interval.
 //
-// The interval has six passes. Each pass takes the logs that have waited for the other five, but only its
-// share of all written logs, so logs that became due together drift apart. It ends with the checkpoint, which
-// tells recovery of the new points. The task rests at least as long as it works: on a disk that cannot keep
-// up, sync points come later rather than take the disk from the clients.
+// A pass writes the side files of every written log, syncs the file system once, and ends with the checkpoint,
+// which tells recovery of the new points. Where that sync would hide errors, it still writes all records, and
+// the logs are then flushed one by one. The task rests as long as it works on single logs.
 #include "core/server/upkeep/sync_points.h"
 
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/scheduler/scheduler.h"
+#include "storage/log/log_prepare.h"
 #include "storage/log/log_sync_point.h"
 
-#define PASSES 6
-#define PASS_LOGS_MIN 100 // a pass takes this many even if that is more than its share
-#define REST_US_MAX 20000 // between two logs, so that the checkpoint of a few comes soon
-#define BACKLOG_BYTES_MAX (4ULL * WRITE_BEHIND_PIECE_BYTES)
+#define STEP_US 2000 // of work between two rests
+
+enum pass_state { PASS_WAITING, PASS_PREPARING, PASS_FLUSHING };
 
 struct sync_points {
     struct task_class class;
     struct task task;
     struct replica_manager *manager;
-    struct log_dir *dir;
-    mono_us pass_us, pass_began;
-    struct partition **due; // of this pass; one reference each from `next` on
+    struct replica_dir *dir;
+    mono_us interval_us, due; // of the next sync of the file system
+    enum pass_state state;
+    struct partition **written; // of this pass; one reference each
     size_t next, count, cap;
-    size_t written; // logs that need a sync point, due or not
 };
-
-// A sync would hand a log's whole backlog to the disk at once, so write-behind gets one more interval.
-static bool is_due(const struct sync_points *s, const struct partition *p)
-{
-    mono_us passes = p->behind.unwritten > BACKLOG_BYTES_MAX ? 2 * PASSES - 1 : PASSES - 1;
-    return s->pass_began >= p->sync_point_wanted + passes * s->pass_us;
-}
 
 static void look_at(void *data, struct partition *p)
 {
     struct sync_points *s = data;
-    if (atomic_load(&p->dir) != s->dir)
+    if (atomic_load(&p->dir) != s->dir->dir)
         return;
     mutex_lock(&p->lock);
     bool written = p->log != NULL && plog_needs_sync_point(p->log);
-    if (!written || p->sync_point_wanted == 0)
-        p->sync_point_wanted = written ? s->pass_began : 0;
-    bool due = written && is_due(s, p);
     mutex_unlock(&p->lock);
-    s->written += written;
-    if (!due)
+    if (!written)
         return;
     if (s->count == s->cap) {
-        s->cap = s->cap ? 2 * s->cap : PASS_LOGS_MIN;
-        s->due = mem_realloc(s->due, s->cap * sizeof(struct partition *));
+        s->cap = 2 * s->cap + 1;
+        s->written = mem_realloc(s->written, s->cap * sizeof(struct partition *));
     }
-    s->due[s->count++] = partition_ref(p);
+    s->written[s->count++] = partition_ref(p);
 }
 
-static void begin_pass(struct sync_points *s, mono_us now)
+static void prepare(struct partition *p)
 {
-    s->pass_began = now;
-    s->next = s->count = s->written = 0;
-    replica_manager_each(s->manager, look_at, s);
-    size_t share = s->written / PASSES + 1;
-    while (s->count > share && s->count > PASS_LOGS_MIN)
-        partition_unref(s->due[--s->count]);
-}
-
-static void take_next(struct sync_points *s)
-{
-    struct partition *p = s->due[s->next++];
+    mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    p->sync_point_wanted = 0;
+    if (p->log != NULL) {
+        plog_prepare_sync_point(p->log, &p->lock);
+        plog_prepare_flush(p->log, &p->lock);
+    }
     mutex_unlock(&p->lock);
-    replica_take_sync_point(p);
-    partition_unref(p);
-    if (s->next == s->count)
-        (void)log_dir_checkpoint_now(s->dir, NULL); // after a failure the periodic checkpoint tries again
+    mutex_unlock(&p->io_lock);
+}
+
+static void forget_logs(struct sync_points *s)
+{
+    while (s->count > 0)
+        partition_unref(s->written[--s->count]);
+    s->next = 0;
+}
+
+static void end_pass(struct sync_points *s)
+{
+    (void)log_dir_checkpoint_now(s->dir->dir, NULL); // after a failure the periodic checkpoint tries again
+    forget_logs(s);
+    s->state = PASS_WAITING;
+}
+
+static void sync_together(struct sync_points *s)
+{
+    if (flusher_flush_together(s->dir->flusher, s->written, s->count)) {
+        end_pass(s);
+        return;
+    }
+    log_dir_write_all(s->dir->dir);
+    s->next = 0;
+    s->state = PASS_FLUSHING;
+}
+
+// Does one log's part of the pass, or what follows the last one's.
+static void advance(struct sync_points *s)
+{
+    bool has_more = s->next < s->count;
+    if (s->state == PASS_PREPARING && has_more)
+        prepare(s->written[s->next++]);
+    else if (s->state == PASS_PREPARING)
+        sync_together(s);
+    else if (has_more)
+        (void)replica_flush_to_end(s->written[s->next++]);
+    else
+        end_pass(s);
 }
 
 static struct task_next step(struct task *t)
 {
     struct sync_points *s = LIST_ENTRY(t, struct sync_points, task);
     struct node *node = s->manager->env->node;
-    mono_us began = node_clock(node);
-    if (s->next < s->count)
-        take_next(s);
-    else if (began >= s->pass_began + s->pass_us)
-        begin_pass(s, began);
-    mono_us now = node_clock(node), pass_ends = s->pass_began + s->pass_us;
-    mono_us left = pass_ends > now ? pass_ends - now : 0, worked = now - began;
-    if (s->next == s->count)
-        return task_later(left / 1000 + 1);
-    mono_us slot = left / (s->count - s->next + 1);
-    slot = slot < REST_US_MAX ? slot : REST_US_MAX;
-    return task_later((slot > 2 * worked ? slot - worked : worked) / 1000 + 1);
+    mono_us began = node_clock(node), now = began;
+    if (began >= s->due && s->state == PASS_WAITING) {
+        s->due = began + s->interval_us;
+        replica_manager_each(s->manager, look_at, s);
+        s->state = s->count > 0 ? PASS_PREPARING : PASS_WAITING;
+    } else if (began >= s->due) { // the pass is late, but the records need not be
+        s->due = began + s->interval_us;
+        log_dir_write_all(s->dir->dir);
+    }
+    for (; s->state != PASS_WAITING && now < began + STEP_US; now = node_clock(node))
+        advance(s);
+    mono_us left = s->due > now ? s->due - now : 0;
+    return task_later((s->state == PASS_WAITING || left < now - began ? left : now - began) / 1000 + 1);
 }
 
 static void release(struct task *t)
 {
     struct sync_points *s = LIST_ENTRY(t, struct sync_points, task);
-    while (s->next < s->count)
-        partition_unref(s->due[s->next++]);
-    mem_free(s->due);
+    forget_logs(s);
+    mem_free(s->written);
     mem_free(s);
 }
 
 void sync_points_start(struct replica_manager *m)
 {
     struct broker_env *env = m->env;
-    mono_us pass_us = (mono_us)env->settings->sync_point_ms * 1000 / PASSES;
-    for (unsigned i = 0; i < m->dirs_count && pass_us > 0; i++) {
+    uint64_t interval_ms = (uint64_t)env->settings->sync_point_ms;
+    for (unsigned i = 0; i < m->dirs_count && interval_ms > 0; i++) {
         if (m->dirs[i].dir == NULL)
             continue;
         struct sync_points *s = mem_alloc(sizeof *s);
-        *s = (struct sync_points){
-            .manager = m, .dir = m->dirs[i].dir, .pass_us = pass_us, .pass_began = node_clock(env->node)};
+        *s = (struct sync_points){.manager = m, .dir = &m->dirs[i], .interval_us = interval_ms * 1000};
         task_class_init(&s->class, env->scheduler,
                         (struct task_class){.step = step,
                                             .release = release,
                                             .pool = pool_create(env->node, POOL_SYNC_POINT)});
-        task_wake_after(&s->class, &s->task, pass_us / 1000 + 1);
+        task_wake_after(&s->class, &s->task, interval_ms);
     }
 }

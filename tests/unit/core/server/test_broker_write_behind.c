@@ -208,7 +208,7 @@ static uint64_t count_synced(void)
     return synced;
 }
 
-static void written_logs_get_sync_points_one_by_one_and_idle_ones_none(void **state)
+static void written_logs_get_their_sync_points_together_and_idle_ones_none(void **state)
 {
     f.sync_point_ms = MINUTE_MS;
     f.more_topics = add_many;
@@ -216,9 +216,11 @@ static void written_logs_get_sync_points_one_by_one_and_idle_ones_none(void **st
     client = fixture_connect(&f, 0);
     write_many(10);
     assert_int_equal(steepest_rise(count_synced, MINUTE_MS * 3 / 4), 0);
-    assert_in_range(steepest_rise(count_synced, MINUTE_MS), 1, 10);
-    assert_int_equal(count_synced(), MANY_PARTITIONS);
     uint64_t syncs = calls(VFS_CALL_SYNC);
+    world_run(f.world, MINUTE_MS / 2);
+    assert_int_equal(count_synced(), MANY_PARTITIONS);
+    assert_in_range(calls(VFS_CALL_SYNC) - syncs, 0, MANY_PARTITIONS / 20);
+    syncs = calls(VFS_CALL_SYNC);
     world_run(f.world, 3 * MINUTE_MS);
     assert_int_equal(calls(VFS_CALL_SYNC), syncs);
     fixture_lose_power(&f);
@@ -315,7 +317,7 @@ TEST_GROUP("broker_write_behind")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(partitions_that_grow_old_together_are_written_one_by_one, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(written_logs_get_sync_points_one_by_one_and_idle_ones_none, setup,
+        cmocka_unit_test_setup_teardown(written_logs_get_their_sync_points_together_and_idle_ones_none, setup,
                                         teardown),
         TEST(a_large_append_is_written_but_for_its_last_page),
         TEST(a_burst_stays_in_memory_and_a_steady_load_is_written_at_once),
