@@ -11,7 +11,7 @@
 
 enum budget_use {
     BUDGET_FRAMES,       // requests that are still arriving
-    BUDGET_REQUESTS,     // decoded and waiting requests, and unsent responses
+    BUDGET_REQUESTS,     // decoded and waiting requests, unsent responses and the logs' tails
     BUDGET_SESSIONS,     // fetch sessions
     BUDGET_GROUPS,       // groups, members and offsets
     BUDGET_TRANSACTIONS, // transactional ids

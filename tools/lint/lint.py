@@ -102,7 +102,7 @@ RAW_READS = {
         'storage/log/log.h', 'storage/log/log_read.c',
         'storage/log/log_journal.c',  # checks every batch of its copy
         # what partition_read returns has been verified, or has stayed in memory since it was written
-        'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c'},
+        'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/partition/partition_read.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
         'storage/log/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches

@@ -68,6 +68,7 @@ static void fill_env(struct broker *b)
     env->settings = &b->settings;
     env->config = b->config;
     env->producers_budget = b->budget[BUDGET_PRODUCERS];
+    env->tails_budget = b->budget[BUDGET_REQUESTS];
     env->loops_count = b->loops_count;
     env->recovery_threads = b->threads.recovery_threads;
 }

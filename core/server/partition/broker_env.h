@@ -134,6 +134,7 @@ struct broker_env {
     const struct broker_settings *settings;
     const struct server_config *config;    // may be NULL
     struct budget_share *producers_budget; // NULL: no limit
+    struct budget_share *tails_budget;     // the same
     struct disk_stats *disk_stats;         // for each log directory; may be NULL
     unsigned loops_count;
     unsigned recovery_threads; // for each log directory
@@ -143,7 +144,7 @@ struct broker_env {
     struct remote_cache *remote; // NULL without a store
     struct traffic *traffic;
     struct throttle throttles[THROTTLE_KINDS];
-    struct log_tail_counts tails;
+    struct log_tails tails;
     struct damage_counts damage;
     _Atomic leader_epoch generation; // of the metadata (core/recovery/generation.h)
     atomic_bool has_own_ids;         // the cluster has left the shared ones (core/metadata/producer_range.h)

@@ -80,6 +80,7 @@ void partition_unref(struct partition *p)
     if (p->log != NULL) {
         plog_drop(p->log);
     }
+    log_tail_drop(&p->tail);
     plog_presence_fini(&p->presence);
     topic_rules_unref(p->rules);
     traffic_release(p->hot.traffic);
@@ -144,20 +145,10 @@ void partition_wake_acks_locked(struct partition *p, struct wake_list *wl)
     }
 }
 
-static void drop_tail(struct partition *p)
-{
-    if (p->tail.len > 0) {
-        log_tail_drop(&p->tail);
-    }
-}
-
 void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
     plog_set_high_watermark(p->log, p->state.high_watermark);
-    if (p->state.high_watermark == p->state.log_end) {
-        drop_tail(p);
-    }
     partition_wake_acks_locked(p, wl);
     watches_signal(&p->watches, WATCH_HIGH_WATERMARK, bytes, wl);
 }
@@ -165,7 +156,7 @@ void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, st
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
-    drop_tail(p);
+    log_tail_drop(&p->tail);
     for (struct list_node *n; (n = list_first(&p->acks)) != NULL;) {
         end_ack(LIST_ENTRY(n, struct partition_ack, link), error, wl);
     }

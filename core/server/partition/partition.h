@@ -160,7 +160,7 @@ struct partition_read {
     bool from_store;              // it is `range` of a downloaded chunk that is cold
     struct chunk_crcs crcs;       // of that range
     bool remains;                 // it is `range` of a damaged part of the log that is cold
-    struct chunk *memory;         // replicas only: `range` lies in it instead of a file; release it
+    struct chunk *memory;         // `range` lies in it instead of a file
     bool tells_purge;             // `purge` is set: a replica or a mirror reads a compacted log
     struct log_purge purge;       // at the moment of the read
     log_offset epoch_limit;       // for a replica that reads below it; else 0
@@ -170,6 +170,8 @@ struct partition_read {
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);
+int partition_read_copy(const struct partition_read *read, void *buf); // the bytes of its range; may block
+void partition_read_release(struct partition_read *read);              // its range, memory and list
 // Reads and verifies what a cold read lacked, and reports damage. Replaces *verified, which the caller passes
 // to the next read and releases with plog_verified_release. Blocks: call it on a pool, with no lock held.
 void partition_read_ahead(struct partition *p, size_t max_bytes, bool committed, time_ms now,

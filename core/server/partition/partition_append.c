@@ -67,9 +67,7 @@ static void write_out(struct stretch *s)
             s->entries[i]->flush_due = result.flush_due;
         }
         traffic_add(p, TRAFFIC_APPENDS, s->count);
-        if (p->env != NULL && (p->state.others_count > 0 || p->tail.len > 0)) {
-            log_tail_append(&p->tail, &p->env->tails, s->bytes, s->count);
-        }
+        partition_extend_tail_locked(p, s->bytes, s->count);
     }
     s->count = 0;
     s->pending = 0;

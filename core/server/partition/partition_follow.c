@@ -102,6 +102,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     plog_inherit_epoch_limit(p->log, a->epoch_limit);
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == 0) {
+        partition_extend_tail_locked(p, &a->records, 1);
         partition_appended_locked(p, a->records.len);
         log_synced_follows(p->log);
     }

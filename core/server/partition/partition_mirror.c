@@ -106,8 +106,8 @@ static int append_locked(struct partition *p, struct slice batches, time_ms now,
     log_offset log_end = plog_end_offset(p->log);
     if (log_end <= p->state.log_end)
         return err;
-    if (p->tail.len > 0)
-        log_tail_drop(&p->tail);
+    if (err == 0)
+        partition_extend_tail_locked(p, &batches, 1);
     partition_appended_locked(p, batches.len);
     p->meter.written += (int64_t)batches.len;
     traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)batches.len);

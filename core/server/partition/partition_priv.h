@@ -98,7 +98,7 @@ struct partition {
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference
     struct partition_state state; // role, ISR, offsets
-    struct log_tail tail;         // as leader: uncommitted batches
+    struct log_tail tail;         // the newest batches
     struct list watches;          // partition_watch: parked fetches
     struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
     struct list held;             // partition_ack: acks=1 appends that wait for the followers (ack_lease.h)
@@ -107,7 +107,6 @@ struct partition {
     atomic_uint flushes_asked;    // and not served yet; while it is not 0, a flusher holds the partition
     unsigned flushes_served;      // of those, by the commit under way
     struct write_behind_state behind; // what the disk has not been given yet
-    mono_us sync_point_wanted;        // since when it is known to need one; 0 not (sync_points.c)
     struct move_progress *move;       // to another log directory; NULL none. Owned by the log mover
     int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
     struct partition_meter meter;     // its traffic
@@ -198,6 +197,17 @@ static inline bool partition_led_to_locked(struct partition *p, log_offset log_e
     MUST_HOLD(&p->lock);
     p->state.unsynced_from = partition_unsynced_from(p);
     return partition_state_appended(&p->state, log_end, now);
+}
+
+// After an append to the log. A reader that waits for records keeps its watch.
+static inline void partition_extend_tail_locked(struct partition *p, const struct slice *pieces,
+                                                unsigned count)
+{
+    MUST_HOLD(&p->lock);
+    if (!list_is_empty(&p->watches))
+        log_tail_note_reader(&p->tail, 0);
+    if (p->env != NULL)
+        log_tail_append(&p->tail, &p->env->tails, p->log, pieces, count);
 }
 
 // Counts appended bytes for write-behind.

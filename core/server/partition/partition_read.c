@@ -74,16 +74,20 @@ static bool diverges(struct partition *p, const struct partition_read_args *args
     return false;
 }
 
-static bool read_tail(const struct partition *p, const struct partition_read_args *args,
-                      struct partition_read *out)
+// A repair asks what the disk has.
+static bool read_tail(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
 {
-    size_t pos = log_tail_find(&p->tail, args->offset);
-    size_t len = p->tail.len - pos;
-    if (len == 0 || len > args->max_bytes) {
+    struct plog_read_args r = {
+        .offset = args->offset, .bound = out->bound, .max_bytes = args->max_bytes, .min_one = args->min_one};
+    struct plog_range range;
+    struct plog_lack lack;
+    if (reader_is_repair(args->reader) || !log_tail_read(&p->tail, p->log, &r, &range))
         return false;
-    }
+    if (args->committed && plog_cached_aborted_in(p->log, args->offset, range.next_offset, &lack,
+                                                  &out->aborted, &out->aborted_count, NULL) != 0)
+        return false;
     out->memory = chunk_ref(p->tail.chunk);
-    out->range = (struct plog_range){.pos = pos, .len = len, .next_offset = p->state.log_end};
+    out->range = range;
     return true;
 }
 
@@ -191,8 +195,7 @@ static bool read_remains(struct partition *p, const struct partition_read_args *
 static void read_bytes(struct partition *p, const struct partition_read_args *args, time_ms now,
                        struct partition_read *out)
 {
-    if ((args->max_bytes == 0 && !args->min_one) ||
-        (args->reader == READER_FOLLOWER && read_tail(p, args, out)) || read_remains(p, args, out)) {
+    if ((args->max_bytes == 0 && !args->min_one) || read_tail(p, args, out) || read_remains(p, args, out)) {
         return;
     }
     int err = find_range(p, args, now, out);
@@ -205,6 +208,9 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
         plog_range_release(&out->range);
         read_log_end(p, now, out);
         return;
+    }
+    if (err == 0 && out->range.next_offset >= out->bound) {
+        log_tail_note_reader(&p->tail, out->range.len);
     }
     if (err == 0 && out->range.len > 0 && is_stuck(p, args, now)) {
         partition_suspect_locked(p, args->offset, out->range.next_offset);
@@ -326,6 +332,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         out->high_watermark = p->state.high_watermark;
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
         if (args->offset >= out->bound) {
+            log_tail_note_reader(&p->tail, 0);
             out->at_end = true;
         } else if (is_throttled(p, args, now)) {
             read_throttled(p, *args, now, out);
@@ -348,4 +355,24 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         list_add_tail(&p->watches, &args->watch->link);
     }
     mutex_unlock(&p->lock);
+}
+
+int partition_read_copy(const struct partition_read *read, void *buf)
+{
+    if (read->memory == NULL) {
+        return plog_range_copy(&read->range, buf);
+    }
+    memcpy(buf, read->memory->data + read->range.pos, read->range.len);
+    return 0;
+}
+
+void partition_read_release(struct partition_read *read)
+{
+    plog_range_release(&read->range);
+    chunk_unref(read->memory);
+    read->memory = NULL;
+    if (read->aborted != NULL) {
+        mem_free(read->aborted);
+        read->aborted = NULL;
+    }
 }

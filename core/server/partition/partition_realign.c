@@ -288,7 +288,6 @@ static int write_marker_locked(struct attempt *a, const struct producer_entry *e
     MUST(err == 0);
     err = plog_append(p->log, &batch, 1, 0, now_of(a), &result, a->why);
     if (err == 0) {
-        log_tail_drop(&p->tail);
         partition_appended_locked(p, batch.len);
         (void)partition_led_to_locked(p, plog_end_offset(p->log), now_of(a));
         partition_want_commit_locked(p);

@@ -61,7 +61,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     m->env = env;
     env->want_flush = committer_want;
     m->env->traffic = traffic_create(env->loops_count);
-    log_tail_counts_init(&m->env->tails, env->loops_count);
+    log_tails_init(&m->env->tails, env->loops_count, env->tails_budget);
     m->aside = replica_aside_create(env->settings->log_dirs_count);
     m->retention = replica_retention_create(m);
     m->files =

@@ -130,11 +130,11 @@ static void copy_batches(struct walk *w, struct slice bytes)
     }
 }
 
-static void copy_range(struct walk *w, const struct plog_range *range)
+static void copy_range(struct walk *w, const struct partition_read *read)
 {
-    uint8_t *bytes = mem_alloc(range->len);
-    if (plog_range_copy(range, bytes) == 0)
-        copy_batches(w, slice_of(bytes, range->len));
+    uint8_t *bytes = mem_alloc(read->range.len);
+    if (partition_read_copy(read, bytes) == 0)
+        copy_batches(w, slice_of(bytes, read->range.len));
     else
         fail(w, KE_KAFKA_STORAGE_ERROR);
     mem_free(bytes);
@@ -161,10 +161,10 @@ static void read_source(struct walk *w)
     else if (found.cold)
         partition_read_ahead(p, READ_BYTES, false, w->batch->now, &found, &w->verified);
     else if (found.range.len > 0)
-        copy_range(w, &found.range);
+        copy_range(w, &found);
     else
         w->ended = true;
-    plog_range_release(&found.range);
+    partition_read_release(&found);
 }
 
 void letter_batch_build(struct letter_batch *b)

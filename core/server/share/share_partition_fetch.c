@@ -39,12 +39,6 @@ static void read_log(struct share_partition *sp, const struct share_visit *v, lo
     partition_read(sp->partition, &args, v->wall, out, wl);
 }
 
-static void release_read(struct partition_read *read)
-{
-    plog_range_release(&read->range);
-    mem_free(read->aborted);
-}
-
 // An empty read says nothing about the offsets that it did not reach: they may be on their way from a store.
 static void note_dry(struct share_partition *sp, const struct share_visit *v,
                      const struct partition_read *read)
@@ -71,7 +65,7 @@ static bool open_reader(struct share_partition *sp, struct share_visit *v, log_o
         sp->large_batches = share_reader_has_large_batches(sp->reader);
     else if (v->error == KE_NONE && !sp->job)
         note_dry(sp, v, &read);
-    release_read(&read);
+    partition_read_release(&read);
     return sp->reader != NULL;
 }
 
@@ -144,7 +138,7 @@ static void measure(struct share_partition *sp, struct share_visit *v, struct wa
     bool exact = read.error == KE_NONE && !read.cold && !read.range.limited && !read.older_segment &&
                  read.range.len > 0;
     v->bytes = exact ? (int64_t)read.range.len : v->bytes_max;
-    release_read(&read);
+    partition_read_release(&read);
 }
 
 static enum share_outcome outcome_of(const struct share_partition *sp, const struct fetch_waiter *waiter,

@@ -96,12 +96,12 @@ struct share_reader *share_reader_open(struct partition *p, log_offset offset, s
 {
     struct share_reader *r = mem_alloc(sizeof *r + BATCHES_AT_FIRST * sizeof *r->batches);
     *r = (struct share_reader){.from = offset, .to = offset, .range = read->range, .cap = BATCHES_AT_FIRST};
-    read->range.file = NULL;
     int err = 0;
-    if (r->range.len <= COPIED_BYTES_MAX) {
+    if (r->range.len <= COPIED_BYTES_MAX || read->memory) {
         r->memory = chunk_alloc(r->range.len);
-        err = plog_range_copy(&r->range, r->memory->data);
+        err = partition_read_copy(read, r->memory->data);
     }
+    read->range.file = NULL;
     if (err == 0)
         err = list_batches(&r, read);
     if (err == 0)

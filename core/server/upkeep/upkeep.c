@@ -122,6 +122,27 @@ static void work_sessions(struct replica_manager *m)
     fetch_sessions_drop_idle(m->env->broker->sessions, node_clock(m->env->node));
 }
 
+// ---- tails ----------------------------------------------------------------------------------------------
+
+static bool tails_due(struct replica_manager *m)
+{
+    return log_tails_charge(&m->env->tails);
+}
+
+// A partition that is locked is in use, or its disk hangs.
+static void sweep_tail(void *data, struct partition *p)
+{
+    if (mutex_try_lock(&p->lock)) {
+        log_tail_sweep(&p->tail);
+        mutex_unlock(&p->lock);
+    }
+}
+
+static void work_tails(struct replica_manager *m)
+{
+    replica_manager_each(m, sweep_tail, NULL);
+}
+
 // ---- checkpoints and flush ------------------------------------------------------------------------------
 
 static void work_high_watermarks(struct replica_manager *m)
@@ -307,6 +328,7 @@ static void start_cb(struct node_task *t)
         {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
         {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
         {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_notes, sync_notes_due},
+        {LOG_TAIL_SWEEP_MS, b->pool_short, work_tails, tails_due},
         {JOURNAL_FILES_EVERY_MS, NULL, work_journal_files, NULL},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
         {producers_ms, b->pool_long, work_producers, NULL},

@@ -29,13 +29,7 @@ static void add_slot(struct fetch_op *op, struct fetch_item *item)
 
 static void release_read(struct fetch_slot *s)
 {
-    plog_range_release(&s->read.range);
-    chunk_unref(s->read.memory);
-    s->read.memory = NULL;
-    if (s->read.aborted != NULL) {
-        mem_free(s->read.aborted);
-        s->read.aborted = NULL;
-    }
+    partition_read_release(&s->read);
     s->current = false;
 }
 

@@ -216,21 +216,52 @@ static void a_follower_that_reports_its_high_watermark_learns_a_new_one_at_once(
     assert_int_equal(response(&follower)->high_watermark, 2);
 }
 
-static void uncommitted_batches_are_served_from_memory_and_equal_the_log(void **state)
+static bool has_tail(void)
+{
+    return f.broker.env.tails.of[0].value > 0;
+}
+
+static void the_tail_serves_followers_and_consumers_what_the_log_has(void **state)
 {
     produce(0, 1);
     produce(0, 1);
-    assert_int_equal(f.broker.env.tails.of[0].value, 1);
     struct slice sent = fetch_from(&follower, 1)->records.bytes;
     (void)fetch_from(&follower, 2);
-    assert_int_equal(f.broker.env.tails.of[0].value, 0);
+    assert_true(has_tail());
     assert_true(sent.len > 0 && slice_equal(sent, fetch_from(&consumer, 1)->records.bytes));
+    world_run(f.world, 3 * LOG_TAIL_SWEEP_MS);
+    assert_false(has_tail());
+    assert_true(slice_equal(sent, fetch_from(&consumer, 1)->records.bytes));
+}
+
+static void a_consumer_gets_nothing_uncommitted_from_the_tail(void **state)
+{
     produce(0, 1);
-    produce(0, 2000); // too large to keep, so the batch before it must not be served alone
-    assert_true(fetch_from(&follower, 2)->records.bytes.len > LOG_TAIL_BYTES_MAX);
     produce(0, 1);
+    size_t second = fetch_from(&follower, 1)->records.bytes.len;
+    assert_true(has_tail());
+    assert_int_equal(fetch_from(&consumer, 0)->records.bytes.len, second);
+}
+
+static void a_large_batch_and_a_new_leader_end_the_tail(void **state)
+{
+    produce(0, 1);
+    produce(0, 20000); // too large to keep, so the batch before it must not be served alone
+    assert_false(has_tail());
+    assert_true(fetch_from(&follower, 0)->records.bytes.len > LOG_TAIL_APPEND_BYTES_MAX);
+    (void)fetch_from(&follower, 20001);
+    produce(0, 1);
+    assert_true(has_tail());
     fixture_change(&f, hand_over);
-    assert_int_equal(f.broker.env.tails.of[0].value, 0);
+    assert_false(has_tail());
+}
+
+static void tails_keep_within_their_limit(void **state)
+{
+    f.broker.env.tails.loop_bytes_max = 0;
+    produce(0, 1);
+    assert_false(has_tail());
+    assert_true(fetch_from(&follower, 0)->records.bytes.len > 0);
 }
 
 static void a_fetch_does_not_read_idle_partitions(void **state)
@@ -360,6 +391,17 @@ static void send_delete_records(log_offset offset)
         .name = SLICE_LIT(TOPIC), .partitions = &p, .partitions_count = 1};
     struct kp_delete_records_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_WAIT_MS};
     client_send(client, KP_API_DELETE_RECORDS, 2, &in);
+}
+
+static void the_tail_serves_nothing_that_was_trimmed(void **state)
+{
+    produce(0, 1);
+    produce(0, 1);
+    (void)fetch_from(&follower, 2);
+    assert_true(has_tail());
+    send_delete_records(1);
+    world_run(f.world, 100);
+    assert_int_equal(fetch_from(&consumer, 0)->error_code, KE_OFFSET_OUT_OF_RANGE);
 }
 
 static void delete_records_waits_for_the_follower_and_survives_a_power_loss(void **state)
@@ -761,7 +803,11 @@ TEST_GROUP("broker_leader")
     const struct CMUnitTest tests[] = {
         LEADER_TEST(followers_wake_at_the_log_end_and_consumers_at_the_high_watermark),
         LEADER_TEST(a_follower_that_reports_its_high_watermark_learns_a_new_one_at_once),
-        LEADER_TEST(uncommitted_batches_are_served_from_memory_and_equal_the_log),
+        LEADER_TEST(the_tail_serves_followers_and_consumers_what_the_log_has),
+        LEADER_TEST(a_consumer_gets_nothing_uncommitted_from_the_tail),
+        LEADER_TEST(a_large_batch_and_a_new_leader_end_the_tail),
+        LEADER_TEST(tails_keep_within_their_limit),
+        LEADER_TEST(the_tail_serves_nothing_that_was_trimmed),
         LEADER_TEST(a_fetch_does_not_read_idle_partitions),
         LEADER_TEST(an_abandoned_session_stops_watching_after_one_change),
         LEADER_TEST(partitions_that_do_not_fit_a_response_take_turns),
