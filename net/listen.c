@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Listeners: one socket per address, accepted on the first of its loops and handed to the others in turn.
+// Listeners: one socket per address, accepted on the first of its loops and handed to the one with the fewest
+// connections.
 //
 // SO_REUSEPORT is not used: with it a second server on the same port would start without an error and take
 // half of the connections.
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "core/base/assert.h"
+#include "core/base/loop_placement.h"
 #include "core/base/mem.h"
 
 struct handover {
@@ -55,6 +57,7 @@ static void run_handover(struct node_task *t)
 {
     struct handover *h = LIST_ENTRY(t, struct handover, task);
     adopt(h->l, h->loop, h->fd);
+    loop_release(h->loop);
     atomic_fetch_sub(&h->l->node->handovers, 1);
     mem_free(h);
 }
@@ -128,9 +131,10 @@ static void on_acceptable(uv_poll_t *h, int status, int events)
             continue;
         }
         socket_tune(l->node, fd, false);
-        struct node_loop *loop = l->opts.loops[l->next_loop++ % l->opts.loops_count];
+        struct node_loop *loop = l->opts.loops[loop_claim(l->opts.loops, l->opts.loops_count)];
         if (loop == here) {
             adopt(l, loop, fd);
+            loop_release(loop);
             continue;
         }
         struct handover *t = mem_alloc(sizeof *t);

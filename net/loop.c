@@ -27,8 +27,10 @@ mono_us node_clock(struct node *n)
 
 mono_us node_now(struct node_loop *l)
 {
-    if (!l->now)
+    if (!l->now) {
         l->now = uv_hrtime() / 1000;
+        l->woke = l->woke ? l->woke : l->now;
+    }
     return l->now;
 }
 
@@ -40,6 +42,16 @@ bool node_loop_is_current(struct node_loop *l)
 struct node *node_loop_node(struct node_loop *l)
 {
     return l->node;
+}
+
+atomic_int *node_loop_users(struct node_loop *l)
+{
+    return &l->users;
+}
+
+mono_us node_loop_busy_us(struct node_loop *l)
+{
+    return l->busy_us + (l->woke ? node_clock(l->node) - l->woke : 0);
 }
 
 void loop_touch(struct node_loop *l)
@@ -202,7 +214,8 @@ static void on_prepare(uv_prepare_t *h)
     struct node_loop *l = h->data;
     if (l->active || has_tasks(l) || !list_is_empty(&l->resumed))
         loop_turn(l);
-    l->now = 0;
+    l->busy_us = node_loop_busy_us(l);
+    l->now = l->woke = 0;
     loop_timer_update(l);
     atomic_store(&l->sleeping, 1);
     bool more = l->active || has_tasks(l) || !list_is_empty(&l->resumed) || !list_is_empty(&l->dirty) ||

@@ -124,6 +124,8 @@ struct node_loop {
     int64_t frame_bytes;                  // change of frame memory that is not in node.frame_bytes yet
     struct node_hook *hooks, **hooks_end; // turn-end hooks, in order
     mono_us now;                          // time of this turn; 0: not yet taken
+    mono_us woke;                         // the first such time since the last wait for events; 0: none
+    mono_us busy_us;                      // from each `woke` to the next wait
     bool active;                          // something happened in this turn
     bool draining;                        // node_shutdown: no new connections
     bool stopping;                        // leaves its thread at the end of this turn
@@ -139,6 +141,7 @@ struct node_loop {
     union address silent[NET_SILENT_ADDRESSES]; // addresses that recently timed out
     unsigned silent_next;                       // the entry to replace next
     size_t conns_count;                         // of conns
+    atomic_int users;                           // see node_loop_users
     struct node_timer pressure;                 // looks at `starved`
     struct node_timer tidy;                     // gives memory back
     struct chunk *recv;                         // shared receive buffer; NULL while idle
@@ -243,7 +246,6 @@ struct node_listener {
     struct node_listener *sibling; // listens on the next address of the same name; may be NULL
     int fd;                        // listening socket
     uint16_t port;                 // bound
-    unsigned next_loop;            // for the next connection
     atomic_bool closing;           // node_listener_close was called
     bool watching;                 // `poll` is initialised
     struct node_timer delay;       // ends a pause that accept_delay asked for

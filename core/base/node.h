@@ -15,6 +15,7 @@
 #ifndef KRAFT_BASE_NODE_H
 #define KRAFT_BASE_NODE_H
 
+#include <stdatomic.h>
 #include "core/base/err.h"
 #include "core/base/rope.h"
 #include "core/base/slice.h"
@@ -53,6 +54,9 @@ struct node_loop *node_loop_create(struct node *n, const char *name); // starts 
 void node_loop_post(struct node_loop *loop, struct node_task *t);     // any thread; `t` lives until run
 bool node_loop_is_current(struct node_loop *loop);                    // am I on this loop's thread?
 struct node *node_loop_node(struct node_loop *loop);
+atomic_int *
+node_loop_users(struct node_loop *loop); // its open connections and its claims (loop_placement.h); any thread
+mono_us node_loop_busy_us(struct node_loop *loop); // time so far in which it has not waited for events
 
 struct node_hook {
     void (*run)(struct node_hook *h); // at the end of every turn in which something happened
@@ -145,7 +149,7 @@ struct node_listen_opts {
     const char *host;         // address or name to bind; "" or NULL = every address
     uint16_t port;            // 0 = any free port, see node_listener_port
     int backlog;              // socket.listen.backlog.size
-    struct node_loop **loops; // connections are spread over these, for life
+    struct node_loop **loops; // each connection goes to one of these (loop_placement.h), for life
     unsigned loops_count;
     struct node_conn_limits limits;
     uint32_t magic; // first four bytes (big-endian value) that select `accept_magic`; 0 = none

@@ -10,7 +10,7 @@
 #define LOOPS_MAX 64            // each loop has its own connections to other brokers
 #define LOOP_MEMORY_BYTES                                                                                    \
     (32u << 20)                 // of the machine for each loop, which has a stack and buffers of its own
-#define FETCHERS_MAX 8          // each takes one of the leader's fetch session slots
+#define FETCHERS_MAX 1024       // for one leader; far more than there are loops
 #define READ_THREADS_MAX 256    // far more than disks serve at once
 #define RECOVERY_THREADS_MAX 16 // of a directory's recovery, and of the failover and load pools
 #define THREADS_PER_DIR 4       // jobs that are stuck on one directory must leave threads for the others
@@ -65,9 +65,7 @@ struct thread_plan thread_plan_make(const struct server_config *c, unsigned core
     struct thread_plan p = {.cores = larger(cores, 1)};
     plan_loops(c, memory_bytes, &p);
 
-    // In a cluster of three a broker follows two leaders, so this gives every loop a fetcher.
-    unsigned fetchers = given(c, "num.replica.fetchers");
-    p.fetchers = fetchers > 0 ? fetchers : clamp(p.data_loops / 2, 1, FETCHERS_MAX);
+    p.fetchers = clamp(given(c, "num.replica.fetchers"), 0, FETCHERS_MAX);
 
     unsigned by_dirs = c->log_dirs_count > 1 ? THREADS_PER_DIR * c->log_dirs_count : 2;
     unsigned io = given(c, "num.io.threads");

@@ -12,7 +12,7 @@ struct thread_plan {
     unsigned cores;            // that the process may use
     unsigned data_loops;       // for client connections, fetchers and coordinators
     const char *loops_reason;  // what decided `data_loops`: a key's name, "cores" or "memory"
-    unsigned fetchers;         // connections to each leader
+    unsigned fetchers;         // connections to each leader; 0: by load
     unsigned short_threads;    // syncs and checkpoints
     unsigned read_threads;     // cold reads and searches by time
     unsigned failover_threads; // log loads, truncation and the ISR review

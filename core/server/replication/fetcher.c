@@ -139,6 +139,7 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     mono_us took = node_now(f->loop) - f->pending.sent + 1;
     if (f->round_trip == 0 || took < f->round_trip)
         f->round_trip = took;
+    mono_us began = node_clock(f->broker->node);
     struct slice body;
     struct kp_reader reader;
     if (outbound_response_body(frame, f->pending.api, f->pending.version, &body) != 0)
@@ -149,6 +150,7 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     arena_reset(&f->arena);
     if (err == 0) {
         f->pending.active = false;
+        f->owner->answered(f->owner, f, node_clock(f->broker->node) - began);
         fetcher_advance(f);
     }
     return err;
@@ -187,7 +189,7 @@ void fetcher_locate(struct fetcher *f, const struct image *image)
 }
 
 static void init(struct fetcher *set, enum fetcher_kind kind, struct broker_loop *home, broker_id leader,
-                 unsigned lane)
+                 unsigned lane, struct fetcher_owner *owner)
 {
     static const char *const names[FETCHER_KINDS] = {"fetcher", "synced", "catch-up"};
     struct fetcher *f = &set[kind];
@@ -197,6 +199,7 @@ static void init(struct fetcher *set, enum fetcher_kind kind, struct broker_loop
                           .set = set,
                           .kind = kind,
                           .leader = leader,
+                          .owner = owner,
                           .leader_registration = -1,
                           .backoff.fire = backoff_cb,
                           .disk_wait.fire = disk_wait_cb};
@@ -226,11 +229,12 @@ static void init(struct fetcher *set, enum fetcher_kind kind, struct broker_loop
     f->arena.limit = HEADERS_BYTES_MAX;
 }
 
-struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane)
+struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane,
+                               struct fetcher_owner *owner)
 {
     struct fetcher *set = mem_calloc(FETCHER_KINDS, sizeof *set);
     for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
-        init(set, kind, home, leader, lane);
+        init(set, kind, home, leader, lane, owner);
     return set;
 }
 

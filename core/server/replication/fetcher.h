@@ -14,7 +14,9 @@
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
 //   FETCHING --belongs to another kind--> CROSSING --no request in flight--> REMOVED, and FETCHING there
 //
-// Fetchers come in sets on one loop, with one of each kind. Only those that have partitions connect.
+// Fetchers come in sets on one loop, with one of each kind. Only those that have partitions connect. A set
+// runs one lane (fetcher_routes.h), and may give FETCHING partitions to another while no request is in
+// flight.
 #ifndef KRAFT_SERVER_FETCHER_H
 #define KRAFT_SERVER_FETCHER_H
 
@@ -43,6 +45,24 @@ enum followed_state {
     FOLLOWED_CROSSING,
     FOLLOWED_REMOVED, // kept until the session has forgotten it
     FOLLOWED_STATES
+};
+
+// What a partition takes along to another fetcher of the same leader.
+struct followed_luggage {
+    struct partition *partition; // one reference
+    struct follower_position at;
+    struct follower_source source;
+    log_offset saved_start;
+    mono_us realign_after;
+    uint8_t failures;
+    bool behind, accepted, disk_full;
+};
+
+struct fetcher;
+
+struct fetcher_owner {
+    // A response has been read in `work_us`, and no request is in flight. It may call followed_leave.
+    void (*answered)(struct fetcher_owner *owner, struct fetcher *f, mono_us work_us);
 };
 
 // A partition of a fetcher.
@@ -78,6 +98,7 @@ struct fetcher {
     struct fetcher *set;                   // the array that it is in
     enum fetcher_kind kind;                // its index there
     broker_id leader;                      // whom it fetches from
+    struct fetcher_owner *owner;           // of the set
     broker_epoch leader_registration;      // which `host` and `port` come from
     bool stock_leader;                     // it is Apache Kafka, or Kraft before 0.2
     char *host;                            // of the leader's inter-broker listener; NULL if it has none
@@ -115,7 +136,8 @@ struct fetcher {
 };
 
 // fetcher.c: the connection. The first five functions take or return the first fetcher and act on the set.
-struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane);
+struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane,
+                               struct fetcher_owner *owner);
 void fetcher_destroy(struct fetcher *f);
 void fetcher_locate(struct fetcher *f,
                     const struct image *image); // takes the leader's address from the image
@@ -130,6 +152,10 @@ bool fetcher__may_log(struct fetcher *f);
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch); // adds or updates
 void fetcher_unfollow(struct fetcher *f, const struct partition_key *key);
 struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *key); // its holder, or else `f`
+// Unfollows a FETCHING or CROSSING partition. The fetcher has no request in flight, which could still report
+// an older position to the leader.
+struct followed_luggage followed_leave(struct followed *e);
+void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage); // with its reference
 void fetcher__cross(struct fetcher *f); // hands the CROSSING partitions to the fetchers of their kinds
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);

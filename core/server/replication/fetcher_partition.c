@@ -349,6 +349,40 @@ struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *ke
     return f;
 }
 
+struct followed_luggage followed_leave(struct followed *e)
+{
+    MUST(!e->fetcher->pending.active);
+    struct followed_luggage luggage = {.partition = partition_ref(e->partition),
+                                       .at = e->at,
+                                       .source = e->source,
+                                       .saved_start = e->saved_start,
+                                       .realign_after = e->realign_after,
+                                       .failures = e->failures,
+                                       .behind = e->behind,
+                                       .accepted = e->accepted,
+                                       .disk_full = e->disk_full};
+    struct partition_key key = e->key;
+    fetcher_unfollow(e->fetcher, &key);
+    return luggage;
+}
+
+void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage)
+{
+    struct followed *e = find_or_add(f, luggage->partition);
+    MUST(e->partition == NULL);
+    f->count++;
+    e->partition = luggage->partition;
+    e->at = luggage->at;
+    e->source = luggage->source;
+    e->saved_start = luggage->saved_start;
+    e->realign_after = luggage->realign_after;
+    e->failures = luggage->failures;
+    e->behind = luggage->behind;
+    e->accepted = luggage->accepted;
+    e->disk_full = luggage->disk_full;
+    followed__resume(e);
+}
+
 void fetcher__cross(struct fetcher *f)
 {
     while (fetcher__has(f, FOLLOWED_CROSSING)) {
@@ -358,19 +392,9 @@ void fetcher__cross(struct fetcher *f)
             followed__resume(from);
             continue;
         }
-        struct followed *to = find_or_add(&f->set[kind_of(from)], from->partition);
-        to->fetcher->count++;
-        to->partition = partition_ref(from->partition);
-        to->at = from->at;
-        to->source = from->source;
-        to->saved_start = from->saved_start;
-        to->realign_after = from->realign_after;
-        to->behind = from->behind;
-        to->failures = from->failures;
-        to->accepted = from->accepted;
-        to->disk_full = from->disk_full;
-        fetcher_unfollow(f, &to->key);
-        followed__resume(to);
+        struct fetcher *to = &f->set[kind_of(from)];
+        struct followed_luggage luggage = followed_leave(from);
+        fetcher_take_over(to, &luggage);
     }
 }
 

@@ -4,6 +4,7 @@ server_sources += files(
   'fetcher_disk.c',
   'fetcher_offsets.c',
   'fetcher_partition.c',
+  'fetcher_routes.c',
   'fetcher_session.c',
   'isr_proposals.c',
   'repair.c',

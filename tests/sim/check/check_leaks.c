@@ -14,9 +14,10 @@
 #define KEPT_BYTES 512u       // of each; an entry of the metadata log also has slots in three tables
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
-// From and to another node: Raft 2, controller channels 5, fetchers 6, presence 4, probes 2, roll call 2.
-#define CONNS_OF_NODE 21u
-#define SESSIONS_OF_FOLLOWER 2u // for its synced partitions, and for the others
+// From and to another node: Raft 2, controller channels 5, presence 4, probes 2, roll call 2.
+#define CONNS_OF_NODE 15u
+#define FETCHER_CONNS_OF_LOOP 6u // from and to another node
+#define SESSIONS_OF_FOLLOWER 2u  // on each of its loops: for its synced partitions, and for the others
 #define TXN_CONNS_OF_LOOP 12u // from and to another broker: three lanes for markers, three for verifications
 #define MIRROR_SESSIONS_OF_NODE 4u // of a distant broker
 #define MIRROR_CONNS_OF_NODE 12u   // from and to a broker of either cluster: fetchers and requests
@@ -58,16 +59,18 @@ static void note(void *state, const struct sim_note *n)
     if (n->kind != NOTE_REST)
         return;
     const struct sim_held *now = n->held;
-    unsigned conns = CONNS_OF_NODE * sim_cluster_count(l->sim->cluster);
+    unsigned loops = l->sim->plan->data_loops;
+    unsigned conns = (CONNS_OF_NODE + FETCHER_CONNS_OF_LOOP * loops) * sim_cluster_count(l->sim->cluster);
     if (plan_has_transactions(l->sim->plan))
-        conns += TXN_CONNS_OF_LOOP * l->sim->plan->data_loops * (plan_brokers(l->sim->plan) - 1);
+        conns += TXN_CONNS_OF_LOOP * loops * (plan_brokers(l->sim->plan) - 1);
     unsigned peers = l->sim->plan->mirror ? plan_brokers(l->sim->plan) : 0;
     conns += MIRROR_CONNS_OF_NODE * peers;
     if (now->conns - now->lost > conns)
         sim_fail(l->sim, NAME, "node %d has %u connections with all clients gone; %u are bound to be enough",
                  n->node->id, now->conns - now->lost, conns);
     unsigned followers = plan_is_replicated(l->sim->plan) ? plan_brokers(l->sim->plan) - 1 : 0;
-    if (now->sessions > now->lost + SESSIONS_OF_FOLLOWER * followers + MIRROR_SESSIONS_OF_NODE * peers)
+    if (now->sessions >
+        now->lost + SESSIONS_OF_FOLLOWER * loops * followers + MIRROR_SESSIONS_OF_NODE * peers)
         sim_fail(l->sim, NAME, "node %d has %u busy fetch sessions with all clients gone", n->node->id,
                  now->sessions);
     if (l->node == n->node) {

@@ -333,7 +333,7 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "clients");
     draw_clients(p, &r);
     r = plan_random_make(seed, "loops");
-    p->data_loops = plan_chance(&r, 35) ? (uint32_t)plan_between(&r, 2, 3) : 1;
+    p->data_loops = plan_chance(&r, 35) ? 1U << plan_between(&r, 1, 3) : 1;
     if (f->mistakes && p->mode == PLAN_SURVIVE && !f->mirror) {
         p->mistakes = true;
         p->controllers = 3;

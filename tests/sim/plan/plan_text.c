@@ -69,7 +69,7 @@ static const struct setting settings[] = {
     NUMBER("controller-place", controller_place, 0, PLAN_CONTROLLER_AWAY),
     FLAG("leader-returns", leader_returns),
     NUMBER("log-dirs", log_dirs, 1, 3),
-    NUMBER("data-loops", data_loops, 1, 4),
+    NUMBER("data-loops", data_loops, 1, 8),
     WIDE("faults-ms", faults_ms, 1, 24 * 3600 * 1000),
     WIDE("settle-ms", settle_ms, 1, 3600 * 1000),
     WIDE("calm-ms", calm_ms, 0, 3600 * 1000),

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-sim_runner_lib = static_library('sim_runner', files('advice.c', 'batch.c', 'child.c', 'clone.c', 'closed_port.c', 'copy.c', 'damage.c', 'events.c', 'hanging.c', 'health.c', 'hung_disk.c', 'life.c', 'loss.c', 'mirror.c', 'mirror_advice.c', 'mirror_reversal.c', 'mistakes.c', 'outage.c', 'pauses.c', 'promises.c', 'recovery.c', 'repair.c', 'replays.c', 'shrink.c', 'sim.c', 'trace.c', 'truth.c', 'voter_damage.c'),
+sim_runner_lib = static_library('sim_runner', files('advice.c', 'batch.c', 'child.c', 'clone.c', 'closed_port.c', 'copy.c', 'damage.c', 'events.c', 'fetcher_widths.c', 'hanging.c', 'health.c', 'hung_disk.c', 'life.c', 'loss.c', 'mirror.c', 'mirror_advice.c', 'mirror_reversal.c', 'mistakes.c', 'outage.c', 'pauses.c', 'promises.c', 'recovery.c', 'repair.c', 'replays.c', 'shrink.c', 'sim.c', 'trace.c', 'truth.c', 'voter_damage.c'),
   include_directories: root_inc, implicit_include_directories: false, override_options: test_options,
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
 sim_runner_dep = declare_dependency(link_with: sim_runner_lib, include_directories: root_inc,
-  link_args: ['-Wl,--wrap=broker_stats_examine,--wrap=vfs_watch_tick'],
+  link_args: ['-Wl,--wrap=broker_stats_examine,--wrap=fetcher_load_review,--wrap=vfs_watch_tick,--undefined=__wrap_fetcher_load_review'],
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
 sim_run = executable('sim_run', 'main.c', include_directories: root_inc, dependencies: [sim_runner_dep])
 test('sim seeds', sim_run, args: ['--seeds', '8', '--first', '1', '--quiet'], suite: 'quick', timeout: 120)

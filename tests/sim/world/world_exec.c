@@ -36,6 +36,16 @@ struct node *node_loop_node(struct node_loop *loop)
     return loop->node;
 }
 
+atomic_int *node_loop_users(struct node_loop *loop)
+{
+    return &loop->users;
+}
+
+mono_us node_loop_busy_us(struct node_loop *loop)
+{
+    return 0; // work takes no time here
+}
+
 bool node_loop_is_current(struct node_loop *loop)
 {
     return loop->node->w->loop == loop;

@@ -58,6 +58,7 @@ struct node_loop {
     mono_us busy_until;      // a call on the disk keeps it; WORLD_NEVER: until the disk heals
     unsigned held;           // events that wait for it in node.held
     struct node_hook *hooks; // turn-end hooks, in order
+    atomic_int users;        // claims only: connections go to the loops in turn
 };
 struct node_pool {
     struct node *node;      // owner

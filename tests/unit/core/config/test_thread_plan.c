@@ -60,7 +60,7 @@ static void the_stock_file_of_kafka_limits_nothing(void **state)
 {
     struct thread_plan p = plan(STOCK, 64);
     assert_int_equal(p.data_loops, 64);
-    assert_int_equal(p.fetchers, 8);
+    assert_int_equal(p.fetchers, 0);
     assert_int_equal(p.read_threads, 64);
     assert_int_equal(plan(STOCK, 2).read_threads, 8);
 }

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 groups = [
+  'fetcher_load',
   'follower',
   'follower_purge',
   'isr_removal',
