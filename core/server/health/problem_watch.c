@@ -4,6 +4,9 @@
 
 #include "core/server/health/broker_stats.h"
 
+#define PAUSE_MS_PER_REPLICA 10
+#define PAUSE_MS_MAX 30000
+
 static void log_beginning(struct problem_watch *w, const struct finding *f, struct arena *arena)
 {
     log_write(w->log, f->type->severity == SEVERITY_CRITICAL ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "health",
@@ -11,10 +14,21 @@ static void log_beginning(struct problem_watch *w, const struct finding *f, stru
               problem_severity_name(f->type), finding_message(f, arena), finding_next_step(f, arena));
 }
 
+// An examination visits every replica, so a large broker waits longer.
+static uint64_t pause_ms(const struct problem_watch *w)
+{
+    const struct image *image = w->broker ? broker_image(w->broker) : NULL;
+    uint64_t replicas =
+        image ? (uint64_t)image_set_count(image, IMAGE_SET_REPLICA, w->broker->settings.id) : 0;
+    image_unref(image);
+    uint64_t ms = replicas * PAUSE_MS_PER_REPLICA;
+    return ms < PROBLEM_WATCH_MS ? PROBLEM_WATCH_MS : ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
+}
+
 static void pause_watch(struct problem_watch *w)
 {
     if (!w->stopped)
-        node_timer_start(w->loop, &w->timer, PROBLEM_WATCH_MS);
+        node_timer_start(w->loop, &w->timer, pause_ms(w));
 }
 
 static void examined_cb(void *data, struct problems *list)

@@ -6,7 +6,7 @@
 #include "core/server/health/node_problems.h"
 #include "core/server/health/standby_reporter.h"
 
-#define PROBLEM_WATCH_MS 5000 // between two examinations
+#define PROBLEM_WATCH_MS 5000 // between two examinations, at least
 
 // Embed it, zeroed. It has either `broker` or `controller`.
 struct problem_watch {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Visits the replicas in turn, and acts on what a review of their files finds.
 //
-// A visit costs one or two lookups unless the directory has changed. A broker with up to 4,000 replicas
-// notices a deletion within two seconds, and one with 100,000 within a minute.
+// A visit costs one or two lookups unless the directory has changed. A broker with up to 250 replicas
+// notices a deletion within two seconds, and any other within a minute.
 #include "core/server/upkeep/file_watch.h"
 
 #include "core/base/mem.h"
@@ -10,7 +10,8 @@
 #include "core/server/replicas/replica_internal.h"
 
 #define PAUSE_MS 2000
-#define REPLICAS_PER_STEP 4000
+#define STEP_REPLICAS_MIN 250
+#define PASS_STEPS_MAX 30
 
 static void log_review(struct partition *p, const struct plog_review *review)
 {
@@ -83,9 +84,11 @@ static void plan_replica(void *data, struct partition *p)
 static struct task_next step(struct task *t)
 {
     struct file_watch *w = LIST_ENTRY(t, struct file_watch, task);
-    if (w->left_count == 0)
+    if (w->left_count == 0) {
         replica_manager_each(w->manager, plan_replica, w);
-    for (unsigned visits = 0; visits < REPLICAS_PER_STEP && w->left_count > 0; visits++) {
+        w->step_replicas = STEP_REPLICAS_MIN + w->left_count / PASS_STEPS_MAX;
+    }
+    for (size_t visits = 0; visits < w->step_replicas && w->left_count > 0; visits++) {
         struct partition *p = w->left[--w->left_count];
         struct plog_owner owner = partition_log_owner(p);
         if (p->files != PLOG_FILES_PRESENT || plog_needs_review(&owner, &p->presence, w->opened))

@@ -19,6 +19,7 @@ struct file_watch {
     time_ms opened;          // when the logs were
     struct partition **left; // in this pass, with a reference each
     size_t left_count, left_cap;
+    size_t step_replicas; // that each step of this pass visits
 };
 
 // `pool` is the scrubber's. Its one thread makes all reviews.
