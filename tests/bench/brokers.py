@@ -140,6 +140,7 @@ class Baseline(Kraft):
 
 class Kafka(Peer):
     name = 'kafka'
+    heap = '1g'
 
     def java(self, heap):
         return ['java', f'-Xms{heap}', f'-Xmx{heap}', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20',
@@ -150,7 +151,7 @@ class Kafka(Peer):
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def command(self):
-        return [*self.java('1g'), 'kafka.Kafka', self.config]
+        return [*self.java(self.heap), 'kafka.Kafka', self.config]
 
 
 class Null(Peer):

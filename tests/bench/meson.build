@@ -8,6 +8,8 @@ executable('null_broker', files('null_broker.c', 'null_followers.c'), link_with:
   include_directories: root_inc, dependencies: [latency_dep, isal_dep, ssl_dep, crypto_dep])
 executable('bench_quorum', 'bench_quorum.c', include_directories: root_inc, dependencies: [raft_room_dep, net_dep])
 executable('fill_keyed', 'fill_keyed.c', dependencies: [kclient_dep, record_dep])
+executable('bench_production', files('bench_production.c', 'bench_production_read.c', 'bench_production_send.c'),
+  dependencies: [kclient_dep, record_dep, latency_dep])
 executable('bench_groups', 'bench_groups.c', link_with: bench_lib, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_share', 'bench_share.c', link_with: bench_lib, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_transactions', 'bench_transactions.c', link_with: bench_lib, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
