@@ -17,7 +17,7 @@
     X(LOCK_SHARE_PARTITION, "a share partition") \
     X(LOCK_SHARE_PARTITIONS, "the table of share partitions") \
     X(LOCK_FETCHER_ROUTES, "the fetchers' routes") \
-    X(LOCK_FLUSH_TOGETHER, "the sync of a log directory's file system") \
+    X(LOCK_FLUSH_TOGETHER, "the marks of a directory's logs for one sync") \
     X(LOCK_PARTITION_IO, "a partition's io_lock") \
     X(LOCK_PARTITION, "a partition") \
     X(LOCK_LOG_LOAN, "the loan of an idle log") \
@@ -25,6 +25,7 @@
     X(LOCK_LOG_DIR_WRITER, "a log directory's checkpoint writer") \
     X(LOCK_LOG_DIR_SYNCED, "the sync of a log directory's sync notes") \
     X(LOCK_LOG_DIR, "a log directory") \
+    X(LOCK_LOG_DIR_SYNC_ALL, "the sync of a log directory's file system") \
     X(LOCK_REPLICAS, "the table of replicas") \
     X(LOCK_REMOTE_CACHE_NAMES, "the names of the remote cache's files") \
     X(LOCK_REMOTE_CACHE, "the remote cache") \

@@ -206,11 +206,17 @@ bool log_dir__has_room(struct log_dir *d, uint64_t bytes)
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg)
 {
     const struct vfs_ops *ops = d->fs->ops;
+    mutex_lock(&d->sync_all);
     int rc = ops->sync_fs_since ? ops->sync_fs_since(d->lock) : ops->sync_fs(d->fs, d->path);
+    if (rc == 0 && atomic_load(&d->fs_lost))
+        rc = ERR_IO;
+    bool is_lost = rc != 0 && rc != ERR_UNSUPPORTED && rc != ERR_BUSY; // busy: no descriptor is left
+    if (is_lost)
+        atomic_store(&d->fs_lost, true);
+    mutex_unlock(&d->sync_all);
     if (rc == 0 || rc == ERR_UNSUPPORTED)
         return rc;
-    if (rc != ERR_BUSY) { // no descriptor left: nothing is wrong with the disk
-        atomic_store(&d->fs_lost, true);
+    if (is_lost) {
         log_dir__note_failed_sync(d);
         log_dir_offline(d, "cannot sync the file system of %s: %s", d->path, err_text(rc));
     }
@@ -411,6 +417,7 @@ static void dir_free(struct log_dir *d)
     hmap_fini(&d->gone);
     hmap_fini(&d->stamps);
     log_dir__free_losses(d);
+    mutex_fini(&d->sync_all);
     mutex_fini(&d->writer);
     mutex_fini(&d->mutex);
     mem_free(d->path);
@@ -439,6 +446,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->producers_budget = opts->producers_budget;
     mutex_init(&d->mutex, LOCK_LOG_DIR);
     mutex_init(&d->writer, LOCK_LOG_DIR_WRITER);
+    mutex_init(&d->sync_all, LOCK_LOG_DIR_SYNC_ALL);
     list_init(&d->logs);
     hmap_init(&d->saved, HMAP_SLICE);
     hmap_init(&d->closed, HMAP_SLICE);

@@ -100,7 +100,7 @@ int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg);
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg); // only the high watermarks (every 5 s)
 // Both, after a log was emptied. Or a start would report it as lost, or let it go on at its former log start.
 int log_dir_checkpoint_emptied(struct log_dir *d, struct errmsg *msg);
-// syncfs: for many dirty logs at once. Slow. One caller at a time, because the kernel reports an error once.
+// syncfs: for many dirty logs at once. Slow.
 // ERR_UNSUPPORTED: it proves nothing on this file system, so sync each log.
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg);
 // The same where that returns ERR_UNSUPPORTED. It hides errors, so it only spares later flushes the writing.

@@ -94,14 +94,15 @@ struct log_dir {
     _Atomic int64_t room_lump;             // how much of it a loop takes ahead
     struct slot_counter room_taken[THREAD_SLOTS]; // what each thread slot has taken from `room` and not used
     uint64_t device;                              // file system that it is on
-    atomic_bool fs_lost;                          // that one could not be synced
-    atomic_bool is_offline;                       // for the life of the process
-    atomic_bool reason_set;                       // `reason` is being or was written
-    atomic_bool abandoned;                        // it went offline without the doubt file
-    struct errmsg reason;                         // why
-    atomic_uint full;                             // reviews that it still needs to have room again
-    atomic_uint retired, retired_synced;          // directories that were renamed; how many of them durably
-    atomic_bool touched_hw, touched;              // checkpointed values have changed
+    struct mutex sync_all;  // around a sync of that one, because the kernel reports an error once
+    atomic_bool fs_lost;    // such a sync has failed
+    atomic_bool is_offline; // for the life of the process
+    atomic_bool reason_set; // `reason` is being or was written
+    atomic_bool abandoned;  // it went offline without the doubt file
+    struct errmsg reason;   // why
+    atomic_uint full;       // reviews that it still needs to have room again
+    atomic_uint retired, retired_synced; // directories that were renamed; how many of them durably
+    atomic_bool touched_hw, touched;     // checkpointed values have changed
 };
 
 struct file_cache *log_dir__files(const struct log_dir *d);

@@ -34,7 +34,7 @@ struct flusher {
     struct log_dir *dir;
     struct node_pool *pool; // for all of its jobs
     struct mutex lock;      // guards the queues and the lanes; taken last
-    struct mutex together; // held from the first mark of a sync of the file system to its last result
+    struct mutex together;  // held from the first mark of a sync of the file system to its last result
     struct list wanted;     // partitions, one reference each
     struct list started;    // the same, after their writes were started
     unsigned queued;        // in both
@@ -68,6 +68,13 @@ static bool begin_rolled(struct partition *p, struct plog_flush *f)
     return plog_flush_begin_closed(p->log, unwritten > WRITE_BEHIND_PIECE_BYTES ? unwritten : 0, f);
 }
 
+static void note_flushed_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    if (p->log != NULL && plog_recovery_point(p->log) >= plog_end_offset(p->log))
+        p->behind.unwritten = 0;
+}
+
 // Holds the I/O lock from the first of the three steps to the last.
 static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl)
 {
@@ -86,8 +93,7 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
         mutex_lock(&p->lock);
         err = plog_flush_end(&f, NULL);
     }
-    if (p->log != NULL && plog_recovery_point(p->log) >= plog_end_offset(p->log))
-        p->behind.unwritten = 0;
+    note_flushed_locked(p);
     bool more_wait = partition_flush_done_locked(p, flush_error(err), wl);
     bool is_due = p->log != NULL && plog_flush_due(p->log);
     mutex_unlock(&p->lock);
@@ -297,6 +303,7 @@ bool flusher_flush_together(struct flusher *f, struct partition *const *partitio
         mutex_lock(&p->lock);
         if (p->log != NULL && plog_dir(p->log) == f->dir)
             plog_flush_to_mark(p->log, synced);
+        note_flushed_locked(p);
         mutex_unlock(&p->lock);
     }
     mutex_unlock(&f->together);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes the sync points of a log directory together, once in each interval.
 //
-// A pass writes the side files of every written log, syncs the file system once, and ends with the checkpoint,
-// which tells recovery of the new points. Where that sync would hide errors, it still writes all records, and
-// the logs are then flushed one by one. The task rests as long as it works on single logs.
+// A pass writes the side files of every written log, syncs the file system once, and ends with the
+// checkpoint, which tells recovery of the new points. Where that sync would hide errors, it still writes all
+// records, and the logs are then flushed one by one. The task rests as long as it works on single logs.
 #include "core/server/upkeep/sync_points.h"
 
 #include "core/base/mem.h"
@@ -13,7 +13,8 @@
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_sync_point.h"
 
-#define STEP_US 2000 // of work between two rests
+#define STEP_US 2000        // of work between two rests
+#define TOGETHER_LOGS_MIN 8 // fewer are not worth syncing what other programs have written
 
 enum pass_state { PASS_WAITING, PASS_PREPARING, PASS_FLUSHING };
 
@@ -73,11 +74,13 @@ static void end_pass(struct sync_points *s)
 
 static void sync_together(struct sync_points *s)
 {
-    if (flusher_flush_together(s->dir->flusher, s->written, s->count)) {
+    bool are_many = s->count >= TOGETHER_LOGS_MIN;
+    if (are_many && flusher_flush_together(s->dir->flusher, s->written, s->count)) {
         end_pass(s);
         return;
     }
-    log_dir_write_all(s->dir->dir);
+    if (are_many)
+        log_dir_write_all(s->dir->dir);
     s->next = 0;
     s->state = PASS_FLUSHING;
 }
@@ -105,14 +108,16 @@ static struct task_next step(struct task *t)
         s->due = began + s->interval_us;
         replica_manager_each(s->manager, look_at, s);
         s->state = s->count > 0 ? PASS_PREPARING : PASS_WAITING;
-    } else if (began >= s->due) { // the pass is late, but the records need not be
-        s->due = began + s->interval_us;
+    } else if (began >= s->due &&
+               s->count >= TOGETHER_LOGS_MIN) { // the pass is late, but the records need not be
         log_dir_write_all(s->dir->dir);
+        began = now = node_clock(node);
+        s->due = began + s->interval_us;
     }
     for (; s->state != PASS_WAITING && now < began + STEP_US; now = node_clock(node))
         advance(s);
-    mono_us left = s->due > now ? s->due - now : 0;
-    return task_later((s->state == PASS_WAITING || left < now - began ? left : now - began) / 1000 + 1);
+    mono_us left = s->due > now ? s->due - now : 0, worked = now - began;
+    return task_later((s->state == PASS_WAITING || left < worked ? left : worked) / 1000 + 1);
 }
 
 static void release(struct task *t)
