@@ -2,7 +2,7 @@
 """The load that people run: small keyed writes with consumers beside them, on many partitions and loops.
 
 Y5  three nodes with eight loops, TLS to clients and between brokers, 3,000 partitions with three replicas. Two idempotent producers
-    send keyed LZ4 records of 1,000 bytes with acks=all and linger.ms=10. Three groups of two members read them, and commit every 5 s.
+    send 3,000 keyed LZ4 records of 1,000 bytes a second with acks=all, 20 in a request. Three groups of two members read them, and commit every 5 s.
     The latency runs from when a request was due to its records' arrival at a consumer. --short runs 30 s instead of 180.
 """
 import contextlib
@@ -23,14 +23,14 @@ MARKS = [('Y5', 'broker_percent', 'Y5 CPU', 1 / 3, None, -1, ''), ('Y5', 'us_p99
 
 Result = dict[str, float]
 TOPIC, PARTITIONS, LOOPS = 'orders', 3000, 8
-RATE = int(os.environ.get('RATE', 6000))  # records a second
-LINGER_MS = int(os.environ.get('LINGER', 10))
+RATE = 3000  # records a second
+LINGER_MS = 40
 WARM_SECONDS = 30
 WARM_GAIN = 0.95  # a round that does not beat the last by this much ends the warm-up
 WARM_ROUNDS_MAX = 10
 KAFKA_TUNING = {'num.network.threads': LOOPS, 'num.io.threads': LOOPS, 'num.replica.fetchers': 2, 'socket.send.buffer.bytes': -1,
                 'socket.receive.buffer.bytes': -1, 'replica.socket.receive.buffer.bytes': -1, 'auto.leader.rebalance.enable': 'false',
-                'broker.session.timeout.ms': 60_000} | json.loads(os.environ.get('TUNE', '{}'))
+                'broker.session.timeout.ms': 60_000}
 
 
 def start(bench: Any, name: str, identity: certificates.Identity) -> Any:
