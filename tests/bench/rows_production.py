@@ -30,7 +30,7 @@ WARM_GAIN = 0.95  # a round that does not beat the last by this much ends the wa
 WARM_ROUNDS_MAX = 10
 KAFKA_TUNING = {'num.network.threads': LOOPS, 'num.io.threads': LOOPS, 'num.replica.fetchers': 2, 'socket.send.buffer.bytes': -1,
                 'socket.receive.buffer.bytes': -1, 'replica.socket.receive.buffer.bytes': -1, 'auto.leader.rebalance.enable': 'false',
-                'broker.session.timeout.ms': 60_000}
+                'broker.session.timeout.ms': 60_000, 'offsets.commit.timeout.ms': 60_000}  # a cold JVM needs the last two
 
 
 def start(bench: Any, name: str, identity: certificates.Identity) -> Any:
