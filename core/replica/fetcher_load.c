@@ -4,9 +4,9 @@
 #include "core/replica/fetcher_load.h"
 
 #define STEP 8          // factor of a change
-#define BUSY_PERCENT 40 // of a loop's time; beyond it, waiting in line shows in the latency
-#define OWN_PERCENT 15  // of it must be the fetcher's, or more fetchers would not help
-#define QUIET_PERCENT 7 // for each fetcher that would remain
+#define BUSY_PERCENT 20 // of a loop's time; beyond it, waiting in line shows in the latency
+#define OWN_PERCENT 10  // of it must be the fetcher's, or more fetchers would not help
+#define QUIET_PERCENT 5 // for each fetcher that would remain
 #define QUIET_US 10000000ULL
 
 void fetcher_load_review(struct fetcher_load *load, const struct fetcher_report *report, unsigned loops,

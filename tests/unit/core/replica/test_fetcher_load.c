@@ -37,7 +37,7 @@ static int begin(void **state)
 
 static void a_busy_fetcher_gets_company_up_to_one_for_each_loop(void **state)
 {
-    assert_int_equal(work(60, 20, 20), 1);
+    assert_int_equal(work(60, 15, 15), 1);
     assert_int_equal(work(1, 90, 80), 8);
     assert_int_equal(work(1, 90, 80), LOOPS);
     assert_int_equal(work(60, 90, 80), LOOPS);
