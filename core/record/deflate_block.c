@@ -63,6 +63,16 @@ static void make_table(const uint8_t lengths[LENGTH_SYMBOLS], uint8_t *symbols)
     }
 }
 
+// How many lengths a symbol above CODE_BITS_MAX stands for.
+static unsigned take_run(struct bits *b, uint8_t symbol)
+{
+    if (symbol == 16)
+        return 3 + take(b, 2);
+    if (symbol == 17)
+        return 3 + take(b, 3);
+    return 11 + take(b, 7);
+}
+
 static bool has_complete_codes(struct bits *b)
 {
     static const uint8_t order[LENGTH_SYMBOLS] = {16, 17, 18, 0, 8,  7, 9,  6, 10, 5,
@@ -85,7 +95,7 @@ static bool has_complete_codes(struct bits *b)
             continue;
         }
         bool repeats = symbol == 16; // the last length; 17 and 18 stand for zeros
-        unsigned run = repeats ? 3 + take(b, 2) : symbol == 17 ? 3 + take(b, 3) : 11 + take(b, 7);
+        unsigned run = take_run(b, symbol);
         if ((repeats && at == 0) || at + run > literals + distances)
             return false;
         memset(lengths + at, repeats ? lengths[at - 1] : 0, run);

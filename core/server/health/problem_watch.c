@@ -22,7 +22,9 @@ static uint64_t pause_ms(const struct problem_watch *w)
         image ? (uint64_t)image_set_count(image, IMAGE_SET_REPLICA, w->broker->settings.id) : 0;
     image_unref(image);
     uint64_t ms = replicas * PAUSE_MS_PER_REPLICA;
-    return ms < PROBLEM_WATCH_MS ? PROBLEM_WATCH_MS : ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
+    if (ms < PROBLEM_WATCH_MS)
+        return PROBLEM_WATCH_MS;
+    return ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
 }
 
 static void pause_watch(struct problem_watch *w)
