@@ -64,10 +64,7 @@ make_architecture arm64 --build-arg BASE=kraft-build:arm64-base
 
 tar -C "$tree/deploy/helm" --dereference --owner=0 --group=0 --sort=name -czf "$files/$name.tgz" kraft
 cd "$files"
-# Debian's mirrors drop a version once it is replaced. Its snapshot archive keeps each.
-awk -F '\t' 'BEGIN { print "in\tarchitecture\tpackage\tversion\tsource package\tsources" }
-    { path = $5; sub(/=/, "/", path); gsub(/:/, "%3A", path); gsub(/[+]/, "%2B", path); print $0 "\thttps://snapshot.debian.org/package/" path "/" }' \
-    libraries-*.tsv >libraries.tsv
+{ printf 'in\tarchitecture\tpackage\tversion\tsource package\n' && cat libraries-*.tsv; } >libraries.tsv
 rm libraries-*.tsv
 sha256sum -- * >"$work/SHA256SUMS"
 mv "$work/SHA256SUMS" .

@@ -8,7 +8,6 @@ import shutil
 import subprocess
 import tarfile
 from pathlib import Path
-from urllib.parse import unquote
 
 import pytest
 
@@ -77,8 +76,7 @@ def test_every_file_has_its_checksum(release):
 @pytest.mark.parametrize('arch', MACHINES)
 def test_the_libraries_are_listed(release, arch):
     rows = [line.split('\t') for line in (release / 'libraries.tsv').read_text().splitlines()]
-    assert all(len(row) == 6 and all(row) for row in rows)
-    assert all(unquote(row[5]) == f'https://snapshot.debian.org/package/{row[4].replace("=", "/")}/' for row in rows[1:])
+    assert all(len(row) == 5 and all(row) for row in rows)
     listed = {kind: {row[2] for row in rows if row[:2] == [kind, arch]} for kind in ('tarball', 'image', 'package')}
     assert {'libc6', 'libraft0', 'libsnappy-dev', 'libcjose0'} <= listed['tarball'] & listed['image']
     assert {'bash', 'busybox', 'jq', 'libjq1'} <= listed['image']
