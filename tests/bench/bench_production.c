@@ -95,8 +95,8 @@ static void connect_all(struct production *load, struct arena *arena)
         struct member *m = &members[i];
         m->load = load;
         m->positions = mem_calloc((size_t)load->partitions, sizeof *m->positions);
-        (void)snprintf(m->group, sizeof m->group, "%s-%u", load->topic, i / MEMBERS);
-        (void)snprintf(m->id, sizeof m->id, "member-%d-%u", (int)getpid(), i);
+        (void)snprintf(m->group, sizeof m->group, "readers-%d-%u", (int)getpid(), i / MEMBERS);
+        (void)snprintf(m->id, sizeof m->id, "member-%u", i);
     }
     for (struct member *group = members; group < members + (size_t)GROUPS * MEMBERS; group += MEMBERS)
         production_join(group);
@@ -189,10 +189,10 @@ int main(int argc, char **argv)
     static struct kclient_security security;
     static struct arena arena;
     struct errmsg err;
-    if (argc < 6)
-        errx(1, "usage: bench_production PORT TOPIC RATE LINGER-MS SECONDS [CLIENT-PROPERTY=VALUE]...");
+    if (argc < 7)
+        errx(1, "usage: bench_production PORT TOPIC RATE KEY-RECORDS LINGER-MS SECONDS [PROPERTY=VALUE]...");
     config_values_init(&properties);
-    for (int i = 6; i < argc; i++)
+    for (int i = 7; i < argc; i++)
         if (config_values_add_override(&properties, argv[i], &err))
             errx(1, "%s", err.text);
     if (kclient_security_of_client(&security, &properties, NULL, &err))
@@ -202,11 +202,12 @@ int main(int argc, char **argv)
     load.brokers[0] = (struct kclient_broker){.host = "127.0.0.1", .port = (uint16_t)positive(argv[1])};
     load.topic = argv[2];
     load.rate = positive(argv[3]);
-    load.linger_ms = positive(argv[4]);
+    load.key_records = positive(argv[4]);
+    load.linger_ms = positive(argv[5]);
     arena_init(&arena);
     describe(&load, &arena);
     connect_all(&load, &arena);
-    run(&load, positive(argv[5]));
+    run(&load, positive(argv[6]));
     finish(&load);
     return 0;
 }

@@ -15,7 +15,7 @@
 
 #define PRODUCERS 2
 #define GROUPS 3
-#define MEMBERS 2 // of each group
+#define MEMBERS 12 // of each group
 #define BROKERS 3
 #define NS_PER_MS 1000000LL
 #define NS_PER_S 1000000000LL
@@ -28,6 +28,7 @@ struct production {
     int32_t partitions;
     int *leaders;             // of each partition: an index of `brokers`
     int rate, linger_ms;      // records a second, of all producers; between two requests on one connection
+    int key_records;          // how many records are made at once, with one key
     int64_t start_ns, end_ns; // of the records' schedule
     _Atomic int64_t acknowledged, requests;
     atomic_bool stopping; // tells the consumers to end

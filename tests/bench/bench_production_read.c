@@ -87,10 +87,10 @@ void production_join(struct member group[MEMBERS])
     for (int tries = 0, settled = 0; settled < 2 * MEMBERS; tries++) { // the second round confirms the first
         struct member *m = &group[tries % MEMBERS];
         int error = heartbeat(m, true, &arena);
-        if (tries == TRIES_MAX || (error && !kafka_error_is_retriable(error)))
+        if (tries == TRIES_MAX * MEMBERS || (error && !kafka_error_is_retriable(error)))
             errx(1, "%s does not settle: %s", m->group, kafka_error_name(error));
         settled = !error && m->owned_count == partitions / MEMBERS ? settled + 1 : 0;
-        usleep(settled ? 0 : RETRY_US);
+        usleep(settled ? 0 : RETRY_US / MEMBERS);
     }
     arena_fini(&arena);
 }
@@ -127,7 +127,7 @@ void production_leave(struct member *m)
     struct arena arena;
     arena_init(&arena);
     m->epoch = LEAVE_EPOCH;
-    (void)heartbeat(m, false, &arena); // its session may have ended while a slow cluster caught up
+    production_check(heartbeat(m, false, &arena), "ConsumerGroupHeartbeat");
     arena_fini(&arena);
 }
 

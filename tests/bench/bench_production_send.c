@@ -25,17 +25,19 @@ struct state {
     struct arena arena;
 };
 
-// When the request of a record is due. The senders' requests are spread evenly over the linger time.
+// When the request of a record is due. The senders' requests are spread evenly in time.
 static int64_t due_ns(const struct sender *s, int64_t record)
 {
     int64_t linger_ns = s->load->linger_ms * NS_PER_MS, senders = (int64_t)PRODUCERS * BROKERS;
-    int64_t made_ns = record * senders * NS_PER_S / s->load->rate;
-    return s->load->start_ns + made_ns / linger_ns * linger_ns + s->number * linger_ns / senders;
+    int64_t key_ns = s->load->key_records * senders * NS_PER_S / s->load->rate;
+    int64_t made_ns = record / s->load->key_records * key_ns,
+            gap_ns = key_ns > linger_ns ? key_ns : linger_ns;
+    return s->load->start_ns + made_ns / linger_ns * linger_ns + s->number * gap_ns / senders;
 }
 
 static uint64_t key_of(const struct sender *s, int64_t record)
 {
-    return hash_u64((uint64_t)record * PRODUCERS * BROKERS + s->number);
+    return hash_u64((uint64_t)(record / s->load->key_records) * PRODUCERS * BROKERS + s->number);
 }
 
 static int32_t partition_of(const struct state *t, int64_t record)
@@ -60,7 +62,7 @@ static partition_data build_batch(struct state *t, int64_t first, int64_t end, b
             continue;
         uint64_t key = key_of(t->s, record), value[VALUE_WORDS] = {(uint64_t)due_ns(t->s, record)};
         for (unsigned i = 1; i < VALUE_WORDS / 2; i++)
-            value[i] = hash_u64(key + i);
+            value[i] = hash_u64(key + (uint64_t)record * VALUE_WORDS + i);
         builder_append(&t->builder, wall.tv_sec * 1000 + wall.tv_nsec / NS_PER_MS, slice_of(&key, sizeof key),
                        slice_of(value, sizeof value), NULL, 0);
         t->sequences[index]++;

@@ -141,10 +141,10 @@ class Baseline(Kraft):
 class Kafka(Peer):
     name = 'kafka'
     heap = '1g'
+    jvm_options = ('-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-XX:InitiatingHeapOccupancyPercent=35')
 
     def java(self, heap):
-        return ['java', f'-Xms{heap}', f'-Xmx{heap}', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20',
-                '-XX:InitiatingHeapOccupancyPercent=35', '-cp', f'{self.opts.kafka}/*:{TOP}/tests/bench/kafka']
+        return ['java', f'-Xms{heap}', f'-Xmx{heap}', *self.jvm_options, '-cp', f'{self.opts.kafka}/*:{TOP}/tests/bench/kafka']
 
     def format(self, *options):
         subprocess.check_call([*self.java('256m'), '-XX:TieredStopAtLevel=1', 'kafka.tools.StorageTool', 'format', *options],
