@@ -131,5 +131,7 @@ executable('kraft-peers', files('kraft-peers/main.c'))
 
 pools_manual = executable('pools-manual', files('generate/pools_manual.c'),
   include_directories: root_inc, dependencies: [config_dep])
+restrictions_manual = executable('restrictions-manual', files('generate/restrictions_manual.c'),
+  include_directories: root_inc, dependencies: [replica_dep])
 config_manual = executable('config-manual', files('generate/config_manual.c'),
   include_directories: root_inc, dependencies: [config_dep, base_dep])

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/record/marker.h"
 
 #define BUILDER_BYTES_FIRST 512 // room that a new batch starts with: header and a small record or two
 
@@ -222,4 +223,19 @@ int builder_marker(struct builder *b, const struct builder_options *opts, bool c
     builder_append_control(b, timestamp, commit ? CONTROL_COMMIT : CONTROL_ABORT,
                            slice_of(value, sizeof value));
     return builder_finish(b, out, NULL);
+}
+
+void marker_build(const struct txn_marker *marker, time_ms timestamp, uint8_t batch[MARKER_BYTES])
+{
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    options.producer_id = marker->producer_id;
+    options.producer_epoch = marker->producer_epoch;
+    struct builder builder;
+    struct slice built;
+    builder_init(&builder, &options);
+    int err =
+        builder_marker(&builder, &options, marker->commit, marker->coordinator_epoch, timestamp, &built);
+    MUST(err == 0 && built.len == MARKER_BYTES);
+    memcpy(batch, built.data, built.len);
+    builder_fini(&builder);
 }

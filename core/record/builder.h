@@ -94,4 +94,9 @@ void builder_append_control(struct builder *b, time_ms timestamp, enum control_t
 int builder_marker(struct builder *b, const struct builder_options *opts, bool commit,
                    int32_t coordinator_epoch, time_ms timestamp, struct slice *out);
 
+#define MARKER_BYTES 78
+// The same into `batch`, with offset 0.
+struct txn_marker;
+void marker_build(const struct txn_marker *marker, time_ms timestamp, uint8_t batch[MARKER_BYTES]);
+
 #endif

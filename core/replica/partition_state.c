@@ -442,14 +442,7 @@ static void forget_followers(struct partition_state *s, time_ms now)
 void partition_state_cut(struct partition_state *s, log_offset log_end, time_ms now)
 {
     partition_state_truncated(s, log_end);
-    s->unchecked_start = 0;
     forget_followers(s, now);
-}
-
-void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now)
-{
-    partition_state_cut(s, log_end, now);
-    s->high_watermark = log_end;
 }
 
 void partition_state_replaced(struct partition_state *s, log_offset log_start, log_offset log_end,

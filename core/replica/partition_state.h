@@ -152,13 +152,11 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
 // behind what was committed, and repairs go by ours, so it falls only with `may_fall`, as in Kafka.
 bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark,
                              bool may_fall);
-void partition_state_truncated(struct partition_state *s, log_offset log_end); // the log was cut
+void partition_state_truncated(struct partition_state *s, log_offset log_end); // a load found it shorter
 // The log's files are not those that the state was made for. No follower's position counts any longer.
 void partition_state_replaced(struct partition_state *s, log_offset log_start, log_offset log_end,
                               time_ms now);
-// The log was emptied and continues at `log_end`, below which all is committed. The log start does not rise.
-void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now);
-// The same for a log that keeps its records below `log_end`, which are no more committed than they were.
+// The log was cut or restarted, and ends at `log_end`. No follower's position counts any longer.
 void partition_state_cut(struct partition_state *s, log_offset log_end, time_ms now);
 // The records below `offset`, which is in the log, are known to be committed.
 void partition_state_committed(struct partition_state *s, log_offset offset);

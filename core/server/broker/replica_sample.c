@@ -91,7 +91,7 @@ static int locate(struct partition *p, log_offset offset, bool wait, log_offset 
     if (!partition_lock_soon(p))
         return ERR_BUSY;
     int err = ERR_NOTLEADER;
-    if (partition_check_locked(p, -1, true) == KE_NONE) {
+    if (partition_may_locked(p, WORK_LEAD)) {
         struct errmsg ignored;
         log_offset start = partition_local_start_locked(p); // a remote record is at least as old
         struct plog_read_args args = {.offset = offset > start ? offset : start,

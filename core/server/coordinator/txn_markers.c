@@ -5,11 +5,11 @@
 #include "core/group/group.h"
 #include "core/metadata/image.h"
 #include "core/metadata/topic_name.h"
+#include "core/record/builder.h"
 #include "core/server/coordinator/txn_service.h"
 #include "core/server/request/error_map.h"
 
 #define COMMIT_TIMEOUT_MS 20000 // less than the coordinator waits for the response
-#define MARKER_BYTES 78
 
 struct marker_part {
     struct marker_write *write;
@@ -67,25 +67,17 @@ static void committed(struct commit *c)
 
 static void append(struct marker_write *w)
 {
-    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
-    options.producer_id = w->marker.producer_id;
-    options.producer_epoch = w->marker.producer_epoch;
-    struct builder builder;
-    struct slice batch;
-    builder_init(&builder, &options);
-    int err = builder_marker(&builder, &options, w->marker.commit, w->marker.coordinator_epoch,
-                             data_plane_wall(w->loop->data), &batch);
-    MUST(err == 0 && batch.len == MARKER_BYTES);
+    uint8_t batch[MARKER_BYTES];
+    marker_build(&w->marker, data_plane_wall(w->loop->data), batch);
     commit_init(&w->commit, w->loop->data, -1, COMMIT_TIMEOUT_MS, committed);
     for (struct marker_part *part = w->parts; part < w->parts + w->partitions.count; part++) {
         if (!part->partition)
             continue;
-        memcpy(part->batch, batch.data, batch.len);
+        memcpy(part->batch, batch, sizeof batch);
         part->commit.entry =
-            (struct append_entry){.batch = part->batch, .size = batch.len, .marker = &w->marker};
+            (struct append_entry){.batch = part->batch, .size = sizeof batch, .marker = &w->marker};
         commit_add(&w->commit, &part->commit, part->partition);
     }
-    builder_fini(&builder);
     list_add_tail(&w->loop->txn->writes, &w->link);
     commit_submit(&w->commit);
     if (w->loop->txn->stopped)

@@ -94,28 +94,6 @@ void partition_unref(struct partition *p)
     mem_free(p);
 }
 
-int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, bool leader_only)
-{
-    MUST_HOLD(&p->lock);
-    if (p->deleted) {
-        return p->moved ? KE_NOT_LEADER_OR_FOLLOWER : KE_UNKNOWN_TOPIC_OR_PARTITION;
-    }
-    if (p->log == NULL || log_dir_is_offline(plog_dir(p->log))) {
-        return KE_KAFKA_STORAGE_ERROR;
-    }
-    if (current_epoch >= 0 && current_epoch < p->state.epoch) {
-        return KE_FENCED_LEADER_EPOCH;
-    }
-    if (current_epoch >= 0 && current_epoch > p->state.epoch) {
-        return KE_UNKNOWN_LEADER_EPOCH;
-    }
-    if (p->resigned || p->realigning || partition_awaits_decision(p) ||
-        (leader_only && p->state.role != REPLICA_LEADER)) {
-        return KE_NOT_LEADER_OR_FOLLOWER;
-    }
-    return KE_NONE;
-}
-
 // ---- waking ---------------------------------------------------------------------------------------------
 
 void partition_wake_watches_locked(struct partition *p, size_t bytes, bool all, struct wake_list *wl)
@@ -173,7 +151,7 @@ bool partition_await_ack(struct partition *p, struct partition_ack *ack)
 {
     bool waits = false;
     mutex_lock(&p->lock);
-    ack->error = partition_check_locked(p, -1, true);
+    ack->error = partition_check_locked(p, -1, WORK_LEAD);
     if (ack->error == KE_NONE && p->state.epoch != ack->epoch) {
         ack->error = KE_NOT_LEADER_OR_FOLLOWER;
     }
@@ -200,7 +178,7 @@ bool partition_await_ack(struct partition *p, struct partition_ack *ack)
 bool partition_hold_ack(struct partition *p, struct partition_ack *ack)
 {
     mutex_lock(&p->lock);
-    ack->error = partition_check_locked(p, -1, true);
+    ack->error = partition_check_locked(p, -1, WORK_LEAD);
     if (ack->error == KE_NONE && p->state.epoch != ack->epoch) {
         ack->error = KE_NOT_LEADER_OR_FOLLOWER;
     }
@@ -339,8 +317,7 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
     }
     p->load_error = (int16_t)error_map(err);
     atomic_store(&p->hot.unloaded, err != 0);
-    return err == 0 && (p->resigned || partition_awaits_decision(p)) ? KE_NOT_LEADER_OR_FOLLOWER
-                                                                     : p->load_error;
+    return p->load_error;
 }
 
 int16_t partition_load_locked(struct partition *p)
@@ -351,24 +328,28 @@ int16_t partition_load_locked(struct partition *p)
     }
     struct errmsg why = {.text = ""};
     int16_t error = finish_load(p, plog_load(p->log, &why), &why);
-    return error == KE_NONE && p->realigning ? KE_NOT_LEADER_OR_FOLLOWER : error;
+    if (error != KE_NONE)
+ return error;
+ return partition_check_locked(p, -1, WORK_USE);
 }
 
 int16_t partition_load(struct partition *p)
 {
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, -1, false);
-    if (error == KE_NONE || (error == KE_NOT_LEADER_OR_FOLLOWER && !p->deleted && !p->resigned)) {
-        struct errmsg why = {.text = ""};
+    int16_t error = partition_check_locked(p, -1, WORK_LOAD);
+    if (error == KE_NONE) {
+struct errmsg why = {.text = ""};
         error = finish_load(p, plog_load_unlocking(p->log, &p->lock, &why), &why);
     }
+    if (error == KE_NONE && !p->realigning) // a resync from the tier needs the loaded log
+        error = partition_check_locked(p, -1, WORK_USE);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     return error;
 }
 
-bool partition_is_outdated_locked(struct partition *p)
+bool partition_is_outdated_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
     return partition_needs_load(p) && plog_is_loaded(p->log) &&
@@ -384,7 +365,7 @@ int16_t partition_know_end_locked(struct partition *p)
 bool partition_await_flush(struct partition *p, struct partition_ack *ack)
 {
     mutex_lock(&p->lock);
-    ack->error = partition_check_locked(p, -1, false);
+    ack->error = partition_check_locked(p, -1, WORK_USE);
     bool waits = ack->error == KE_NONE && plog_durable_offset(p->log) <= ack->last_offset;
     if (waits) {
         ack->error = PARTITION_ACK_PENDING;
@@ -566,14 +547,14 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
                                  struct wake_list *wl)
 {
     mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, -1, true);
+    int16_t error = partition_check_locked(p, -1, WORK_LEAD);
     // A lost range blocks the followers, so the high watermark may never reach its end.
     bool gives_up = error == KE_NONE && partition_ends_lost_range_locked(p, offset);
     if (error == KE_NONE && !p->rules->log->cleanup_delete && !gives_up) {
         error = KE_POLICY_VIOLATION; // a compacted topic keeps the last value of every key
     }
-    if (error == KE_NONE && p->mirror != NULL && !gives_up) {
-        error = partition_mirror_check_trim_locked(p);
+    if (error == KE_NONE && !gives_up) {
+        error = partition_check_locked(p, -1, WORK_TRIM);
     }
     if (error == KE_NONE) {
         log_offset to = offset == -1 ? p->state.high_watermark : offset;

@@ -41,6 +41,10 @@ static inline const struct partition_hot *partition_hot(const struct partition *
     return (const struct partition_hot *)p;
 }
 
+// Called with the partition's lock after that was released for slow work. Returns 0 if the work is still
+// wanted, or the ERR_ code that ends it.
+typedef int partition_recheck(void *data, struct errmsg *why);
+
 struct partition *partition_ref(struct partition *p);
 void partition_unref(struct partition *p); // NULL allowed
 
@@ -106,7 +110,7 @@ bool partition_hold_ack(struct partition *p, struct partition_ack *ack);
 // kafka_error.
 int16_t partition_load(struct partition *p);
 // Whether partition_load has work to do. Data loops ask first: a load holds the lock while it reads.
-static inline bool partition_needs_load(struct partition *p)
+static inline bool partition_needs_load(const struct partition *p)
 {
     return atomic_load_explicit(&partition_hot(p)->unloaded, memory_order_relaxed);
 }

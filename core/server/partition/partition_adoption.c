@@ -7,7 +7,6 @@
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/record/batch.h"
-#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_unreported.h"
 #include "storage/repair/log_verify.h"
@@ -160,12 +159,9 @@ const struct producer_entry *partition_void_transaction_locked(struct partition 
 {
     MUST_HOLD(&p->lock);
     const struct partition_adoption *a = &p->adoption;
-    if (a->abort_below <= 0 || partition_check_locked(p, -1, true) != KE_NONE || !plog_is_loaded(p->log) ||
-        partition_is_outdated_locked(p) || partition_epoch_is_low(p))
+    if (a->abort_below <= 0 || !partition_may_locked(p, WORK_PRODUCE) || !plog_is_loaded(p->log) || partition_is_outdated_locked(p))
         return NULL;
-    if (p->mirror != NULL && partition_mirror_admit_locked(p, false) != MIRROR_ADMIT)
-        return NULL;
-    const struct producer_states *states = plog_producers(p->log);
+const struct producer_states *states = plog_producers(p->log);
     const struct producer_entry *oldest = states != NULL ? producer_states_oldest_open(states) : NULL;
     if (oldest == NULL || oldest->txn_first_offset >= a->copy_end)
         return NULL;
@@ -173,23 +169,10 @@ const struct producer_entry *partition_void_transaction_locked(struct partition 
     return later < 0 || oldest->txn_first_offset < later ? oldest : NULL;
 }
 
-bool partition_is_apart_locked(const struct partition *p)
+bool partition_has_diverged_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
     return p->adoption.apart_id != 0 && p->state.role != REPLICA_LEADER;
-}
-
-bool partition_is_unsettled_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    return p->adoption.copy != COPY_NONE || p->adoption.apart_id != 0 || partition_is_outdated_locked(p) ||
-           (p->mirror != NULL && partition_mirror_is_unsettled_locked(p));
-}
-
-bool partition_must_empty_locked(const struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    return partition_is_apart_locked(p) && p->adoption.emptied_id != p->adoption.apart_id;
 }
 
 void partition_emptied_locked(struct partition *p, log_offset start, log_offset end)

@@ -36,14 +36,9 @@ const struct producer_entry *partition_void_transaction_locked(struct partition 
 // Takes the locks and aborts them all. If that fails, the next append tries again. Blocks.
 void partition_abort_void_transactions(struct partition *p, time_ms now);
 
-// Whether its records may be others than its leader's, so that clients must not read them.
-bool partition_is_apart_locked(const struct partition *p);
-// Whether its log is a copy, or gives way to one, and no hold covers it yet, or a mirror is to cut it.
-// Nothing may be cleaned from it. Ask after any call that may load the log.
-bool partition_is_unsettled_locked(struct partition *p);
-// Whether it is apart and has yet to set its log aside.
-bool partition_must_empty_locked(const struct partition *p);
-// It has done so. The log had the committed records [start, end).
+// Whether the metadata says that this follower's log has diverged from its restored leader's.
+bool partition_has_diverged_locked(const struct partition *p);
+// The diverged log was set aside. It had the committed records [start, end).
 void partition_emptied_locked(struct partition *p, log_offset start, log_offset end);
 
 // For whoever carries the reports (broker_ops.report_adoption). Takes the lock and makes the next step from

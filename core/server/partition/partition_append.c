@@ -14,11 +14,11 @@
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_retry.h"
+#include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
-#include "core/record/builder.h"
+#include "core/record/batch.h"
 #include "storage/log/log_prepare.h"
 
 #define STRETCH_MAX 256 // batches of one write; more would only lengthen the critical section
@@ -182,22 +182,25 @@ static bool ends_nothing(const struct stretch *s, const struct txn_marker *marke
     return e == NULL || e->txn_first_offset < 0;
 }
 
-// The same for a partition that is or was mirrored.
+// The same for a partition that is or was mirrored. A read-only one acknowledges, without a write, a marker
+// whose records it does not have. After a demotion it also acknowledges a retry of a stored batch.
 static bool check_mirror(struct stretch *s, struct append_entry *e)
 {
-    enum mirror_verdict verdict = partition_mirror_admit_locked(s->p, e->marker != NULL);
-    if (e->marker != NULL && partition_mirror_admit_locked(s->p, false) == MIRROR_ADMIT_DUPLICATE &&
-        ends_nothing(s, e->marker)) {
-        producer_states_forget_transaction(plog_producers(s->p->log), e->marker->producer_id);
-        verdict = MIRROR_IGNORE;
-    }
-    if (verdict == MIRROR_ADMIT) {
-        return true;
-    }
-    if (verdict == MIRROR_ADMIT_DUPLICATE && !check_producer(s, e) && e->duplicate) {
+    struct partition *p = s->p;
+    restriction_set set = partition_restrictions_locked(p);
+    bool is_copy = restriction_holds(set, RESTRICTION_MIRROR_COPY),
+         is_demoted = restriction_holds(set, RESTRICTION_DEMOTED);
+    if (e->marker != NULL && (is_copy || (is_demoted && ends_nothing(s, e->marker)))) {
+        if (is_demoted)
+            producer_states_forget_transaction(plog_producers(p->log), e->marker->producer_id);
+        fail(p, e, KE_NONE);
         return false;
     }
-    fail(s->p, e, (int16_t)(verdict == MIRROR_IGNORE ? KE_NONE : partition_mirror_refusal(verdict)));
+    const struct restriction *r = restriction_against(set, e->marker != NULL ? WORK_MARK : WORK_PRODUCE);
+    if (r == NULL)
+        return true;
+    if (!is_demoted || check_producer(s, e) || !e->duplicate)
+        fail(p, e, r->error);
     return false;
 }
 
@@ -255,16 +258,15 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
     s.failed = KE_NONE;
     s.err = 0;
     s.pending = 0;
-    int16_t refused = partition_check_locked(p, -1, true);
-    if (refused == KE_NONE) {
-        if (!plog_is_loaded(p->log) || partition_is_outdated_locked(p)) {
-            s.failed = partition_load_locked(p); // sequences of producers are on disk
-        }
-        s.next = p->state.log_end;
-        if (s.failed == KE_NONE && partition_epoch_is_low(p)) {
-            s.failed = KE_NOT_LEADER_OR_FOLLOWER;
-        }
+    int16_t refused = KE_NONE;
+    if (p->log != NULL && (!plog_is_loaded(p->log) || partition_is_outdated_locked(p)) &&
+        partition_may_locked(p, WORK_LEAD)) {
+        refused = partition_load_locked(p); // sequences of producers are on disk
     }
+    if (refused == KE_NONE) {
+        refused = partition_check_locked(p, -1, WORK_WRITE);
+    }
+    s.next = p->state.log_end;
     for (struct append_entry *e; (e = *rest) != NULL; *rest = e->next) {
         e->duplicate = e->flush_due = e->acked = false;
         if (refused != KE_NONE) {
@@ -294,15 +296,7 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
     if (refused == KE_NONE) {
         write_out(&s);
         if (s.written > 0) {
-            log_offset end = plog_end_offset(p->log);
-            partition_appended_locked(p, s.written);
-            p->meter.written += (int64_t)s.written;
-            traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)s.written);
-            traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
-            if (partition_led_to_locked(p, end, now)) {
-                partition_high_watermark_moved_locked(p, s.has_marker ? 0 : s.written, wl);
-            }
-            partition_wake_watches_locked(p, s.written, false, wl);
+            partition_led_locked(p, s.written, s.has_marker ? 0 : s.written, now, wl);
         }
         mark_acked(p, first, *rest, now);
     }
@@ -328,7 +322,7 @@ int partition_try_append(struct partition *p, struct append_entry **first, time_
 static int prepare_locked(struct partition *p, const uint8_t *header, time_ms now)
 {
     MUST_HOLD(&p->lock);
-    if (partition_check_locked(p, -1, true) != KE_NONE || !plog_is_loaded(p->log)) {
+    if (!partition_may_locked(p, WORK_LEAD) || !plog_is_loaded(p->log)) {
         return 0; // the append reports it
     }
     uint8_t stamped[BATCH_HEADER_BYTES];
@@ -348,6 +342,19 @@ int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms
     return err;
 }
 
+// The transaction of a restored log that is being aborted.
+struct void_transaction {
+    struct partition *p;
+    int64_t producer_id;
+};
+
+static int check_still_void(void *data, struct errmsg *why)
+{
+    const struct void_transaction *v = data;
+    const struct producer_entry *oldest = partition_void_transaction_locked(v->p);
+    return oldest != NULL && oldest->producer_id == v->producer_id ? 0 : ERR_AGAIN;
+}
+
 // The marker raises no epoch: a coordinator would repeat its own marker for ever if that were fenced.
 static int abort_locked(struct partition *p, struct producer_entry txn, time_ms now, struct wake_list *wl)
 {
@@ -355,30 +362,14 @@ static int abort_locked(struct partition *p, struct producer_entry txn, time_ms 
     struct txn_marker marker = {.producer_id = txn.producer_id,
                                 .producer_epoch = txn.producer_epoch,
                                 .coordinator_epoch = txn.coordinator_epoch > 0 ? txn.coordinator_epoch : 0};
-    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
-    options.producer_id = marker.producer_id;
-    options.producer_epoch = marker.producer_epoch;
-    struct builder builder;
-    struct slice batch;
-    builder_init(&builder, &options);
-    int err = builder_marker(&builder, &options, false, marker.coordinator_epoch, now, &batch);
-    MUST(err == 0);
-    struct append_entry entry = {
-        .batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len, .marker = &marker, .admitted = true};
-    err = prepare_locked(p, entry.batch, now); // it releases the lock
-    const struct producer_entry *still = err == 0 ? partition_void_transaction_locked(p) : NULL;
-    if (still != NULL && still->producer_id == txn.producer_id) {
-        struct append_entry *rest = &entry;
-        err = append_locked(p, &rest, true, now, wl);
-        err = err == 0 && entry.error != KE_NONE ? ERR_IO : err;
-        if (err == 0) {
-            log_warn(p->env->log, "log", "aborted a transaction that was open in a restored copy",
-                     "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
-                     (long long)txn.producer_id, (long long)txn.txn_first_offset);
-        }
-    }
-    builder_fini(&builder);
-    return err;
+    struct void_transaction v = {p, txn.producer_id};
+    struct errmsg why = {""};
+    int err = partition_append_marker_locked(p, &marker, now, check_still_void, &v, wl, &why);
+    if (err == 0)
+        log_warn(p->env->log, "log", "aborted a transaction that was open in a restored copy",
+                 "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
+                 (long long)txn.producer_id, (long long)txn.txn_first_offset);
+    return err == ERR_AGAIN ? 0 : err;
 }
 
 static int abort_void_locked(struct partition *p, time_ms now, struct wake_list *wl)
@@ -388,7 +379,6 @@ static int abort_void_locked(struct partition *p, time_ms now, struct wake_list 
     for (const struct producer_entry *txn;
          err == 0 && (txn = partition_void_transaction_locked(p)) != NULL;) {
         err = abort_locked(p, *txn, now, wl);
-        partition_want_commit_locked(p);
     }
     return err;
 }

@@ -254,7 +254,7 @@ void partition_request_repair_locked(struct partition *p)
 const char *partition_start_over_reason_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return partition_check_locked(p, p->damage.start_over_epoch, false) == KE_NONE ? p->damage.start_over
+    return partition_check_locked(p, p->damage.start_over_epoch, WORK_USE) == KE_NONE ? p->damage.start_over
                                                                                    : NULL;
 }
 

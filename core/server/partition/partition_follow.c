@@ -5,14 +5,15 @@
 
 #include "core/base/prefetch.h"
 #include "core/server/partition/partition_adoption.h"
+#include "core/server/partition/partition_cut.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
+#include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_purge.h"
-#include "storage/log/log_keep.h"
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_synced.h"
 
@@ -29,13 +30,10 @@ static enum follow_result check(const struct partition *p, const struct follower
 {
     if (p->deleted || p->state.role != REPLICA_FOLLOWER || p->state.epoch != at->epoch)
         return FOLLOW_STALE;
-    if (partition_awaits_decision(p) || (partition_is_apart_locked(p) && !partition_must_empty_locked(p))) {
-        (void)err_set(why, ERR_AGAIN, "the controller has yet to store a restore of the partition");
-        return FOLLOW_FAILED;
-    }
-    if (partition_check_locked(p, -1, false) == KE_NONE)
+    const struct restriction *r = restriction_against(partition_restrictions_locked(p), WORK_FOLLOW);
+    if (r == NULL)
         return FOLLOW_READY;
-    (void)err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE));
+    (void)err_set(why, ERR_AGAIN, "%s", r->sentence);
     return FOLLOW_FAILED;
 }
 
@@ -54,7 +52,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->last_epoch = plog_last_epoch(p->log);
     at->log_end = p->state.log_end;
     at->high_watermark = p->state.high_watermark;
-    at->apart = partition_is_apart_locked(p);
+    at->apart = partition_has_diverged_locked(p);
     at->start_unchecked = at->apart || start_is_unchecked(p);
     if (!at->start_unchecked)
         p->state.unchecked_start = 0;
@@ -130,37 +128,56 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     return err;
 }
 
+// One action of the follower, for the callbacks that continue it after the lock was released.
+struct follow_step {
+    struct partition *p;
+    struct follower_position *at;
+    const struct follower_action *action;
+    time_ms now;
+    struct wake_list *wl;
+};
+
 // A leader that has copied a compacted log does not know the epochs of which no record was left. It takes a
 // follower's records of those for diverging, although later ones have only superseded them.
-static bool is_compacted_away(const struct partition *p, const struct follower_action *a)
+static bool is_compacted_away(const struct partition *p, const struct follower_action *a,
+                              log_offset high_watermark)
 {
     return a->step == FOLLOWER_TRUNCATE && p->rules->log->cleanup_compact && a->epoch >= 0 &&
-           a->epoch >= p->loss.whole_since && a->offset >= p->state.high_watermark;
+           a->epoch >= p->loss.whole_since && a->offset >= high_watermark;
 }
 
-static bool removes_committed(const struct partition_state *s, log_offset from)
-{
-    return from < s->high_watermark && s->log_start < s->high_watermark;
-}
-
-static void report_truncation(const struct partition *p, const struct follower_action *a)
+static void report_truncation(const struct partition *p, const struct follower_action *a,
+                              const struct partition_cut *cut)
 {
     const struct partition_state *s = &p->state;
-    log_offset end = plog_end_offset(p->log);
-    if (p->env == NULL || end == s->log_end)
+    log_offset committed_end = cut->old_high_watermark;
+    if (p->env == NULL || s->log_end == cut->old_end)
         return;
-    bool committed = removes_committed(s, end) && !is_compacted_away(p, a);
+    bool committed = s->log_end < committed_end && cut->old_start < committed_end &&
+                     !is_compacted_away(p, a, committed_end);
     const char *message = "truncated the log to match the leader";
     if (committed)
         message = "truncated committed records that the leader does not have";
-    else if (end > s->log_end)
+    else if (s->log_end > cut->old_end)
         message = "restarted the log at the leader's log start";
     log_write(p->env->log, committed ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica", message,
               "log=%s-%d leader=%d epoch=%d old_end=%lld new_end=%lld high_watermark=%lld",
-              plog_topic(p->log), p->index, s->leader, s->epoch, (long long)s->log_end, (long long)end,
-              (long long)s->high_watermark);
+              plog_topic(p->log), p->index, s->leader, s->epoch, (long long)cut->old_end,
+              (long long)s->log_end, (long long)committed_end);
     if (committed)
-        partition_report_truncation_locked(p);
+        partition_report_truncation_locked(p, committed_end);
+}
+
+// After the cut, so that a report that is still unsent ends when the log has been copied.
+static void report_resync(struct partition *p, const struct follower_action *a,
+                          const struct partition_cut *cut)
+{
+    partition_report_loss_locked(p, cut->old_end);
+    if (p->env != NULL)
+        log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
+                 "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
+                 p->index, (long long)cut->old_start, (long long)cut->old_end, (long long)a->offset,
+                 a->start_over);
 }
 
 // Whether the records from `offset` on must be kept, and as what. The high watermark lags, so only membership
@@ -174,103 +191,56 @@ static bool must_keep(const struct partition *p, const struct follower_action *a
         *reason = s->unchecked_start > 0 ? ASIDE_UNCONFIRMED : ASIDE_REPLACED;
         return a->start_over != NULL;
     }
-    bool committed = removes_committed(s, offset);
-    *reason = committed && !is_compacted_away(p, a) ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
+    bool committed = offset < s->high_watermark && s->log_start < s->high_watermark;
+    *reason = committed && !is_compacted_away(p, a, s->high_watermark) ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
     return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
 }
 
-void partition_report_kept_locked(const struct partition *p, const struct plog_keep *keep)
+static int check_still_following(void *data, struct errmsg *why)
 {
-    MUST_HOLD(&p->lock);
-    if (p->env == NULL)
-        return;
-    struct log_sink *log = p->env->log;
-    p->env->aside_dropped += (int64_t)keep->dropped_bytes;
-    p->env->aside_changed = true;
-    if (keep->kept_bytes > 0)
-        log_write(log, keep->reason >= ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
-                  "kept the removed records in cutoff files",
-                  "log=%s-%d offset=%lld bytes=%llu reason=%s dir=%s", plog_topic(p->log), p->index,
-                  (long long)keep->offset, (unsigned long long)keep->kept_bytes,
-                  aside_reason_name(keep->reason), keep->path);
-    if (keep->dropped_bytes > 0)
-        log_error(log, "replica", "dropped records that were to be kept, because the disk is full",
-                  "log=%s-%d bytes=%llu", plog_topic(p->log), p->index,
-                  (unsigned long long)keep->dropped_bytes);
+    const struct follow_step *f = data;
+    if (check(f->p, f->at, why) != FOLLOW_READY || f->p->state.log_end != f->at->log_end)
+        return err_set(why, ERR_AGAIN, "the replica has changed meanwhile");
+    return 0;
 }
 
-// Releases the partition's lock while it copies and syncs. ERR_AGAIN: the replica has changed meanwhile.
-static int cut_and_keep(struct partition *p, const struct follower_position *at,
-                        const struct follower_action *a, struct plog_keep *keep, struct errmsg *why)
+static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
 {
-    int err = plog_keep_begin(p->log, keep, why);
-    mutex_unlock(&p->lock);
-    if (err == 0)
-        err = plog_keep_run(keep, why);
-    mutex_lock(&p->lock);
-    if (err == 0 && check(p, at, why) != FOLLOW_READY)
-        err = err_set(why, ERR_AGAIN, "the replica changed while its log was being set aside");
-    if (err == 0) {
-        err = plog_keep_cut(p->log, keep, why);
-        // After the cut, so that a report that is still unsent ends when the log has been copied.
-        if (err != ERR_AGAIN && a->start_over != NULL)
-            partition_report_loss_locked(p, p->state.log_end);
-    }
-    if (p->env != NULL && a->start_over != NULL)
-        log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
-                 "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
-                 p->index, (long long)p->state.log_start, (long long)p->state.log_end, (long long)a->offset,
-                 a->start_over);
-    partition_report_kept_locked(p, keep);
-    plog_keep_fini(keep);
-    return err;
-}
-
-static int truncate_log(struct partition *p, const struct follower_position *at,
-                        const struct follower_action *a, time_ms now, struct wake_list *wl,
-                        struct errmsg *why)
-{
-    struct plog_keep keep = {.now = now, .offset = a->offset, .restart = a->step == FOLLOWER_RESTART};
-    if (!keep.restart) {
+    struct partition *p = f->p;
+    const struct follower_action *a = f->action;
+    struct plog_keep *keep = &cut->keep;
+    *cut = (struct partition_cut){.keep = {.now = f->now,
+                                           .offset = a->offset,
+                                           .restart = a->step == FOLLOWER_RESTART,
+                                           .whole = partition_has_diverged_locked(p),
+                                           .reason = ASIDE_COMMITTED},
+                                  .recheck = check_still_following,
+                                  .data = f};
+    if (!keep->restart) {
         leader_epoch found;
         log_offset own_end;
         (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
-        keep.offset = follower_truncation_offset(at, a, own_end);
+        keep->offset = follower_truncation_offset(f->at, a, own_end);
     }
-    keep.whole = partition_is_apart_locked(p);
-    keep.reason = ASIDE_COMMITTED;
-    int err;
-    if (keep.whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, &keep)) ||
-        must_keep(p, a, keep.offset, &keep.reason))
-        err = cut_and_keep(p, at, a, &keep, why);
-    else if (keep.restart)
-        err = plog_truncate_fully(p->log, keep.offset, why);
-    else
-        err = plog_truncate_to(p->log, keep.offset, why);
-    if (err == 0 && keep.whole)
-        partition_emptied_locked(p, p->state.log_start, p->state.high_watermark);
-    if (p->state.role != REPLICA_FOLLOWER || p->state.epoch != at->epoch)
-        return err;
-    if (!keep.restart)
-        plog_drop_empty_epochs(p->log);
-    if (a->start_over == NULL)
-        report_truncation(p, a);
-    log_offset copy_end = keep.restart ? 0 : plog_end_offset(p->log);
-    if (p->move != NULL && copy_end < p->move->truncated_to)
-        p->move->truncated_to = copy_end;
-    partition_state_truncated(&p->state, plog_end_offset(p->log));
-    if (keep.whole)
-        p->state.unchecked_start = 0;
-    if (keep.restart && plog_start_offset(p->log) == keep.offset)
-        (void)partition_state_log_start(&p->state, keep.offset);
-    partition_high_watermark_moved_locked(p, 0, wl);
+    cut->keeps = keep->whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, keep)) ||
+                 must_keep(p, a, keep->offset, &keep->reason);
+    int err = partition_cut_locked(p, cut, f->wl, why);
+    if (cut->was_tried && a->start_over != NULL)
+        report_resync(p, a, cut);
+    else if (cut->was_tried)
+        report_truncation(p, a, cut);
+    if (err == 0 && keep->whole)
+        partition_emptied_locked(p, cut->old_start, cut->old_high_watermark);
     return err;
 }
 
-// A replica that is apart does nothing but start over.
-static bool is_barred(const struct partition *p, const struct follower_action *a)
+// Whether the action was decided for another state of the log. A diverged replica does nothing but a full
+// resync.
+static bool is_outdated(const struct partition *p, const struct follower_position *at,
+                        const struct follower_action *a)
 {
-    return partition_is_apart_locked(p) && (a->step != FOLLOWER_RESTART || a->start_over == NULL);
+    bool resyncs = a->step == FOLLOWER_RESTART && a->start_over != NULL;
+    return p->state.log_end != at->log_end || (partition_has_diverged_locked(p) && !resyncs);
 }
 
 // An idle follower leaves its log unloaded.
@@ -279,18 +249,6 @@ static bool would_block(struct partition *p, const struct follower_action *a, ti
     bool uses_log = a->records.len > 0 || a->log_start > p->state.log_start;
     return a->step != FOLLOWER_APPEND || (uses_log && partition_needs_load(p)) ||
            plog_ready_bytes(p->log, a->records, now) < a->records.len;
-}
-
-static enum follow_result carry_out(struct partition *p, struct follower_position *at,
-                                    const struct follower_action *a, time_ms now, struct wake_list *wl,
-                                    struct errmsg *why)
-{
-    if (p->state.log_end != at->log_end)
-        return read_position(p, at);
-    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(p, at, a, now, wl, why);
-    if (err == 0 && a->step != FOLLOWER_TRUNCATE)
-        err = append(p, a, now, wl, why);
-    return err == 0 ? read_position(p, at) : FOLLOW_FAILED;
 }
 
 enum follow_result partition_follow(struct partition *p, struct follower_position *at,
@@ -304,38 +262,41 @@ enum follow_result partition_follow(struct partition *p, struct follower_positio
     if (p->log != NULL && a->records.len > 0)
         plog_prefetch(p->log);
     enum follow_result result = check(p, at, why);
-    if (result == FOLLOW_READY && is_barred(p, a))
+    if (result == FOLLOW_READY && is_outdated(p, at, a))
         result = read_position(p, at);
+    else if (result == FOLLOW_READY && would_block(p, a, now))
+        result = FOLLOW_WOULD_BLOCK;
     else if (result == FOLLOW_READY)
-        result = would_block(p, a, now) ? FOLLOW_WOULD_BLOCK : carry_out(p, at, a, now, wl, why);
+        result = append(p, a, now, wl, why) == 0 ? read_position(p, at) : FOLLOW_FAILED;
     mutex_unlock(&p->lock);
     return result;
 }
 
-// Appends as much as the active segment takes at a time, and releases the lock for the file work in between.
-static enum follow_result append_in_steps(struct partition *p, struct follower_position *at,
-                                          const struct follower_action *a, time_ms now, struct wake_list *wl,
-                                          struct errmsg *why)
+static int append_step(void *data, struct slice batches, struct errmsg *why)
 {
-    struct follower_action step = *a;
-    struct slice rest = a->records;
-    do {
-        int err = rest.len > 0 && p->state.log_end == at->log_end
-                      ? plog_prepare_append(p->log, rest.data, now, &p->lock, why)
-                      : 0;
-        enum follow_result result = err == 0 || err == ERR_NOSPACE ? check(p, at, why) : FOLLOW_FAILED;
-        if (result != FOLLOW_READY || p->state.log_end != at->log_end)
-            return result == FOLLOW_READY ? read_position(p, at) : result;
-        size_t len = plog_ready_bytes(p->log, rest, now);
-        if (len == 0 && rest.len > 0) // the append does the file work itself, or reports the full disk
-            len = batch_size(rest.data);
-        step.records = slice_of(rest.data, len);
-        rest = slice_of(rest.data + len, rest.len - len);
-        if (append(p, &step, now, wl, why) != 0)
-            return FOLLOW_FAILED;
-        at->log_end = p->state.log_end;
-    } while (rest.len > 0);
-    return read_position(p, at);
+    struct follow_step *f = data;
+    struct follower_action step = *f->action;
+    step.records = batches;
+    int err = check_still_following(f, why);
+    if (err == 0)
+        err = append(f->p, &step, f->now, f->wl, why);
+    if (err == 0)
+        f->at->log_end = f->p->state.log_end;
+    return err;
+}
+
+static enum follow_result carry_out(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
+{
+    struct partition *p = f->p;
+    const struct follower_action *a = f->action;
+    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(f, cut, why);
+    if (a->step == FOLLOWER_APPEND && a->records.len > 0)
+        err = partition_append_in_steps_locked(p, a->records, f->now, append_step, f, why);
+    else if (err == 0 && a->step != FOLLOWER_TRUNCATE)
+        err = append(p, a, f->now, f->wl, why);
+    if (err == 0)
+        return read_position(p, f->at);
+    return check(p, f->at, NULL) == FOLLOW_STALE ? FOLLOW_STALE : FOLLOW_FAILED;
 }
 
 enum follow_result partition_follow_blocking(struct partition *p, struct follower_position *at,
@@ -350,15 +311,12 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
         (void)err_set(why, ERR_IO, "the log cannot be loaded");
         result = FOLLOW_FAILED;
     }
-    if (result == FOLLOW_READY && is_barred(p, a))
-        result = read_position(p, at);
-    else if (result == FOLLOW_READY)
-        result = (a->step == FOLLOWER_APPEND ? append_in_steps : carry_out)(p, at, a, now, wl, why);
-    bool emptied = result == FOLLOW_READY && a->step == FOLLOWER_TRUNCATE && p->state.log_end == 0;
-    struct log_dir *dir = emptied ? plog_dir(p->log) : NULL;
+    struct follow_step step = {.p = p, .at = at, .action = a, .now = now, .wl = wl};
+    struct partition_cut cut = {.checkpoint = CUT_CHECKPOINT_NONE};
+    if (result == FOLLOW_READY)
+        result = is_outdated(p, at, a) ? read_position(p, at) : carry_out(&step, &cut, why);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
-    if (emptied)
-        (void)log_dir_checkpoint_emptied(dir, NULL);
+    partition_cut_checkpoint(&cut);
     return result;
 }

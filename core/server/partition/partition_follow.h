@@ -29,8 +29,4 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
                                              const struct follower_action *a, time_ms now,
                                              struct wake_list *wl, struct errmsg *why);
 
-// Logs and counts what a truncation has set aside. With the partition's lock held.
-struct plog_keep;
-void partition_report_kept_locked(const struct partition *p, const struct plog_keep *keep);
-
 #endif

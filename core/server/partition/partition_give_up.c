@@ -82,7 +82,7 @@ static int16_t describe_log_locked(struct partition *p, struct kp_describe_damag
                                    struct arena *arena)
 {
     MUST_HOLD(&p->lock);
-    int16_t error = partition_check_locked(p, -1, false);
+    int16_t error = partition_check_locked(p, -1, WORK_USE);
     if (error != KE_NONE)
         return error;
     const struct remote_head *head = partition_head_locked(p);

@@ -14,7 +14,7 @@ static void send_proposal(struct partition *p)
 
 static bool leads_others(const struct partition *p)
 {
-    return p->state.others_count > 0 && partition_check_locked(p, -1, true) == KE_NONE;
+    return p->state.others_count > 0 && partition_may_locked(p, WORK_LEAD);
 }
 
 static void update_standings(struct partition *p)
@@ -59,7 +59,7 @@ static void remove_stuck(struct partition *p, time_ms now)
 static void report_recovery(struct partition *p)
 {
     struct partition_state *s = &p->state;
-    if (!s->recovering || s->isr_change != ISR_SETTLED || partition_check_locked(p, -1, true) != KE_NONE)
+    if (!s->recovering || s->isr_change != ISR_SETTLED || !partition_may_locked(p, WORK_LEAD))
         return;
     for (int32_t i = 0; i < s->others_count; i++)
         if (s->others[i].eligible)
@@ -193,7 +193,7 @@ bool partition_hand_over_locked(struct partition *p, broker_id successor)
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl)
 {
     mutex_lock(&p->lock);
-    if (partition_check_locked(p, -1, true) == KE_NONE && p->state.partition_epoch == partition_epoch) {
+    if (partition_may_locked(p, WORK_LEAD) && p->state.partition_epoch == partition_epoch) {
         partition_state_drop_proposal(&p->state);
         reconsider(p, now, wl);
     }

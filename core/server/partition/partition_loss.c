@@ -201,10 +201,10 @@ void partition_report_doubt(struct partition *p)
     mutex_unlock(&p->lock);
 }
 
-void partition_report_truncation_locked(const struct partition *p)
+void partition_report_truncation_locked(const struct partition *p, log_offset high_watermark)
 {
     MUST_HOLD(&p->lock);
-    report_removal(p, true, plog_end_offset(p->log), p->state.high_watermark);
+    report_removal(p, true, plog_end_offset(p->log), high_watermark);
 }
 
 void partition_report_missing_locked(const struct partition *p, log_offset from, log_offset to)

@@ -34,8 +34,8 @@ struct removal {
 void partition_report_only_loss_locked(struct partition *p, log_offset end);
 // The only replica may have lost records at its end, but none is known to be missing (controller/losses.h).
 void partition_report_doubt(struct partition *p);
-// A follower has cut its log below its high watermark. Call it before the state follows the log.
-void partition_report_truncation_locked(const struct partition *p);
+// A follower has cut its log below `high_watermark`, which it had before.
+void partition_report_truncation_locked(const struct partition *p, log_offset high_watermark);
 // The segments with the offsets [from, to) have vanished, and the partition goes on without them.
 void partition_report_missing_locked(const struct partition *p, log_offset from, log_offset to);
 // Takes the lock. The controller has the removal, or cannot be told.

@@ -8,13 +8,11 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "core/record/builder.h"
 #include "core/replica/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_mirror_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/traffic.h"
+#include "core/server/partition/partition_write.h"
 #include "storage/log/log_prepare.h"
 #include "storage/repair/log_verify.h"
 
@@ -47,31 +45,38 @@ void partition_mirror_resign_locked(struct partition *p)
     p->mirror->progress = (struct mirror_progress){.phase = MIRROR_PHASE_CHECKING, .source_end = -1};
 }
 
-log_offset partition_mirror__start_of_epoch(struct partition *p, leader_epoch epoch)
+log_offset partition_mirror__start_of_epoch(const struct partition *p, leader_epoch epoch)
 {
     log_offset start = plog_start_after_epoch(p->log, epoch - 1);
     return start >= 0 && start < p->state.log_end ? start : p->state.log_end;
 }
 
-int partition_mirror__check_locked(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
-                                   struct errmsg *why)
+static int check_role_locked(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
+                             struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
-    int16_t error = partition_check_locked(p, epoch, true);
-    if (error == KE_NONE && (!p->mirror || p->mirror->role.mode != mode || partition_epoch_is_low(p)))
+    int16_t error = partition_check_locked(p, epoch, WORK_WRITE);
+    if (error == KE_NONE && (!p->mirror || p->mirror->role.mode != mode))
         error = KE_NOT_LEADER_OR_FOLLOWER;
     return error == KE_NONE ? 0
                             : err_set(why, ERR_NOTLEADER, "the local replica: %s", kafka_error_name(error));
 }
 
-int partition_mirror__begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
-                            struct errmsg *why)
+int partition_mirror__check_locked(void *op, struct errmsg *why)
 {
+    const struct mirror_op *o = op;
+    return check_role_locked(o->p, o->epoch, o->mode, why);
+}
+
+int partition_mirror__begin(struct mirror_op *op, struct errmsg *why)
+{
+    struct partition *p = op->p;
     int16_t error = partition_load(p);
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    int err = partition_mirror__check_locked(p, epoch, mode, why);
-    return err == 0 && error != KE_NONE ? err_set(why, ERR_IO, "the local log cannot be loaded") : err;
+    if (error != KE_NONE && partition_check_locked(p, op->epoch, WORK_LEAD) == KE_NONE)
+        return err_set(why, ERR_IO, "the local log cannot be loaded");
+    return partition_mirror__check_locked(op, why);
 }
 
 // No producer waits for what a mirror appends, so nobody else asks for its flush.
@@ -85,81 +90,31 @@ static int unlock(struct partition *p, int err, struct wake_list *wl)
     return err;
 }
 
-int partition_mirror__end(struct partition *p, int err, struct wake_list *wl)
+int partition_mirror__end(struct mirror_op *op, int err)
 {
-    mutex_unlock(&p->io_lock);
-    return unlock(p, err, wl);
+    mutex_unlock(&op->p->io_lock);
+    err = unlock(op->p, err, &op->wl);
+    partition_cut_checkpoint(&op->cut);
+    return err;
 }
 
 // ---- appends
 
-// The local followers hold prefixes of this log, so the source's purges are none of theirs (log_purge.h).
 static int append_locked(struct partition *p, struct slice batches, time_ms now, struct wake_list *wl,
                          struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
-    for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);)
-        batch_set_leader_epoch((uint8_t *)(uintptr_t)it.batch, p->state.epoch);
-    int err = plog_append_copied(p->log, batches, now, why);
-    if (err == ERR_NOSPACE) // a full disk refuses without a message
-        (void)err_set(why, err, "%s", err_text(err));
-    log_offset log_end = plog_end_offset(p->log);
-    if (log_end <= p->state.log_end)
-        return err;
+    int err = partition_lead_batches_locked(p, batches, now, wl, why);
     if (err == 0)
-        partition_extend_tail_locked(p, &batches, 1);
-    partition_appended_locked(p, batches.len);
-    p->meter.written += (int64_t)batches.len;
-    traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)batches.len);
-    traffic_add(p, TRAFFIC_RECORDS_IN, log_end - p->state.log_end);
-    if (p->mirror->role.mode == MIRROR_MODE_COPY)
         p->mirror->copied_bytes += (int64_t)batches.len;
-    if (partition_led_to_locked(p, log_end, now))
-        partition_high_watermark_moved_locked(p, 0, wl);
-    partition_wake_watches_locked(p, batches.len, false, wl);
     return err;
 }
 
-// Appends as much as the active segment takes at a time, and releases the lock for the file work in between.
-static int append_in_steps(struct partition *p, struct slice rest, time_ms now, struct wake_list *wl,
-                           struct errmsg *why)
+static int append_step(void *data, struct slice batches, struct errmsg *why)
 {
-    leader_epoch epoch = p->state.epoch;
-    enum mirror_mode mode = p->mirror->role.mode;
-    int err = 0;
-    while (err == 0 && rest.len > 0) {
-        err = plog_prepare_append(p->log, rest.data, now, &p->lock, why);
-        if (err == 0 || err == ERR_NOSPACE)
-            err = partition_mirror__check_locked(p, epoch, mode, why);
-        if (err != 0)
-            break;
-        size_t len = plog_ready_bytes(p->log, rest, now);
-        len =
-            len > 0 ? len : batch_size(rest.data); // the append does the file work, or reports the full disk
-        err = append_locked(p, slice_of(rest.data, len), now, wl, why);
-        rest = slice_of(rest.data + len, rest.len - len);
-    }
-    return err;
-}
-
-// The log was cut or emptied. Whoever waits for it must look again, and followers find that they diverge.
-void partition_mirror__adopt_log_locked(struct partition *p, time_ms now, struct wake_list *wl)
-{
-    MUST_HOLD(&p->lock);
-    log_offset log_end = plog_end_offset(p->log);
-    if (p->move != NULL)
-        p->move->truncated_to = 0;
-    bool is_empty = plog_start_offset(p->log) == log_end;
-    if (is_empty)
-        partition_state_restarted(&p->state, log_end, now);
-    else
-        partition_state_cut(&p->state, log_end, now);
-    if (is_empty && !partition_starts_remotely_locked(p))
-        (void)partition_state_log_start(&p->state, log_end);
-    (void)plog_assign_epoch(p->log, p->state.epoch, log_end, NULL);
-    partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
-    partition_note_damage_locked(p);
-    partition_high_watermark_moved_locked(p, 0, wl);
+    struct mirror_op *op = data;
+    int err = partition_mirror__check_locked(op, why);
+    return err ? err : append_locked(op->p, batches, op->now, &op->wl, why);
 }
 
 static int check_end_locked(struct partition *p, log_offset log_end, struct errmsg *why)
@@ -176,7 +131,7 @@ int partition_mirror_try_append(struct partition *p, leader_epoch epoch, log_off
     if (!dir || log_dir_is_offline(dir)) // a thread that is stuck on that disk may hold the lock
         return err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE));
     mutex_lock(&p->lock);
-    int err = partition_mirror__check_locked(p, epoch, MIRROR_MODE_COPY, why);
+    int err = check_role_locked(p, epoch, MIRROR_MODE_COPY, why);
     err = err ? err : check_end_locked(p, log_end, why);
     if (err == 0)
         err = plog_ready_bytes(p->log, batches, now) < batches.len ? ERR_AGAIN
@@ -187,15 +142,16 @@ int partition_mirror_try_append(struct partition *p, leader_epoch epoch, log_off
 int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset log_end,
                             const struct mirror_move *move, time_ms now, struct errmsg *why)
 {
-    struct wake_list wl = {.count = 0};
-    int err = partition_mirror__begin(p, epoch, MIRROR_MODE_COPY, why);
+    struct mirror_op op = {.p = p, .epoch = epoch, .mode = MIRROR_MODE_COPY, .now = now};
+    int err = partition_mirror__begin(&op, why);
     err = err ? err : check_end_locked(p, log_end, why);
     if (err == 0 && move->restart >= 0) {
         MUST(p->state.log_start == log_end);
-        err = plog_truncate_fully(p->log, move->restart, why);
-        partition_mirror__adopt_log_locked(p, now, &wl);
+        op.cut.keep = (struct plog_keep){.now = now, .offset = move->restart, .restart = true};
+        err = partition_cut_locked(p, &op.cut, &op.wl, why);
     }
-    return partition_mirror__end(p, err ? err : append_in_steps(p, move->records, now, &wl, why), &wl);
+    err = err ? err : partition_append_in_steps_locked(p, move->records, now, append_step, &op, why);
+    return partition_mirror__end(&op, err);
 }
 
 bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start)
@@ -203,7 +159,7 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
     struct wake_list wl = {.count = 0};
     mutex_lock(&p->lock);
     log_offset to = start < p->state.high_watermark ? start : p->state.high_watermark;
-    if (to > p->state.log_start && partition_mirror__check_locked(p, epoch, MIRROR_MODE_COPY, NULL) == 0 &&
+    if (to > p->state.log_start && check_role_locked(p, epoch, MIRROR_MODE_COPY, NULL) == 0 &&
         plog_is_loaded(p->log) && partition_advance_start_locked(p, to) == 0) {
         (void)partition_state_log_start(&p->state, to);
         partition_wake_watches_locked(p, 0, true, &wl);
@@ -216,21 +172,7 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
 
 // ---- the fork
 
-// Until then only the start of the fork's epoch tells where it is, and that rises with the log start.
-static bool fork_is_unstored(const struct partition *p)
-{
-    return p->mirror->role.mode == MIRROR_MODE_PROMOTED && p->mirror->role.fork_offset < 0;
-}
-
-bool partition_mirror_is_unsettled_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    return p->mirror->role.drill || fork_is_unstored(p) ||
-           (p->mirror->role.mode == MIRROR_MODE_COPY && p->log != NULL && plog_is_loaded(p->log) &&
-            partition_mirror__is_cut_due(p));
-}
-
-static log_offset fork_offset_of(struct partition *p)
+static log_offset fork_offset_of(const struct partition *p)
 {
     log_offset own = partition_mirror__start_of_epoch(p, p->mirror->role.fork_epoch),
                known = p->mirror->role.fork_offset;
@@ -238,33 +180,22 @@ static log_offset fork_offset_of(struct partition *p)
 }
 
 // The reset comes first, and clients write only after the last abort. A log that has waited needs neither.
-static bool has_fork_locked(struct partition *p)
+static bool has_fork(const struct partition *p)
 {
-    MUST_HOLD(&p->lock);
-    struct partition_mirror *m = p->mirror;
+    const struct partition_mirror *m = p->mirror;
     if (m->forked || p->state.epoch < m->role.fork_epoch || !plog_is_loaded(p->log))
         return m->forked;
     log_offset fork = fork_offset_of(p), open = producer_states_first_open(plog_producers(p->log));
-    m->forked = fork == 0 || m->role.waited || (fork < p->state.log_end && (open < 0 || open >= fork));
-    return m->forked;
+    return fork == 0 || m->role.waited || (fork < p->state.log_end && (open < 0 || open >= fork));
 }
 
-static int write_marker_locked(struct partition *p, int64_t producer_id, int16_t producer_epoch, time_ms now,
-                               struct wake_list *wl, struct errmsg *why)
+static int write_marker_locked(struct mirror_op *op, int64_t producer_id, int16_t producer_epoch,
+                               struct errmsg *why)
 {
-    MUST_HOLD(&p->lock);
-    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
-    options.base_offset = p->state.log_end;
-    options.producer_id = producer_id;
-    options.producer_epoch = producer_epoch;
-    struct builder builder;
-    struct slice batch;
-    builder_init(&builder, &options);
-    int err = builder_marker(&builder, &options, false, MARKER_FORK_EPOCH, now, &batch);
-    MUST(err == 0);
-    err = append_in_steps(p, batch, now, wl, why);
-    builder_fini(&builder);
-    return err;
+    struct txn_marker marker = {
+        .producer_id = producer_id, .producer_epoch = producer_epoch, .coordinator_epoch = MARKER_FORK_EPOCH};
+    return partition_append_marker_locked(op->p, &marker, op->now, partition_mirror__check_locked, op,
+                                          &op->wl, why);
 }
 
 static void note_abort_locked(struct partition *p, struct plog_aborted txn)
@@ -280,19 +211,19 @@ static void note_abort_locked(struct partition *p, struct plog_aborted txn)
                  (long long)txn.producer_id, (long long)txn.first_offset);
 }
 
-static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct wake_list *wl,
-                       struct errmsg *why)
+static int fork_locked(struct mirror_op *op, log_offset fork, struct errmsg *why)
 {
+    struct partition *p = op->p;
     MUST_HOLD(&p->lock);
     if (plog_damage_hides_producers(p->log) && partition_mirror__may_be_repaired_locked(p))
         return err_set(why, ERR_AGAIN, "the open transactions are not known until the log is repaired");
-    int err = fork == p->state.log_end ? write_marker_locked(p, MARKER_FORK_PRODUCER, 0, now, wl, why) : 0;
+    int err = fork == p->state.log_end ? write_marker_locked(op, MARKER_FORK_PRODUCER, 0, why) : 0;
     while (err == 0) {
         const struct producer_entry *e = producer_states_oldest_open(plog_producers(p->log));
         if (e == NULL || e->txn_first_offset >= fork)
             break;
         struct plog_aborted txn = {e->producer_id, e->txn_first_offset};
-        err = write_marker_locked(p, e->producer_id, e->producer_epoch, now, wl, why);
+        err = write_marker_locked(op, e->producer_id, e->producer_epoch, why);
         if (err == 0)
             note_abort_locked(p, txn);
     }
@@ -301,9 +232,9 @@ static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct
 
 // A promotion can overtake the cut. Records that were uploaded meanwhile stay, since writes must go on. So
 // does a compacted log with a tail, which only the end of a drill would copy again.
-static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
-                                  struct errmsg *why)
+static int cut_before_fork_locked(struct mirror_op *op, struct errmsg *why)
 {
+    struct partition *p = op->p;
     MUST_HOLD(&p->lock);
     const struct mirrored_partition *role = &p->mirror->role;
     if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
@@ -311,11 +242,11 @@ static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_
         return 0;
     if (p->rules->log->cleanup_compact && !role->discards && !role->recopies && !role->drill)
         return 0;
-    int err = partition_mirror__cut_locked(p, epoch, now, wl, why);
+    int err = partition_mirror__cut_locked(op, why);
     return err == ERR_STATE || err == ERR_NOSPACE ? 0 : err;
 }
 
-static struct written_fork find_fork(struct partition *p)
+static struct written_fork find_fork(const struct partition *p)
 {
     const struct mirrored_partition *role = &p->mirror->role;
     log_offset fork = fork_offset_of(p);
@@ -324,28 +255,25 @@ static struct written_fork find_fork(struct partition *p)
         .offset = fork, .keeps_tail = fork > role->cut_offset && last >= 0 && last < role->cut_epoch};
 }
 
-// The discard will set such a tail aside, and nothing could tell the drill's records from it.
-static bool drill_has_tail(struct partition *p)
+static bool drill_has_tail(const struct partition *p)
 {
     const struct partition_mirror *m = p->mirror;
-    return m->role.drill && !m->role.discards && m->forked && plog_is_loaded(p->log) &&
+    return m->role.drill && !m->role.discards && plog_is_loaded(p->log) && has_fork(p) &&
            find_fork(p).keeps_tail;
 }
 
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,
                           struct errmsg *why)
 {
-    struct wake_list wl = {.count = 0};
-    int err = partition_mirror__begin(p, epoch, MIRROR_MODE_PROMOTED, why);
+    struct mirror_op op = {.p = p, .epoch = epoch, .mode = MIRROR_MODE_PROMOTED, .now = now};
+    int err = partition_mirror__begin(&op, why);
     if (err == 0 && epoch < p->mirror->role.fork_epoch)
         err = err_set(why, ERR_NOTLEADER, "the epoch of the promotion has not begun");
-    log_offset before = p->state.log_end;
-    err = err ? err : cut_before_fork_locked(p, epoch, now, &wl, why);
-    bool was_cut = p->state.log_end < before;
+    err = err ? err : cut_before_fork_locked(&op, why);
     if (err == 0)
         *fork = find_fork(p);
-    if (err == 0 && !has_fork_locked(p))
-        err = fork_locked(p, fork->offset, now, &wl, why);
+    if (err == 0 && !has_fork(p))
+        err = fork_locked(&op, fork->offset, why);
     if (err == 0)
         p->mirror->forked = true;
     // A failback or a discard will cut at the fork, and an election may still take what is not committed.
@@ -353,41 +281,39 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
         err = err_set(why, ERR_AGAIN,
                       "it takes writes, but its last copied records are not committed; start its other "
                       "replicas, or lower min.insync.replicas");
-    return partition_mirror__end_after_cut(p, was_cut, err, &wl);
+    return partition_mirror__end(&op, err);
 }
 
-// ---- for clients
+// ---- restrictions
 
-enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_marker)
+// A partition whose mirror has stopped stays readable, so that its records can be saved.
+static restriction_set restrictions_of_copy(const struct partition *p)
 {
-    MUST_HOLD(&p->lock);
-    switch (p->mirror->role.mode) {
-    case MIRROR_MODE_WAITING:
-        return is_marker ? MIRROR_ADMIT : MIRROR_ADMIT_DUPLICATE;
-    case MIRROR_MODE_COPY:
-        return is_marker ? MIRROR_IGNORE : MIRROR_REFUSE;
-    case MIRROR_MODE_PROMOTED:
-        if (!has_fork_locked(p))
-            return MIRROR_LATER;
-        return !is_marker && drill_has_tail(p) ? MIRROR_REFUSE : MIRROR_ADMIT;
-    default:
-        return MIRROR_ADMIT;
-    }
+    const struct partition_mirror *m = p->mirror;
+    bool is_loaded = plog_is_loaded(p->log), is_due = is_loaded && partition_mirror__is_cut_due(p);
+    bool may_be_due = is_loaded ? is_due : m->role.cut_epoch >= 0 && !m->role.cut_done;
+    return restriction_if(RESTRICTION_MIRROR_COPY, true) | restriction_if(RESTRICTION_CUT_DUE, is_due) |
+           restriction_if(RESTRICTION_CUTTING, may_be_due && m->progress.phase != MIRROR_PHASE_STOPPED);
 }
 
-bool partition_mirror_is_in_drill_locked(struct partition *p)
+static restriction_set restrictions_of_promoted(const struct partition *p)
 {
-    MUST_HOLD(&p->lock);
-    return p->mirror->role.drill;
+    bool leads = p->state.role == REPLICA_LEADER && plog_is_loaded(p->log);
+    return restriction_if(RESTRICTION_FORK_UNWRITTEN, leads && !has_fork(p)) |
+           restriction_if(RESTRICTION_FORK_UNSTORED, p->mirror->role.fork_offset < 0) |
+           restriction_if(RESTRICTION_DRILL_TAIL, leads && drill_has_tail(p));
 }
 
-int16_t partition_mirror_check_trim_locked(struct partition *p)
+restriction_set partition_mirror_restrictions_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    if (p->mirror->role.drill)
-        return KE_POLICY_VIOLATION;
-    return partition_mirror_refusal(fork_is_unstored(p) ? MIRROR_LATER
-                                                        : partition_mirror_admit_locked(p, false));
+    const struct mirrored_partition *role = &p->mirror->role;
+    restriction_set set = restriction_if(RESTRICTION_DRILL, role->drill);
+    if (role->mode == MIRROR_MODE_COPY)
+        return set | restrictions_of_copy(p);
+    if (role->mode == MIRROR_MODE_PROMOTED)
+        return set | restrictions_of_promoted(p);
+    return set | restriction_if(RESTRICTION_DEMOTED, role->mode == MIRROR_MODE_WAITING);
 }
 
 // ---- status
@@ -476,7 +402,7 @@ bool partition_mirror_status(struct partition *p, time_ms now, struct mirror_sta
     if (dir == NULL || log_dir_is_offline(dir))
         return false;
     mutex_lock(&p->lock);
-    bool leads = p->mirror != NULL && partition_check_locked(p, -1, true) == KE_NONE;
+    bool leads = p->mirror != NULL && partition_may_locked(p, WORK_LEAD);
     if (leads)
         fill_status(p, now, out);
     mutex_unlock(&p->lock);

@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_PARTITION_MIRROR_H
 
 #include "core/metadata/mirrors.h"
+#include "core/replica/restrictions.h"
 #include "core/server/partition/partition.h"
 
 #define MIRROR_TRANSACTIONS_MAX 32 // that a status lists
@@ -72,31 +73,7 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
 void partition_set_mirror(struct partition *p, const struct mirrored_partition *role);
 
 // ---- for the partition's own files, if it has mirror state
-enum mirror_verdict {
-    MIRROR_ADMIT,
-    MIRROR_ADMIT_DUPLICATE, // acknowledge a retry of a stored batch, and refuse anything new
-    MIRROR_IGNORE,          // acknowledge it without a write: the records of its transaction are not here
-    MIRROR_REFUSE,
-    MIRROR_LATER,
-};
-static inline int16_t partition_mirror_refusal(enum mirror_verdict verdict)
-{
-    return verdict == MIRROR_ADMIT   ? KE_NONE
-           : verdict == MIRROR_LATER ? KE_NOT_LEADER_OR_FOLLOWER
-                                     : KE_POLICY_VIOLATION;
-}
-// What becomes of a client's batch or a coordinator's marker. The replica leads.
-enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_marker);
-int16_t partition_mirror_check_trim_locked(struct partition *p);
-// Whether the end of the log is to be cut off, or its fork is not stored yet. Nothing may be compacted,
-// uploaded or deleted meanwhile.
-bool partition_mirror_is_unsettled_locked(struct partition *p);
-// Whether the cut is about to be made. A consumer that checked its position in the new epoch before that
-// would never learn of it. A partition that has stopped stays readable, so that its records can be
-// saved.
-bool partition_mirror_holds_readers_locked(struct partition *p);
-// No other cluster may copy such a partition, since the discard takes its newest records back.
-bool partition_mirror_is_in_drill_locked(struct partition *p);
+restriction_set partition_mirror_restrictions_locked(const struct partition *p);
 // Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.
 struct plog_keep;
 bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep);

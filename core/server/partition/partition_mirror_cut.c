@@ -3,7 +3,6 @@
 #include "core/base/mem.h"
 #include "core/replica/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_mirror_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "storage/log/log_aside.h"
@@ -13,7 +12,7 @@
 
 // Whether the log ends in older epochs beyond the cut, or starts beyond a cut that was never made. A record
 // of a later epoch shows that it was made, wherever gaps or the log start let that epoch begin.
-bool partition_mirror__is_cut_due(struct partition *p)
+bool partition_mirror__is_cut_due(const struct partition *p)
 {
     const struct mirrored_partition *role = &p->mirror->role;
     log_offset end = p->state.log_end;
@@ -48,16 +47,6 @@ bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
     if (cuts)
         name_cut(&p->mirror->role, keep);
     return cuts;
-}
-
-bool partition_mirror_holds_readers_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    const struct partition_mirror *m = p->mirror;
-    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 ||
-        m->progress.phase == MIRROR_PHASE_STOPPED)
-        return false;
-    return plog_is_loaded(p->log) ? partition_mirror__is_cut_due(p) : !m->role.cut_done;
 }
 
 // A compacted log is emptied from its end, so a crash can leave one that ends at the cut and still lacks what
@@ -97,14 +86,15 @@ bool partition_mirror__may_be_repaired_locked(const struct partition *p)
 }
 
 // A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.
-static int await_repair_locked(struct partition *p, leader_epoch epoch, const struct mirrored_partition *role,
+static int await_repair_locked(struct mirror_op *op, const struct mirrored_partition *role,
                                struct errmsg *why)
 {
+    struct partition *p = op->p;
     MUST_HOLD(&p->lock);
     struct slice last;
     bool is_readable = read_batch_before_locked(p, role->cut_offset, &last, why) == 0;
     mem_free((void *)(uintptr_t)last.data);
-    int err = partition_mirror__check_locked(p, epoch, role->mode, why);
+    int err = partition_mirror__check_locked(op, why);
     if (err != 0 || is_readable)
         return err;
     struct plog_damage d;
@@ -117,9 +107,9 @@ static int await_repair_locked(struct partition *p, leader_epoch epoch, const st
 
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
 // anew. During a drill there was none.
-int partition_mirror__cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
-                                 struct errmsg *why)
+int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
 {
+    struct partition *p = op->p;
     MUST_HOLD(&p->lock);
     int err = partition_mirror__is_cut_due(p) ? 0 : find_half_emptied(p, why);
     if (err != 0)
@@ -133,28 +123,22 @@ int partition_mirror__cut_locked(struct partition *p, leader_epoch epoch, time_m
                        "delete the topic here to copy it anew",
                        (long long)role.cut_offset);
     bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
-    err = whole ? 0 : await_repair_locked(p, epoch, &role, why);
+    err = whole ? 0 : await_repair_locked(op, &role, why);
     if (err != 0)
         return err;
-    struct plog_keep keep = {
-        .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
-    name_cut(&role, &keep);
-    err = plog_keep_begin(p->log, &keep, why);
-    mutex_unlock(&p->lock);
-    if (err == 0)
-        err = plog_keep_run(&keep, why);
-    mutex_lock(&p->lock);
-    err = err ? err : partition_mirror__check_locked(p, epoch, role.mode, why);
-    if (err == 0)
-        err = plog_keep_cut(p->log, &keep, why);
-    if (p->log != NULL && plog_end_offset(p->log) < p->state.log_end)
-        partition_mirror__adopt_log_locked(p, now, wl);
+    op->cut = (struct partition_cut){.keep = {.now = op->now,
+                                              .offset = whole ? 0 : role.cut_offset,
+                                              .restart = whole,
+                                              .needs_room = !role.discards},
+                                     .keeps = true,
+                                     .recheck = partition_mirror__check_locked,
+                                     .data = op};
+    name_cut(&role, &op->cut.keep);
+    err = partition_cut_locked(p, &op->cut, &op->wl, why);
     if (err == 0 && p->env != NULL)
         log_warn(p->env->log, "mirror", describe_cut(&role), "log=%s-%d fork=%lld old_end=%lld new_end=%lld",
                  plog_topic(p->log), p->index, (long long)role.cut_offset, (long long)old_end,
                  (long long)p->state.log_end);
-    partition_report_kept_locked(p, &keep);
-    plog_keep_fini(&keep);
     return err == ERR_STATE ? ERR_AGAIN : err;
 }
 
@@ -172,24 +156,11 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
 }
 
-// At startup, a log that ends below its checkpoint would be reported as lost.
-int partition_mirror__end_after_cut(struct partition *p, bool was_cut, int err, struct wake_list *wl)
-{
-    struct log_dir *cut_in = was_cut ? partition_log_dir(p) : NULL;
-    bool is_empty = p->state.log_start == p->state.log_end;
-    err = partition_mirror__end(p, err, wl);
-    if (cut_in != NULL)
-        (void)(is_empty ? log_dir_checkpoint_emptied(cut_in, NULL) : log_dir_checkpoint_hw(cut_in, NULL));
-    return err;
-}
-
 int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
                           struct errmsg *why)
 {
-    struct wake_list wl = {.count = 0};
-    int err = partition_mirror__begin(p, epoch, MIRROR_MODE_COPY, why);
-    log_offset before = p->state.log_end;
-    err = err ? err : partition_mirror__cut_locked(p, epoch, now, &wl, why);
-    bool was_cut = p->state.log_end < before;
-    return partition_mirror__end_after_cut(p, was_cut, err ? err : read_last_locked(p, at, now, why), &wl);
+    struct mirror_op op = {.p = p, .epoch = epoch, .mode = MIRROR_MODE_COPY, .now = now};
+    int err = partition_mirror__begin(&op, why);
+    err = err ? err : partition_mirror__cut_locked(&op, why);
+    return partition_mirror__end(&op, err ? err : read_last_locked(p, at, now, why));
 }

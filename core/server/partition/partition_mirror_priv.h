@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_PARTITION_MIRROR_PRIV_H
 #define KRAFT_SERVER_PARTITION_MIRROR_PRIV_H
 
+#include "core/server/partition/partition_cut.h"
 #include "core/server/partition/partition_mirror.h"
 
 struct partition_mirror {
@@ -17,24 +18,29 @@ struct partition_mirror {
 // ---- partition_mirror.c
 
 // Where the records of `epoch` and later ones begin, or the log start if that has passed them.
-log_offset partition_mirror__start_of_epoch(struct partition *p, leader_epoch epoch);
-// ERR_NOTLEADER unless this replica leads in `epoch` and has that mode.
-int partition_mirror__check_locked(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
-                                   struct errmsg *why);
+log_offset partition_mirror__start_of_epoch(const struct partition *p, leader_epoch epoch);
+
+// One blocking operation of the leader on a mirrored log.
+struct mirror_op {
+    struct partition *p;
+    leader_epoch epoch;    // in which the replica must lead
+    enum mirror_mode mode; // that the partition must have
+    time_ms now;
+    struct wake_list wl;      // sent at the end
+    struct partition_cut cut; // zeroed unless the operation has cut the log
+};
+// A partition_recheck of a mirror_op: ERR_NOTLEADER unless its epoch and mode hold.
+int partition_mirror__check_locked(void *op, struct errmsg *why);
 // Loads the log and checks as above. Takes both locks, also if it fails.
-int partition_mirror__begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
-                            struct errmsg *why);
+int partition_mirror__begin(struct mirror_op *op, struct errmsg *why);
 // Releases both locks, and returns `err`.
-int partition_mirror__end(struct partition *p, int err, struct wake_list *wl);
-void partition_mirror__adopt_log_locked(struct partition *p, time_ms now, struct wake_list *wl);
+int partition_mirror__end(struct mirror_op *op, int err);
 
 // ---- partition_mirror_cut.c
 
-bool partition_mirror__is_cut_due(struct partition *p);
+bool partition_mirror__is_cut_due(const struct partition *p);
 bool partition_mirror__may_be_repaired_locked(const struct partition *p);
 // Does nothing if no cut is due. Releases the lock meanwhile.
-int partition_mirror__cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
-                                 struct errmsg *why);
-int partition_mirror__end_after_cut(struct partition *p, bool was_cut, int err, struct wake_list *wl);
+int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why);
 
 #endif

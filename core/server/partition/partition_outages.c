@@ -3,7 +3,6 @@
 #include "core/server/partition/partition_outages.h"
 
 #include "core/base/mem.h"
-#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/format/producer_state.h"
 
@@ -53,27 +52,10 @@ void partition_note_share_state(struct partition *p, struct slice group, bool mi
     mutex_unlock(&p->lock);
 }
 
-static const char *refusal_of(struct partition *p)
-{
-    if (p->resigned)
-        return "its log is damaged, and no other replica has taken over";
-    if (partition_awaits_decision(p))
-        return "its log was restored, and the controller has not answered";
-    if (partition_epoch_is_low(p))
-        return "its log has higher leader epochs, and only a controller of Kraft 0.4 or later raises them";
-    if (p->mirror && partition_mirror_holds_readers_locked(p))
-        return "its mirror has yet to cut its log, and is paused or retrying";
-    if (p->realigning)
-        return "it waits for the object store";
-    if (p->load_error != KE_NONE && !plog_is_loaded(p->log))
-        return "its log cannot be loaded";
-    return NULL;
-}
-
 // In a copy that a mirror still writes, only the source can end a transaction.
-static log_offset first_open_offset(struct partition *p)
+static log_offset first_open_offset(struct partition *p, restriction_set set)
 {
-    if (!plog_is_loaded(p->log) || (p->mirror && partition_mirror_admit_locked(p, true) != MIRROR_ADMIT))
+    if (!plog_is_loaded(p->log) || restriction_holds(set, RESTRICTION_MIRROR_COPY) || restriction_holds(set, RESTRICTION_FORK_UNWRITTEN))
         return -1;
     return producer_states_first_open(plog_producers(p->log));
 }
@@ -94,8 +76,10 @@ static void review_locked(struct partition *p, int64_t transaction_ms_max, struc
     MUST_HOLD(&p->lock);
     struct partition_outages *o = &p->outages;
     mono_us now = node_clock(p->env->node);
-    if (follow(&o->refusal, refusal_of(p) != NULL, now) >= OUTAGE_GRACE_US)
-        out->refusal = refusal_of(p);
+    restriction_set set = partition_restrictions_locked(p);
+    const char *refusal = restriction_outage(set);
+    if (follow(&o->refusal, refusal != NULL, now) >= OUTAGE_GRACE_US)
+        out->refusal = refusal;
     if (follow(&o->coordinator, o->coordinator_err != 0, now) >= OUTAGE_GRACE_US)
         out->coordinator_err = o->coordinator_err;
     if (outage_length(&o->remote, now) >= OUTAGE_GRACE_US && o->remote_offset >= p->state.log_start)
@@ -103,7 +87,7 @@ static void review_locked(struct partition *p, int64_t transaction_ms_max, struc
     if (outage_length(&o->share_state, now) >= OUTAGE_GRACE_US)
         out->share_group = arena_dup_slice(arena, slice_str(o->share_group));
     // A record's timestamp is the producer's choice, so it does not tell how old its transaction is.
-    log_offset open = first_open_offset(p);
+    log_offset open = first_open_offset(p, set);
     if (open != o->transaction_offset)
         o->transaction = (struct outage){0};
     o->transaction_offset = open;

@@ -5,6 +5,7 @@
 #ifndef KRAFT_SERVER_PARTITION_PRIV_H
 #define KRAFT_SERVER_PARTITION_PRIV_H
 
+#include "core/replica/restrictions.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
@@ -149,9 +150,15 @@ void partition_wake_acks_locked(struct partition *p, struct wake_list *wl);
 // Tells log, appends and fetches of the new high watermark; bytes 0: unknown how many became visible.
 void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, struct wake_list *wl);
 
-// Checks the leader and its epoch: KE_NONE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
-// NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR.
-int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, bool leader_only);
+// The restrictions that hold now. Ask again after any call that may load the log or release the lock.
+restriction_set partition_restrictions_locked(const struct partition *p);
+// The error of a request for `work`, which is bits of enum replica_work; KE_NONE if nothing forbids it.
+// `current_epoch` is the leader epoch of the request, or -1.
+int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, unsigned work);
+static inline bool partition_may_locked(const struct partition *p, unsigned work)
+{
+    return partition_check_locked(p, -1, work) == KE_NONE;
+}
 // Makes the log usable: returns the error of a failed partition_load, or sets up a log without records.
 int16_t partition_load_locked(struct partition *p);
 // The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
@@ -161,7 +168,7 @@ int16_t partition_know_end_locked(struct partition *p);
 void partition_log_adoption(struct log_sink *sink, const struct partition_log *log);
 // Background work has loaded the idle log and found other files. partition_load_locked then corrects the
 // state.
-bool partition_is_outdated_locked(struct partition *p);
+bool partition_is_outdated_locked(const struct partition *p);
 // End offset of the largest epoch at or below `epoch` (KIP-101). False: undefined (the epoch is above all we
 // know, or none is known).
 bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,
@@ -191,13 +198,10 @@ static inline void partition_want_commit_locked(struct partition *p)
         p->env->want_flush(p);
 }
 
-// After an append as the leader, whose flush the caller asks for. Returns whether the high watermark moved.
-static inline bool partition_led_to_locked(struct partition *p, log_offset log_end, time_ms now)
-{
-    MUST_HOLD(&p->lock);
-    p->state.unsynced_from = partition_unsynced_from(p);
-    return partition_state_appended(&p->state, log_end, now);
-}
+// Brings the state in line with `bytes` that the leader has appended, and wakes who waits for them. The
+// caller asks for the flush. `visible_bytes` is as in partition_high_watermark_moved_locked.
+void partition_led_locked(struct partition *p, size_t bytes, size_t visible_bytes, time_ms now,
+                          struct wake_list *wl);
 
 // After an append to the log. A reader that waits for records keeps its watch.
 static inline void partition_extend_tail_locked(struct partition *p, const struct slice *pieces,

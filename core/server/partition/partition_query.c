@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include "core/base/arena.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/request/error_map.h"
 #include "storage/compaction/compaction.h"
@@ -33,7 +32,7 @@ static struct partition_snapshot snapshot_locked(const struct partition *p, int1
 struct partition_snapshot partition_snapshot(struct partition *p)
 {
     mutex_lock(&p->lock);
-    struct partition_snapshot snapshot = snapshot_locked(p, partition_check_locked(p, -1, true));
+    struct partition_snapshot snapshot = snapshot_locked(p, partition_check_locked(p, -1, WORK_LEAD));
     mutex_unlock(&p->lock);
     return snapshot;
 }
@@ -51,7 +50,7 @@ struct partition_snapshot partition_followers(struct partition *p, struct arena 
                                               struct follower_snapshot **followers, int32_t *count)
 {
     mutex_lock(&p->lock);
-    struct partition_snapshot snapshot = snapshot_locked(p, partition_check_locked(p, -1, true));
+    struct partition_snapshot snapshot = snapshot_locked(p, partition_check_locked(p, -1, WORK_LEAD));
     *count = p->state.others_count;
     *followers = arena_alloc(arena, (size_t)*count * sizeof **followers + 1);
     for (int32_t i = 0; i < *count; i++)
@@ -82,7 +81,7 @@ broker_id partition_best_follower(struct partition *p, log_offset offset,
 static struct producer_states *producers_locked(struct partition *p, bool leader_only, int16_t *error)
 {
     MUST_HOLD(&p->lock);
-    *error = partition_check_locked(p, -1, leader_only);
+    *error = partition_check_locked(p, -1, leader_only ? WORK_LEAD : WORK_USE);
     if (*error == KE_NONE) {
         *error = partition_load_locked(p);
     }
@@ -121,9 +120,7 @@ int16_t partition_end_of_epoch(struct partition *p, leader_epoch current_epoch, 
                                leader_epoch epoch, leader_epoch *found, log_offset *end)
 {
     mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, current_epoch, leader_only);
-    if (error == KE_NONE && p->mirror != NULL && partition_mirror_holds_readers_locked(p))
-        error = KE_NOT_LEADER_OR_FOLLOWER;
+    int16_t error = partition_check_locked(p, current_epoch, WORK_CONSUME | (leader_only ? WORK_LEAD : 0));
     if (error == KE_NONE)
         error = partition_know_end_locked(p); // "unknown" would say that records are lost
     if (error != KE_NONE || !partition_end_of_epoch_locked(p, epoch, found, end))
@@ -136,7 +133,7 @@ int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plo
                              struct slice *batches, struct errmsg *why)
 {
     mutex_lock(&p->lock);
-    int err = partition_check_locked(p, epoch, true) == KE_NONE ? 0 : ERR_NOTLEADER;
+    int err = partition_check_locked(p, epoch, WORK_LEAD) == KE_NONE ? 0 : ERR_NOTLEADER;
     args->bound = p->state.log_end;
     if (args->offset < p->state.log_start)
         args->offset = p->state.log_start;
@@ -152,7 +149,7 @@ bool partition_watch_end(struct partition *p, leader_epoch since, struct partiti
                          struct waiter *waiter, struct partition_snapshot *out, log_offset *last_stable)
 {
     mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, -1, true);
+    int16_t error = partition_check_locked(p, -1, WORK_LEAD);
     if (error == KE_NONE)
         error = partition_know_end_locked(p);
     *out = snapshot_locked(p, error);
@@ -228,7 +225,7 @@ bool partition_ends_lost_range(struct partition *p, log_offset offset)
 int16_t partition_report_unreadable(struct partition *p, log_offset from, log_offset bound)
 {
     mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, -1, true);
+    int16_t error = partition_check_locked(p, -1, WORK_LEAD);
     if (error == KE_NONE) {
         partition_suspect_locked(p, from, bound);
         error = partition_damage_error_locked(p);

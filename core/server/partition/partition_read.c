@@ -2,13 +2,11 @@
 // A read of a partition for a consumer or a follower: epoch checks, divergence, bounds, the range of bytes.
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_read.h"
 #include "storage/repair/log_patch.h"
@@ -264,6 +262,16 @@ static void read_throttled(struct partition *p, struct partition_read_args args,
     throttle_charge(throttle, out->charged ? (int64_t)out->range.len : 0);
 }
 
+static unsigned work_of(const struct partition_read_args *args)
+{
+    unsigned leads = args->any_replica ? 0 : WORK_LEAD;
+    if (args->reader == READER_FOLLOWER)
+        return WORK_LEAD;
+    if (reader_is_repair(args->reader))
+        return leads | WORK_REPAIR;
+    return leads | (args->reader == READER_MIRROR ? WORK_MIRROR : WORK_CONSUME);
+}
+
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl)
 {
@@ -276,7 +284,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     bool follower = args->reader == READER_FOLLOWER;
     out->leader = p->state.leader;
     out->epoch = p->state.epoch;
-    int16_t error = partition_check_locked(p, args->current_epoch, follower || !args->any_replica);
+    int16_t error = partition_check_locked(p, args->current_epoch, work_of(args));
     if (error == KE_NONE && follower) {
         bool known = false;
         for (int32_t i = 0; i < p->state.replicas_count; i++) {
@@ -287,18 +295,6 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         error = known                      ? KE_NONE
                 : args->current_epoch >= 0 ? KE_UNKNOWN_LEADER_EPOCH
                                            : KE_NOT_LEADER_OR_FOLLOWER;
-    }
-    if (error == KE_NONE && !reader_is_replica(args->reader) && p->mirror != NULL &&
-        partition_mirror_holds_readers_locked(p)) {
-        error = KE_NOT_LEADER_OR_FOLLOWER;
-    }
-    if (error == KE_NONE && args->reader == READER_MIRROR && p->mirror != NULL &&
-        partition_mirror_is_in_drill_locked(p)) {
-        error = KE_POLICY_VIOLATION;
-    }
-    bool repairs = reader_is_repair(args->reader);
-    if (error == KE_NONE && partition_is_apart_locked(p) && !(repairs && p->adoption.may_repair)) {
-        error = KE_NOT_LEADER_OR_FOLLOWER;
     }
     if (error == KE_NONE) {
         error = partition_know_end_locked(p);

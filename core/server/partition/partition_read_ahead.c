@@ -16,7 +16,7 @@ static int find_missing(struct partition *p, const struct plog_read_args *args, 
     struct plog_range range = {0};
     unsigned count;
     mutex_lock(&p->lock);
-    bool usable = partition_check_locked(p, -1, false) == KE_NONE && plog_is_loaded(p->log);
+    bool usable = partition_may_locked(p, WORK_USE) && plog_is_loaded(p->log);
     int err = usable ? plog_read(p->log, args, &range, NULL) : ERR_OFFLINE;
     if (err == 0 && committed && range.len > 0)
         err = plog_cached_aborted_in(p->log, args->offset, range.next_offset, args->lack, &aborted, &count,

@@ -15,12 +15,11 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "core/record/builder.h"
+#include "core/server/partition/partition_cut.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "storage/log/log_keep.h"
+#include "core/server/partition/partition_write.h"
 #include "storage/log/log_prefix.h"
 #include "storage/remote/footer.h"
 #include "storage/repair/log_verify.h"
@@ -35,6 +34,9 @@ struct attempt {
     log_offset local_start;      // at the second step
     log_offset checked_end;      // the local records below it have their objects in the store
     bool restarts;               // the log did not fit at the second step
+    struct plog_anchor anchor;   // of the restart
+    struct partition_cut cut;    // zeroed unless the log was restarted
+    int64_t marked_producer;     // whose marker is being written
     struct wake_list wl;         // sent at the end
     struct errmsg *why;          // the caller's
 };
@@ -192,44 +194,12 @@ static log_offset shared_end(struct partition *p, const struct plog_anchor *anch
     return end > start ? end : start;
 }
 
-// Releases the partition's lock while it copies and syncs.
-static int set_aside_locked(struct attempt *a, log_offset offset)
+// The log start may have risen while the records were copied.
+static int recheck_restart(void *data, struct errmsg *why)
 {
-    MUST_HOLD(&a->p->lock);
-    struct partition *p = a->p;
-    struct plog_keep keep = {.reason = offset < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
-                             .now = now_of(a),
-                             .offset = offset};
-    int err = plog_keep_begin(p->log, &keep, a->why);
-    mutex_unlock(&p->lock);
-    if (err == 0)
-        err = plog_keep_run(&keep, a->why);
-    mutex_lock(&p->lock);
-    if (err == 0)
-        err = check_locked(a);
-    if (err == 0)
-        err = plog_keep_cut(p->log, &keep, a->why);
-    partition_report_kept_locked(p, &keep);
-    plog_keep_fini(&keep);
-    return err;
-}
-
-// Also after a failure, which may have left the log shorter or empty.
-static void adopt_log_locked(struct attempt *a)
-{
-    MUST_HOLD(&a->p->lock);
-    struct partition *p = a->p;
-    log_offset end = plog_end_offset(p->log);
-    if (p->move != NULL)
-        p->move->truncated_to = 0;
-    if (end == a->head.end && end == plog_start_offset(p->log))
-        partition_state_restarted(&p->state, end, now_of(a));
-    else if (end < p->state.log_end)
-        partition_state_truncated(&p->state, end);
-    if (p->state.role == REPLICA_LEADER)
-        (void)plog_assign_epoch(p->log, p->state.epoch, end, NULL);
-    partition_note_damage_locked(p);
-    partition_high_watermark_moved_locked(p, 0, &a->wl);
+    struct attempt *a = data;
+    a->anchor = anchor_of(a);
+    return check_locked(a);
 }
 
 static int restart_locked(struct attempt *a)
@@ -237,18 +207,20 @@ static int restart_locked(struct attempt *a)
     MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
     log_offset old_end = p->state.log_end;
-    struct plog_anchor anchor = anchor_of(a);
-    log_offset shared = shared_end(p, &anchor);
+    a->anchor = anchor_of(a);
+    log_offset shared = shared_end(p, &a->anchor);
     log_offset start = partition_local_start_locked(p);
     if (a->checked_end < shared)
         shared = a->checked_end > start ? a->checked_end : start;
-    int err = shared < old_end ? set_aside_locked(a, shared) : 0;
-    if (err == ERR_AGAIN)
-        return err;
-    anchor = anchor_of(a);
-    if (err == 0)
-        err = plog_restart(p->log, &anchor, now_of(a), a->why);
-    adopt_log_locked(a);
+    a->cut = (struct partition_cut){
+        .keep = {.reason = shared < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
+                 .now = now_of(a),
+                 .offset = shared},
+        .keeps = shared < old_end,
+        .anchor = &a->anchor,
+        .recheck = recheck_restart,
+        .data = a};
+    int err = partition_cut_locked(p, &a->cut, &a->wl, a->why);
     bool leads = p->state.role == REPLICA_LEADER;
     if (err == 0)
         log_write(p->env->log, leads && !a->restored ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "tier",
@@ -269,56 +241,47 @@ static bool was_aborted(const struct attempt *a, const struct producer_entry *e)
     return false;
 }
 
-static int write_marker_locked(struct attempt *a, const struct producer_entry *e)
+// The first producer whose transaction has lost its marker; NULL none.
+static const struct producer_entry *find_lost_marker(struct partition *p)
 {
-    MUST_HOLD(&a->p->lock);
-    struct partition *p = a->p;
-    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
-    options.base_offset = p->state.log_end;
-    options.epoch = p->state.epoch;
-    options.producer_id = e->producer_id;
-    options.producer_epoch = e->producer_epoch;
-    bool commit = !was_aborted(a, e);
-    struct builder builder;
-    struct slice batch;
-    struct plog_append_result result;
-    builder_init(&builder, &options);
-    int err = builder_marker(&builder, &options, commit, e->coordinator_epoch > 0 ? e->coordinator_epoch : 0,
-                             now_of(a), &batch);
-    MUST(err == 0);
-    err = plog_append(p->log, &batch, 1, 0, now_of(a), &result, a->why);
-    if (err == 0) {
-        partition_appended_locked(p, batch.len);
-        (void)partition_led_to_locked(p, plog_end_offset(p->log), now_of(a));
-        partition_want_commit_locked(p);
-        partition_high_watermark_moved_locked(p, 0, &a->wl);
-        log_warn(p->env->log, "tier", "wrote the lost marker of a tiered transaction again",
-                 "log=%s-%d producer_id=%lld outcome=%s", plog_topic(p->log), p->index,
-                 (long long)options.producer_id, commit ? "commit" : "abort");
-    }
-    builder_fini(&builder);
-    return err;
+    const struct producer_states *producers = plog_producers(p->log);
+    unsigned count = producers != NULL && !plog_is_damaged(p->log) ? producer_states_count(producers) : 0;
+    for (unsigned i = 0; i < count; i++)
+        if (partition_has_lost_marker_locked(p, producer_states_at(producers, i)))
+            return producer_states_at(producers, i);
+    return NULL;
+}
+
+// The coordinator may have written the marker meanwhile.
+static int recheck_marker(void *data, struct errmsg *why)
+{
+    struct attempt *a = data;
+    int err = check_locked(a);
+    const struct producer_entry *e =
+        err == 0 && a->head.end == a->p->tier->head.end ? find_lost_marker(a->p) : NULL;
+    return e != NULL && e->producer_id == a->marked_producer
+               ? 0
+               : err_set(why, ERR_AGAIN, "the replica has changed");
 }
 
 static int end_transactions_locked(struct attempt *a)
 {
     MUST_HOLD(&a->p->lock);
     struct partition *p = a->p;
-    const struct producer_states *producers = plog_producers(p->log);
-    unsigned count = producers != NULL && !plog_is_damaged(p->log) ? producer_states_count(producers) : 0;
-    struct producer_entry *open = NULL; // copies, because an append may reorder the producers
-    unsigned open_count = 0;
-    for (unsigned i = 0; i < count; i++) {
-        if (partition_has_lost_marker_locked(p, producer_states_at(producers, i))) {
-            open = mem_realloc(open, (open_count + 1) * sizeof *open);
-            open[open_count++] = *producer_states_at(producers, i);
-        }
+    for (const struct producer_entry *e; (e = find_lost_marker(p)) != NULL;) {
+        struct txn_marker marker = {.producer_id = e->producer_id,
+                                    .producer_epoch = e->producer_epoch,
+                                    .commit = !was_aborted(a, e),
+                                    .coordinator_epoch = e->coordinator_epoch > 0 ? e->coordinator_epoch : 0};
+        a->marked_producer = marker.producer_id;
+        int err = partition_append_marker_locked(p, &marker, now_of(a), recheck_marker, a, &a->wl, a->why);
+        if (err != 0)
+            return err;
+        log_warn(p->env->log, "tier", "wrote the lost marker of a tiered transaction again",
+                 "log=%s-%d producer_id=%lld outcome=%s", plog_topic(p->log), p->index,
+                 (long long)marker.producer_id, marker.commit ? "commit" : "abort");
     }
-    int err = 0;
-    for (unsigned i = 0; i < open_count && err == 0; i++)
-        err = write_marker_locked(a, &open[i]);
-    mem_free(open);
-    return err;
+    return 0;
 }
 
 // ---- after the store ------------------------------------------------------------------------------------
@@ -371,6 +334,7 @@ int partition_realign(struct partition *p, leader_epoch follow_epoch, struct err
         err = check_objects(&a);
     if (err == 0)
         err = lock_and_run(&a, finish_locked);
+    partition_cut_checkpoint(&a.cut);
     remote_footer_fini(&a.footer);
     return err;
 }

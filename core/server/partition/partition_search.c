@@ -60,7 +60,7 @@ static void search_local(struct partition *p, struct partition_search *s, struct
     s->found = NOT_FOUND;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    s->error = partition_check_locked(p, s->current_epoch, s->leader_only);
+    s->error = partition_check_locked(p, s->current_epoch, s->leader_only ? WORK_LEAD : WORK_USE);
     if (s->error == KE_NONE)
         look_locked(p, s, v);
     if (s->error == KE_NONE && (s->largest || !has_remote_from(v, s->from)))
@@ -203,7 +203,7 @@ void partition_search_end(struct partition *p, struct partition_search *s)
 {
     s->found = (struct plog_timestamp){.offset = -1, .epoch = -1};
     mutex_lock(&p->lock);
-    s->error = partition_check_locked(p, s->current_epoch, s->leader_only);
+    s->error = partition_check_locked(p, s->current_epoch, s->leader_only ? WORK_LEAD : WORK_USE);
     if (s->error == KE_NONE)
         s->error = partition_know_end_locked(p);
     if (s->error == KE_NONE)

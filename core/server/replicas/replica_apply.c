@@ -118,7 +118,7 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
     struct partition_log *log = p->log;
     p->log = NULL;
     int64_t delay_ms = p->rules->log->file_delete_delay_ms;
-    partition_end_waits_locked(p, partition_check_locked(p, -1, false), wl);
+    partition_end_waits_locked(p, partition_check_locked(p, -1, WORK_USE), wl);
     mutex_unlock(&p->lock);
     if (log != NULL) {
         char hex[33], topic[250];

@@ -7,7 +7,6 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
-#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_retain.h"
@@ -110,8 +109,7 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
                                    .kept_for = &kept_for,
                                    .expiry_time = now,
                                    .high_watermark = p->state.high_watermark,
-                                   .only_below_start = p->state.role != REPLICA_LEADER || p->resigned ||
-                                                       p->realigning || partition_is_unsettled_locked(p) ||
+                                   .only_below_start = !partition_may_locked(p, WORK_LEAD | WORK_CLEAN) ||
                                                        partition_starts_remotely_locked(p)};
     if (!rules.only_below_start)
         rules.expiry_time = replica_retention_time_locked(m, p);

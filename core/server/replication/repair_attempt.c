@@ -26,7 +26,7 @@ bool repair__follows_locked(const struct repair_attempt *a)
 {
     MUST_HOLD(&a->partition->lock);
     const struct partition *p = a->partition;
-    return partition_check_locked(p, a->epoch, false) == KE_NONE && p->state.role == REPLICA_FOLLOWER &&
+    return partition_check_locked(p, a->epoch, WORK_USE) == KE_NONE && p->state.role == REPLICA_FOLLOWER &&
            a->leader >= 0;
 }
 
@@ -73,7 +73,7 @@ static void skip_missing_locked(struct repair_attempt *a)
 {
     MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
-    if (partition_check_locked(p, a->epoch, true) != KE_NONE)
+    if (partition_check_locked(p, a->epoch, WORK_LEAD) != KE_NONE)
         return;
     log_offset start = partition_source_state_locked(p).first_stored;
     for (int32_t i = 0; i < a->sources_count; i++)
@@ -91,7 +91,7 @@ static void resign_locked(struct repair_attempt *a)
     struct plog_damage d;
     bool stuck = a->history->failures > UNCOMMITTED_FAILURES && !a->patched && !a->postponed &&
                  !a->source_damaged && partition_state_others_in_elr(&p->state) && p->state.isr_count == 1 &&
-                 partition_check_locked(p, a->epoch, true) == KE_NONE &&
+                 partition_check_locked(p, a->epoch, WORK_LEAD) == KE_NONE &&
                  partition_next_damage_locked(p, 0, &d) && d.from >= p->state.high_watermark;
     for (int32_t i = 0; i < a->sources_count; i++)
         stuck = stuck && !a->sources[i].unreachable;

@@ -305,7 +305,7 @@ static void cut_cb(struct node_task *t)
                 e->state == FOLLOWED_ASKING_START || e->state == FOLLOWED_ASKING_UNEXPIRED);
     if (due && c->action.step == FOLLOWER_TRUNCATE) { // starting over reports the loss by itself
         mutex_lock(&p->lock);
-        due = partition_check_locked(p, c->where.epoch, false) == KE_NONE &&
+        due = partition_check_locked(p, c->where.epoch, WORK_USE) == KE_NONE &&
               p->state.high_watermark <= c->action.offset;
         if (due)
             partition_report_loss_locked(p, p->state.log_end);

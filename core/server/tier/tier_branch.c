@@ -92,7 +92,7 @@ static bool continues(struct tier_step *step, const struct remote_head *head)
     struct partition *p = step->p;
     bool loaded = partition_load(p) == KE_NONE;
     mutex_lock(&p->lock);
-    bool same = loaded && partition_check_locked(p, v->epoch, true) == KE_NONE &&
+    bool same = loaded && partition_check_locked(p, v->epoch, WORK_LEAD) == KE_NONE &&
                 plog_epoch_of(p->log, head->end - 1) == head->last_epoch;
     mutex_unlock(&p->lock);
     return same;

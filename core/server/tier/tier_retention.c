@@ -38,7 +38,7 @@ static bool measure(struct tier_step *step, struct expiry *x)
                          .latest = node_wall(step->tier->broker->node) + RETENTION_AHEAD_MS_MAX,
                          .bytes = head->bytes};
     mutex_lock(&p->lock);
-    bool leads = partition_check_locked(p, step->view.epoch, true) == KE_NONE;
+    bool leads = partition_check_locked(p, step->view.epoch, WORK_LEAD) == KE_NONE;
     if (leads) {
         x->now = replica_retention_time_locked(step->tier->broker->replicas, p);
         if (step->view.retention_ms >= 0 && step->task->oldest.objects > 0)

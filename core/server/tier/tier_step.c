@@ -9,7 +9,6 @@
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/recovery/generation.h"
-#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_manager.h"
 
@@ -217,14 +216,17 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
 {
     MUST_HOLD(&p->lock);
     struct tier_view v = {.backlog = {.first_end = -1, .due_since = PLOG_NOT_DUE, .active_since = -1}};
-    v.realigning = p->realigning && p->log != NULL && !p->deleted;
-    v.leads = (v.realigning || partition_check_locked(p, -1, true) == KE_NONE) &&
-              partition_start_to_reclaim_locked(p) < 0; // its local start is about to fall
+    // A resync needs the tier's step to take over the head.
+    restriction_set set = partition_restrictions_locked(p);
+    v.realigning = restriction_holds(set, RESTRICTION_TIER_RESYNC);
+    set &= ~restriction_if(RESTRICTION_TIER_RESYNC, true);
+    v.leads = restriction_against(set, WORK_LEAD) == NULL &&
+partition_start_to_reclaim_locked(p) < 0; // its local start is about to fall
     if (!v.leads)
         return v;
     const struct log_config *log = p->rules->log;
     v.epoch = p->state.epoch;
-    bool unsettled = partition_is_unsettled_locked(p);
+    bool unsettled = restriction_against(set, WORK_CLEAN) != NULL;
     v.config = p->rules->tier;
     v.config.frozen = v.config.frozen || (v.config.enabled && unsettled);
     v.retention_ms = log->cleanup_delete && !unsettled ? log->retention_ms : -1;

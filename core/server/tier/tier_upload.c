@@ -14,7 +14,7 @@ static int roll(struct tier_step *step)
     struct partition *p = step->p;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    int rc = partition_check_locked(p, step->view.epoch, true) == KE_NONE
+    int rc = partition_check_locked(p, step->view.epoch, WORK_LEAD) == KE_NONE
                  ? plog_roll_unlocking(p->log, node_wall(step->tier->broker->node), &p->lock, &step->msg)
                  : 0;
     step->view = tier__view_locked(step->tier, p, step->task->head.end);

@@ -12,7 +12,6 @@
 #include "core/config/pools.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/image_configs.h"
-#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/upkeep/upkeep.h"
@@ -105,7 +104,7 @@ static bool is_due_locked(struct partition *p, time_ms now, struct compaction_pl
     MUST_HOLD(&p->lock);
     return p->log != NULL && !p->deleted && p->move == NULL &&
            compaction_is_due(p->log, now, p->state.high_watermark, plan) && // it may load the log
-           !partition_is_unsettled_locked(p);
+           partition_may_locked(p, WORK_CLEAN);
 }
 
 // ---- a pass, on the pool --------------------------------------------------------------------------------

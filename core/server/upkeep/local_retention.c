@@ -10,7 +10,6 @@
 // The last step waits for the store, so it runs on the realigner's pool. Its result is never kept.
 #include "core/server/upkeep/local_retention.h"
 
-#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_objects.h"
@@ -58,7 +57,7 @@ static struct plog_local_retention rules_of(const struct partition *p, time_ms n
 // Asked again whenever the lock was released, because the tier may have been turned off meanwhile.
 static bool may_drop_below(struct partition *p, log_offset offset)
 {
-    return !p->deleted && !partition_is_unsettled_locked(p) && offset > partition_local_start_locked(p) &&
+    return partition_may_locked(p, WORK_CLEAN) && offset > partition_local_start_locked(p) &&
            offset <= bound_of(p) && partition_fit_locked(p, &p->tier->head) == REMOTE_FITS;
 }
 

@@ -301,7 +301,7 @@ enum log_move_status log_move_step(struct log_move *move, size_t max_bytes)
     mutex_lock(&p->lock);
     move->progress.copied_end = move->future ? plog_end_offset(move->future) : 0;
     move->progress.copied_bytes = move->future ? plog_size(move->future) : 0;
-    bool source_lost = partition_check_locked(p, -1, false) == KE_KAFKA_STORAGE_ERROR;
+    bool source_lost = partition_check_locked(p, -1, WORK_USE) == KE_KAFKA_STORAGE_ERROR;
     bool ended = failed || (!move->future && (p->log == NULL || plog_dir(p->log) == move->progress.target));
     if (ended)
         p->move = NULL;

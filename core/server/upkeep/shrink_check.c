@@ -43,7 +43,7 @@ static bool report(struct shrink_check *c)
         p->damage.shrink_epoch = 0;
     if (c->bound < 0)
         c->bound = p->state.log_end;
-    if (needed && c->next >= c->bound && partition_check_locked(p, -1, false) == KE_NONE &&
+    if (needed && c->next >= c->bound && partition_may_locked(p, WORK_USE) &&
         !partition_next_damage_locked(p, 0, &damage) && ops != NULL && ops->report_intact != NULL)
         ops->report_intact(p->env->broker, p);
     mutex_unlock(&p->lock);

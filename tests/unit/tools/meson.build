@@ -14,8 +14,10 @@ endforeach
 test('tools/format', python, args: ['-B', files('test_format.py'), kraft_format], suite: 'quick')
 test('docs/configuration', find_program('sh'), args: ['-c', '$MESON_EXE_WRAPPER "$0" | diff - "$1"', config_manual,
   files('../../../docs/configuration.md')], suite: 'quick')
-test('docs/pools', find_program('sh'), args: ['-c', '[ "$($MESON_EXE_WRAPPER "$0")" = "$(sed -n "/^<!-- Generated/,/^$/p" "$1")" ]',
-  pools_manual, files('../../../docs/internals/threads.md')], suite: 'quick')
+foreach name, table : {'pools': [pools_manual, 'threads.md'], 'restrictions': [restrictions_manual, 'replication.md']}
+  test('docs/' + name, find_program('sh'), args: ['-c', '[ "$($MESON_EXE_WRAPPER "$0")" = "$(sed -n "/^<!-- Generated/,/^$/p" "$1")" ]',
+    table[0], files('../../../docs/internals/' + table[1])], suite: 'quick')
+endforeach
 
 # The directories of a node by seeds: the tool's own code, without the files that speak with the machine.
 format_model = executable('format_model', 'format_model.c',

@@ -9,6 +9,7 @@ groups = [
   'mirror_rules',
   'partition_state',
   'repair_rules',
+  'restrictions',
   'retention_clock',
 ]
 sources = []

@@ -181,7 +181,7 @@ static void look_inside(void *data)
     struct look *l = data;
     struct broker *b = &l->leader->server->broker;
     struct partition *p = replica_manager_find(b->replicas, &topic, 0);
-    if (p && WITH_LOCK(p, partition_check_locked(p, -1, true)) == KE_NONE) {
+    if (p && WITH_LOCK(p, partition_check_locked(p, -1, WORK_LEAD)) == KE_NONE) {
         l->log_start = p->state.log_start;
         l->local_start = plog_start_offset(p->log);
         tier_figures_of(b, p, &l->figures);

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// Cuts a replica's log, and brings the partition in line with it.
+#include "core/server/partition/partition_cut.h"
+
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_tier.h"
+#include "storage/log/log_prefix.h"
+
+static int copy_removed(struct partition *p, struct partition_cut *cut, struct errmsg *why)
+{
+    int err = plog_keep_begin(p->log, &cut->keep, why);
+    mutex_unlock(&p->lock);
+    if (err == 0)
+        err = plog_keep_run(&cut->keep, why);
+    mutex_lock(&p->lock);
+    return err != 0 ? err : cut->recheck(cut->data, why);
+}
+
+static int cut_log(struct partition_log *log, struct partition_cut *cut, struct errmsg *why)
+{
+    int err = 0;
+    if (cut->keeps)
+        err = plog_keep_cut(log, &cut->keep, why);
+    else if (cut->keep.restart)
+        err = plog_truncate_fully(log, cut->keep.offset, why);
+    else if (cut->anchor == NULL)
+        err = plog_truncate_to(log, cut->keep.offset, why);
+    return err == 0 && cut->anchor != NULL ? plog_restart(log, cut->anchor, cut->keep.now, why) : err;
+}
+
+// A start reports a log that ends below its checkpoint as lost, and lets an empty one go on at the
+// checkpoint's log start.
+static enum cut_checkpoint checkpoint_after(const struct partition_cut *cut, log_offset end, bool is_empty)
+{
+    if (is_empty && end < cut->old_end)
+        return CUT_CHECKPOINT_ALL;
+    return end < cut->old_high_watermark ? CUT_CHECKPOINT_HIGH_WATERMARK : CUT_CHECKPOINT_NONE;
+}
+
+static void follow_log(struct partition *p, struct partition_cut *cut, struct wake_list *wl)
+{
+    struct partition_state *s = &p->state;
+    log_offset end = plog_end_offset(p->log);
+    bool is_empty = plog_start_offset(p->log) == end, leads = s->role == REPLICA_LEADER;
+    bool restarted = is_empty && (cut->keep.restart || cut->anchor != NULL);
+    log_offset unchanged_below = is_empty ? 0 : end;
+    if (p->move != NULL && unchanged_below < p->move->truncated_to)
+        p->move->truncated_to = unchanged_below;
+    partition_state_cut(s, end, cut->keep.now);
+    if (leads || restarted)
+        s->unchecked_start = 0;
+    if (is_empty)
+        partition_state_committed(s, end);
+    if (is_empty && !partition_starts_remotely_locked(p))
+        (void)partition_state_log_start(s, end);
+    if (leads) { // its followers find that they diverge
+        (void)plog_assign_epoch(p->log, s->epoch, end, NULL);
+        partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
+    } else if (!restarted) {
+        plog_drop_empty_epochs(p->log);
+    }
+    partition_note_damage_locked(p);
+    partition_high_watermark_moved_locked(p, 0, wl);
+    cut->checkpoint = checkpoint_after(cut, end, is_empty);
+    cut->dir = plog_dir(p->log);
+}
+
+static void report_kept(const struct partition *p, const struct plog_keep *keep)
+{
+    struct log_sink *log = p->env->log;
+    p->env->aside_dropped += (int64_t)keep->dropped_bytes;
+    p->env->aside_changed = true;
+    if (keep->kept_bytes > 0)
+        log_write(log, keep->reason >= ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
+                  "kept the removed records in cutoff files",
+                  "log=%s-%d offset=%lld bytes=%llu reason=%s dir=%s", plog_topic(p->log), p->index,
+                  (long long)keep->offset, (unsigned long long)keep->kept_bytes,
+                  aside_reason_name(keep->reason), keep->path);
+    if (keep->dropped_bytes > 0)
+        log_error(log, "replica", "dropped records that were to be kept, because the disk is full",
+                  "log=%s-%d bytes=%llu", plog_topic(p->log), p->index,
+                  (unsigned long long)keep->dropped_bytes);
+}
+
+int partition_cut_locked(struct partition *p, struct partition_cut *cut, struct wake_list *wl,
+                         struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    int err = cut->keeps ? copy_removed(p, cut, why) : 0;
+    cut->old_start = p->state.log_start;
+    cut->old_high_watermark = p->state.high_watermark;
+    cut->old_end = p->state.log_end;
+    if (err == 0) {
+        log_offset local_start = plog_start_offset(p->log);
+        err = cut_log(p->log, cut, why);
+        cut->was_tried = err != ERR_AGAIN;
+        if (err == 0 || plog_end_offset(p->log) != cut->old_end || plog_start_offset(p->log) != local_start)
+            follow_log(p, cut, wl);
+    }
+    if (cut->keeps && p->env != NULL)
+        report_kept(p, &cut->keep);
+    plog_keep_fini(&cut->keep);
+    return err;
+}
+
+void partition_cut_checkpoint(const struct partition_cut *cut)
+{
+    if (cut->checkpoint == CUT_CHECKPOINT_ALL)
+        (void)log_dir_checkpoint_emptied(cut->dir, NULL); // a failure takes the directory offline
+    else if (cut->checkpoint == CUT_CHECKPOINT_HIGH_WATERMARK)
+        (void)log_dir_checkpoint_hw(cut->dir, NULL);
+}
