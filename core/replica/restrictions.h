@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a replica may do: the kinds of work, and the table of restrictions that forbid them.
 //
-// partition_restrictions_locked finds the restrictions that hold. docs/internals/replication.md prints the table.
+// partition_restrictions_locked finds the restrictions that hold. docs/internals/replication.md prints the
+// table.
 #ifndef KRAFT_REPLICA_RESTRICTIONS_H
 #define KRAFT_REPLICA_RESTRICTIONS_H
 

@@ -5,7 +5,9 @@
 #include "core/protocol/gen/errors.h"
 #include "core/replica/restrictions.h"
 
-static const char *const work_names[WORK_KINDS] = {"load", "use", "lead", "follow", "write", "mark", "produce", "consume", "mirror", "repair", "trim", "clean"};
+static const char *const work_names[WORK_KINDS] = {"load",   "use",    "lead",    "follow",
+                                                   "write",  "mark",   "produce", "consume",
+                                                   "mirror", "repair", "trim",    "clean"};
 
 static void print_work(unsigned work)
 {

@@ -329,8 +329,8 @@ int16_t partition_load_locked(struct partition *p)
     struct errmsg why = {.text = ""};
     int16_t error = finish_load(p, plog_load(p->log, &why), &why);
     if (error != KE_NONE)
- return error;
- return partition_check_locked(p, -1, WORK_USE);
+        return error;
+    return partition_check_locked(p, -1, WORK_USE);
 }
 
 int16_t partition_load(struct partition *p)
@@ -339,7 +339,7 @@ int16_t partition_load(struct partition *p)
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, WORK_LOAD);
     if (error == KE_NONE) {
-struct errmsg why = {.text = ""};
+        struct errmsg why = {.text = ""};
         error = finish_load(p, plog_load_unlocking(p->log, &p->lock, &why), &why);
     }
     if (error == KE_NONE && !p->realigning) // a resync from the tier needs the loaded log

@@ -159,9 +159,10 @@ const struct producer_entry *partition_void_transaction_locked(struct partition 
 {
     MUST_HOLD(&p->lock);
     const struct partition_adoption *a = &p->adoption;
-    if (a->abort_below <= 0 || !partition_may_locked(p, WORK_PRODUCE) || !plog_is_loaded(p->log) || partition_is_outdated_locked(p))
+    if (a->abort_below <= 0 || !partition_may_locked(p, WORK_PRODUCE) || !plog_is_loaded(p->log) ||
+        partition_is_outdated_locked(p))
         return NULL;
-const struct producer_states *states = plog_producers(p->log);
+    const struct producer_states *states = plog_producers(p->log);
     const struct producer_entry *oldest = states != NULL ? producer_states_oldest_open(states) : NULL;
     if (oldest == NULL || oldest->txn_first_offset >= a->copy_end)
         return NULL;

@@ -52,7 +52,8 @@ static void follow_log(struct partition *p, struct partition_cut *cut, struct wa
         s->unchecked_start = 0;
     if (is_empty)
         partition_state_committed(s, end);
-    if (is_empty && !partition_starts_remotely_locked(p))
+    bool starts_like_leader = cut->keep.restart && !leads;
+    if (is_empty && (starts_like_leader || !partition_starts_remotely_locked(p)))
         (void)partition_state_log_start(s, end);
     if (leads) { // its followers find that they diverge
         (void)plog_assign_epoch(p->log, s->epoch, end, NULL);

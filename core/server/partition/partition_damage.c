@@ -255,7 +255,7 @@ const char *partition_start_over_reason_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
     return partition_check_locked(p, p->damage.start_over_epoch, WORK_USE) == KE_NONE ? p->damage.start_over
-                                                                                   : NULL;
+                                                                                      : NULL;
 }
 
 void partition_request_start_over(struct partition *p, leader_epoch epoch, const struct follower_action *a)

@@ -168,11 +168,13 @@ static void report_truncation(const struct partition *p, const struct follower_a
         partition_report_truncation_locked(p, committed_end);
 }
 
-// After the cut, so that a report that is still unsent ends when the log has been copied.
-static void report_resync(struct partition *p, const struct follower_action *a,
-                          const struct partition_cut *cut)
+// The loss is reported after the cut, so that a report that is still unsent ends when the log has been
+// copied. A start may then report it too, so the checkpoints can wait: a restore resyncs thousands of logs at
+// once.
+static void report_resync(struct partition *p, const struct follower_action *a, struct partition_cut *cut)
 {
     partition_report_loss_locked(p, cut->old_end);
+    cut->checkpoint = CUT_CHECKPOINT_NONE;
     if (p->env != NULL)
         log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
                  "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
@@ -199,7 +201,10 @@ static bool must_keep(const struct partition *p, const struct follower_action *a
 static int check_still_following(void *data, struct errmsg *why)
 {
     const struct follow_step *f = data;
-    if (check(f->p, f->at, why) != FOLLOW_READY || f->p->state.log_end != f->at->log_end)
+    enum follow_result result = check(f->p, f->at, why);
+    if (result == FOLLOW_FAILED)
+        return ERR_AGAIN;
+    if (result == FOLLOW_STALE || f->p->state.log_end != f->at->log_end)
         return err_set(why, ERR_AGAIN, "the replica has changed meanwhile");
     return 0;
 }

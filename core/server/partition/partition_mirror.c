@@ -185,7 +185,10 @@ static bool has_fork(const struct partition *p)
     const struct partition_mirror *m = p->mirror;
     if (m->forked || p->state.epoch < m->role.fork_epoch || !plog_is_loaded(p->log))
         return m->forked;
-    log_offset fork = fork_offset_of(p), open = producer_states_first_open(plog_producers(p->log));
+    const struct producer_states *producers = plog_producers(p->log);
+    if (producers == NULL) // the directory has just gone offline
+        return false;
+    log_offset fork = fork_offset_of(p), open = producer_states_first_open(producers);
     return fork == 0 || m->role.waited || (fork < p->state.log_end && (open < 0 || open >= fork));
 }
 

@@ -55,7 +55,8 @@ void partition_note_share_state(struct partition *p, struct slice group, bool mi
 // In a copy that a mirror still writes, only the source can end a transaction.
 static log_offset first_open_offset(struct partition *p, restriction_set set)
 {
-    if (!plog_is_loaded(p->log) || restriction_holds(set, RESTRICTION_MIRROR_COPY) || restriction_holds(set, RESTRICTION_FORK_UNWRITTEN))
+    if (!plog_is_loaded(p->log) || restriction_holds(set, RESTRICTION_MIRROR_COPY) ||
+        restriction_holds(set, RESTRICTION_FORK_UNWRITTEN))
         return -1;
     return producer_states_first_open(plog_producers(p->log));
 }

@@ -9,7 +9,8 @@ static restriction_set adoption_restrictions(const struct partition *p)
     const struct partition_adoption *a = &p->adoption;
     bool has_diverged = partition_has_diverged_locked(p);
     return restriction_if(RESTRICTION_RESTORED, partition_awaits_decision(p)) |
-           restriction_if(RESTRICTION_UNSETTLED, a->copy != COPY_NONE || a->apart_id != 0 || partition_is_outdated_locked(p)) |
+           restriction_if(RESTRICTION_UNSETTLED,
+                          a->copy != COPY_NONE || a->apart_id != 0 || partition_is_outdated_locked(p)) |
            restriction_if(RESTRICTION_DIVERGED, has_diverged) |
            restriction_if(RESTRICTION_FOREIGN, has_diverged && !a->may_repair) |
            restriction_if(RESTRICTION_EMPTIED, has_diverged && a->emptied_id == a->apart_id);
@@ -22,11 +23,12 @@ restriction_set partition_restrictions_locked(const struct partition *p)
         return restriction_if(p->moved ? RESTRICTION_MOVED : RESTRICTION_DELETED, true);
     if (p->log == NULL || log_dir_is_offline(plog_dir(p->log)))
         return restriction_if(RESTRICTION_OFFLINE, true);
-    restriction_set set = restriction_if(RESTRICTION_NOT_LEADER, p->state.role != REPLICA_LEADER) |
-           restriction_if(RESTRICTION_RESIGNED, p->resigned) |
-           restriction_if(RESTRICTION_LOW_EPOCH, partition_epoch_is_low(p)) |
-           restriction_if(RESTRICTION_TIER_RESYNC, p->realigning) |
-           restriction_if(RESTRICTION_UNLOADABLE, p->load_error != KE_NONE && !plog_is_loaded(p->log));
+    restriction_set set =
+        restriction_if(RESTRICTION_NOT_LEADER, p->state.role != REPLICA_LEADER) |
+        restriction_if(RESTRICTION_RESIGNED, p->resigned) |
+        restriction_if(RESTRICTION_LOW_EPOCH, partition_epoch_is_low(p)) |
+        restriction_if(RESTRICTION_TIER_RESYNC, p->realigning) |
+        restriction_if(RESTRICTION_UNLOADABLE, p->load_error != KE_NONE && !plog_is_loaded(p->log));
     return set | adoption_restrictions(p) | (p->mirror != NULL ? partition_mirror_restrictions_locked(p) : 0);
 }
 

@@ -196,8 +196,10 @@ void partition_tier_review_locked(struct partition *p, struct wake_list *wl)
     partition_state_committed(&p->state, plog_start_offset(p->log));
     plog_set_high_watermark(p->log, p->state.high_watermark);
     bool served = !p->realigning;
-    p->realigning =
-        p->state.role == REPLICA_LEADER && head != NULL && partition_fit_locked(p, head) != REMOTE_FITS;
+    // A producer's next batch would join a transaction that has lost its marker.
+    bool awaits_markers = !served && has_objects(p) && lacks_markers(p);
+    p->realigning = p->state.role == REPLICA_LEADER && head != NULL &&
+                    (awaits_markers || partition_fit_locked(p, head) != REMOTE_FITS);
     if (p->realigning && served && wl != NULL)
         partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
     if (!p->tier->queued && p->env != NULL && partition_needs_realigner_locked(p))

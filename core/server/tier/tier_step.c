@@ -221,7 +221,7 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     v.realigning = restriction_holds(set, RESTRICTION_TIER_RESYNC);
     set &= ~restriction_if(RESTRICTION_TIER_RESYNC, true);
     v.leads = restriction_against(set, WORK_LEAD) == NULL &&
-partition_start_to_reclaim_locked(p) < 0; // its local start is about to fall
+              partition_start_to_reclaim_locked(p) < 0; // its local start is about to fall
     if (!v.leads)
         return v;
     const struct log_config *log = p->rules->log;

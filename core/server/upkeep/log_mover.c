@@ -73,7 +73,8 @@ int16_t log_mover_move(struct partition *p, unsigned dir)
     struct log_dir *target = mover->manager->dirs[dir].dir;
     struct log_move *started = NULL;
     mutex_lock(&p->lock);
-    int16_t error = (int16_t)(p->deleted ? KE_REPLICA_NOT_AVAILABLE : partition_check_locked(p, -1, WORK_USE));
+    int16_t error =
+        (int16_t)(p->deleted ? KE_REPLICA_NOT_AVAILABLE : partition_check_locked(p, -1, WORK_USE));
     if (error == KE_NONE && p->move) {
         p->move->target = target;
     } else if (error == KE_NONE && plog_dir(p->log) != target) {

@@ -39,7 +39,8 @@ static void clients_retry_during_an_outage(void **state)
 
 static void the_first_restriction_that_forbids_the_work_gives_the_error(void **state)
 {
-    restriction_set set = restriction_if(RESTRICTION_LOW_EPOCH, true) | restriction_if(RESTRICTION_MIRROR_COPY, true);
+    restriction_set set =
+        restriction_if(RESTRICTION_LOW_EPOCH, true) | restriction_if(RESTRICTION_MIRROR_COPY, true);
     assert_int_equal(restriction_against(set, WORK_PRODUCE)->error, KE_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(restriction_against(set, WORK_TRIM)->error, KE_POLICY_VIOLATION);
     assert_null(restriction_against(set, WORK_LEAD | WORK_CONSUME));
