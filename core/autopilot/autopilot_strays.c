@@ -5,8 +5,8 @@
 #include "core/controller/autopilot_state.h"
 #include "core/controller/broker_load.h"
 #include "core/controller/deleted_topics.h"
-#include "core/controller/losses.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/loss/restores.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/report_load_response.h"
 

@@ -6,9 +6,9 @@
 #include "core/controller/best_log.h"
 
 #include "core/base/broker_list.h"
-#include "core/controller/controller_losses.h"
-#include "core/controller/lost_logs.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/controller_losses.h"
+#include "core/controller/loss/lost_logs.h"
+#include "core/controller/loss/restores.h"
 
 // What is known about the replicas at this moment.
 struct tally {

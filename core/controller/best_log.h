@@ -5,7 +5,7 @@
 #define KRAFT_CONTROLLER_BEST_LOG_H
 
 #include "core/controller/controller_priv.h"
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 
 // Returns the leader, or LEADER_NONE while the election waits. `usual` is the choice that holds without a
 // comparison: the last known leader, or any replica in an unclean election. Starts the partition's survey.

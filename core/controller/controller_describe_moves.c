@@ -3,7 +3,7 @@
 #include "core/controller/best_log.h"
 #include "core/controller/broker_load.h"
 #include "core/controller/drain.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/controller/plan_runner.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"

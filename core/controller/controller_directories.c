@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // AssignReplicasToDirs: a broker tells in which of its directories a replica lies.
 #include "core/controller/controller_priv.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/controller/reassignment.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"

@@ -3,10 +3,10 @@
 #include "core/controller/controller_logs.h"
 
 #include "core/controller/best_log.h"
-#include "core/controller/controller_adoptions.h"
-#include "core/controller/controller_losses.h"
+#include "core/controller/loss/controller_adoptions.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_producer_ids.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/metadata/mirrors.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/protocol/gen/report_logs_response.h"

@@ -3,7 +3,7 @@
 #include "core/controller/leader_fitness.h"
 
 #include "core/controller/controller_priv.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/controller/silent_brokers.h"
 #include "core/metadata/min_isr.h"
 #include "core/protocol/kraft_tags.h"

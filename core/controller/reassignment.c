@@ -2,8 +2,8 @@
 // Starting, replacing and reverting the reassignment of one partition.
 #include "core/controller/reassignment.h"
 
-#include "core/controller/controller_losses.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/controller_losses.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/metadata/release.h"
 
 struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index)

@@ -4,7 +4,7 @@
 
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/protocol/kraft_tags.h"
 
 void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)

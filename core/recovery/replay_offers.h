@@ -5,7 +5,7 @@
 #ifndef KRAFT_RECOVERY_REPLAY_OFFERS_H
 #define KRAFT_RECOVERY_REPLAY_OFFERS_H
 
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 #include "storage/log/cutoff.h"
 
 // A stray directory, a cutoff file, or all files of one truncation.

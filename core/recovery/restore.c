@@ -6,8 +6,8 @@
 
 #include "core/base/hash.h"
 #include "core/base/hmap.h"
-#include "core/controller/losses.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/controller/private_state.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/metadata_version.h"

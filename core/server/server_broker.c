@@ -14,7 +14,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 #include "core/metadata/delta.h"
 #include "core/server/controller_client/auto_topics.h"
 #include "core/server/replicas/replica_manager.h"

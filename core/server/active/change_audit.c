@@ -3,9 +3,9 @@
 //
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
-#include "core/controller/given_up.h"
-#include "core/controller/losses.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/given_up.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/loss/restores.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"

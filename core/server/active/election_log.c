@@ -2,8 +2,8 @@
 // Warnings about decisions that may lose records or need an operator.
 #include "core/base/broker_list.h"
 #include "core/base/strbuf.h"
-#include "core/controller/losses.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/server/active/controller_node_priv.h"
 
 #define LINES_MAX 100 // per operation; a broker may affect thousands of partitions

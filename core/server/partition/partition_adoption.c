@@ -3,7 +3,7 @@
 #include "core/server/partition/partition_adoption.h"
 
 #include "core/base/mem.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/record/batch.h"

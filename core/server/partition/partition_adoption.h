@@ -3,7 +3,7 @@
 //
 // 1. The replica reports it. With a copy it serves and fetches nothing until the metadata shows the decision.
 // 2. The controller raises the leader epoch above the log's, and stores the copy
-// (core/controller/restores.h).
+// (core/controller/loss/restores.h).
 // 3. A follower that the metadata calls apart sets its whole log aside, reports that, and copies the
 // leader's.
 //

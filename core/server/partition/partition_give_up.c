@@ -3,7 +3,7 @@
 #include "core/server/partition/partition_give_up.h"
 
 #include "core/base/mem.h"
-#include "core/controller/given_up.h"
+#include "core/controller/loss/given_up.h"
 #include "core/protocol/gen/describe_damage_request.h"
 #include "core/protocol/gen/describe_damage_response.h"
 #include "core/server/partition/partition_damage.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A replica's part in giving up ranges (core/controller/given_up.h). The repairer makes the gaps.
+// A replica's part in giving up ranges (core/controller/loss/given_up.h). The repairer makes the gaps.
 #ifndef KRAFT_SERVER_PARTITION_GIVE_UP_H
 #define KRAFT_SERVER_PARTITION_GIVE_UP_H
 

@@ -22,7 +22,7 @@ void partition_loss_rejoined_locked(struct partition *p);
 void partition_loss_elected_locked(struct partition *p);
 
 // ---- records that no replica can give back ----------------------------------------------------------------
-// The replica goes on with what it has, and the controller lists the loss (core/controller/losses.h).
+// The replica goes on with what it has, and the controller lists the loss (core/controller/loss/losses.h).
 struct removal {
     bool truncated;  // to match the leader; otherwise the last copy of them is gone
     log_offset from; // the first offset that is gone
@@ -32,7 +32,8 @@ struct removal {
 // The only replica's log ended at `end`, or is gone (LOG_LOST_WHOLE). The log directory remembers that until
 // the controller knows.
 void partition_report_only_loss_locked(struct partition *p, log_offset end);
-// The only replica may have lost records at its end, but none is known to be missing (controller/losses.h).
+// The only replica may have lost records at its end, but none is known to be missing
+// (core/controller/loss/losses.h).
 void partition_report_doubt(struct partition *p);
 // A follower has cut its log below `high_watermark`, which it had before.
 void partition_report_truncation_locked(const struct partition *p, log_offset high_watermark);

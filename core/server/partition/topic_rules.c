@@ -6,7 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/config/topic_config.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"

@@ -3,7 +3,7 @@
 //
 // A review lists every partition directory, so it runs only when something may have changed, and at most once
 // per second. It evicts files while the directory holds more than kraft.log.cutoff.max.bytes or is full.
-// The bound spares the records of a partition that has an unconfirmed loss (core/controller/losses.h).
+// The bound spares the records of a partition that has an unconfirmed loss (core/controller/loss/losses.h).
 #ifndef KRAFT_SERVER_REPLICA_ASIDE_H
 #define KRAFT_SERVER_REPLICA_ASIDE_H
 

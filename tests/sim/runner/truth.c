@@ -6,7 +6,7 @@
 //                            Crashes that lost nothing list only doubts, which need no person
 //     health-clears          once all is well, the next steps remove every problem that can be removed
 //     crash-is-no-loss       the death of a process alone raises no doubt about its logs
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 #include "core/controller/restart_risk.h"
 #include "core/server/health/node_problems.h"
 #include "storage/log/log_damage.h"

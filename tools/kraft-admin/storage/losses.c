@@ -2,7 +2,7 @@
 // kraft-admin losses: lists the partitions that have, or may have, lost records, and confirms those losses.
 #include <time.h>
 
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
 #include "core/protocol/gen/describe_losses_request.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin restores: lists the partitions that were restored from a copy, and lets their cleanup run
 // again.
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 #include "core/protocol/gen/confirm_restores_request.h"
 #include "core/protocol/gen/confirm_restores_response.h"
 #include "core/protocol/gen/describe_restores_request.h"

@@ -2,7 +2,7 @@
 // ConfirmLosses (Kraft only): takes losses that an operator has seen off the list.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_losses.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
 

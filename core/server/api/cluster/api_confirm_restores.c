@@ -2,7 +2,7 @@
 // ConfirmRestores (Kraft only): lets the retention and compaction of a restored topic run again.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_restores.h"
+#include "core/controller/loss/controller_restores.h"
 #include "core/protocol/gen/confirm_restores_request.h"
 #include "core/protocol/gen/confirm_restores_response.h"
 

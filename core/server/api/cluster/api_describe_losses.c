@@ -2,7 +2,7 @@
 // DescribeLosses (Kraft only): the losses of records that nobody has confirmed.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_losses.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/protocol/gen/describe_losses_request.h"
 #include "core/protocol/gen/describe_losses_response.h"
 

@@ -2,7 +2,7 @@
 // DescribeRestores (Kraft only): the restores that nobody has confirmed.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_restores.h"
+#include "core/controller/loss/controller_restores.h"
 #include "core/protocol/gen/describe_restores_request.h"
 #include "core/protocol/gen/describe_restores_response.h"
 

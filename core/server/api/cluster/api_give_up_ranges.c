@@ -2,7 +2,7 @@
 // GiveUpRanges (Kraft only): stores that the records in ranges of a partition are given up.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/given_up.h"
+#include "core/controller/loss/given_up.h"
 #include "core/protocol/gen/give_up_ranges_request.h"
 #include "core/protocol/gen/give_up_ranges_response.h"
 

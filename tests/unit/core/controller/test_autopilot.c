@@ -2,8 +2,8 @@
 // The autopilot's decisions at their default times, with the real plan runner.
 #include "core/config/tier_config.h"
 #include "core/controller/deleted_topics.h"
-#include "core/controller/losses.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/controller/flight.h"

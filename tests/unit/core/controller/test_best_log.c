@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"

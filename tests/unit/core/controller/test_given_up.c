@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
-#include "core/controller/given_up.h"
-#include "core/controller/losses.h"
+#include "core/controller/loss/given_up.h"
+#include "core/controller/loss/losses.h"
 #include "core/protocol/gen/give_up_ranges_request.h"
 #include "core/protocol/gen/give_up_ranges_response.h"
 #include "tests/unit/core/controller/crashes.h"

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_losses.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/controller/private_state.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 #include "tests/unit/core/controller/crashes.h"
 #include "tests/unit/test_group.h"
 

@@ -6,10 +6,10 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_restores.h"
-#include "core/controller/losses.h"
-#include "core/controller/lost_logs.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/controller_restores.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/loss/lost_logs.h"
+#include "core/controller/loss/restores.h"
 #include "core/protocol/gen/confirm_restores_request.h"
 #include "core/protocol/gen/confirm_restores_response.h"
 #include "core/protocol/gen/elect_leaders_request.h"

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Given-up ranges: section "given-up/TOPIC-ID/PARTITION", key "FIRST-LAST", value "FROM TO EPOCH" and then
 // "PRODUCER-ID PRODUCER-EPOCH COMMIT TIMESTAMP" for each marker.
-#include "core/controller/given_up.h"
+#include "core/controller/loss/given_up.h"
 
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
-#include "core/controller/controller_losses.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/private_state.h"
 #include "core/metadata/release.h"

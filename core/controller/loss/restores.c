@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Stored restores: section "restore/TOPIC-ID", key = "PARTITION" if held and else "PARTITION BROKER",
 // value = "STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT OTHER-TOPIC NEXT-EPOCH".
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 
 #include <stdio.h>
 #include <stdlib.h>

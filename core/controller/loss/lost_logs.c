@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Marks of lost logs: section "lost-log/TOPIC-ID/PARTITION", key = broker id, value = leader epoch,
 // followed by " unclean" for that kind. Older controllers take the latter for void and delete it.
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/lost_logs.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Stored losses: section "loss/TOPIC-ID/PARTITION", key = cause, value = "ID TIME BROKER FROM TO".
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 
 #include <stdlib.h>
 

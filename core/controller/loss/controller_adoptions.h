@@ -5,7 +5,7 @@
 #define KRAFT_CONTROLLER_CONTROLLER_ADOPTIONS_H
 
 #include "core/controller/controller_priv.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 
 struct kp_report_logs_request_adoption;
 

@@ -3,12 +3,12 @@
 //
 // A replica with a copy counts as one that has lost its log. So a copy never replaces a log that is known to
 // be whole, and leads only after a comparison of logs (best_log.h) or as the only replica.
-#include "core/controller/controller_adoptions.h"
+#include "core/controller/loss/controller_adoptions.h"
 
 #include "core/controller/controller_logs.h"
-#include "core/controller/controller_losses.h"
-#include "core/controller/given_up.h"
-#include "core/controller/lost_logs.h"
+#include "core/controller/loss/controller_losses.h"
+#include "core/controller/loss/given_up.h"
+#include "core/controller/loss/lost_logs.h"
 #include "core/metadata/snapshot.h"
 #include "core/protocol/gen/report_logs_request.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeLosses and ConfirmLosses, and the record of a new loss.
-#include "core/controller/controller_losses.h"
+#include "core/controller/loss/controller_losses.h"
 
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/confirm_losses_request.h"

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeRestores and ConfirmRestores.
-#include "core/controller/controller_restores.h"
+#include "core/controller/loss/controller_restores.h"
 
 #include "core/controller/controller_priv.h"
-#include "core/controller/restores.h"
+#include "core/controller/loss/restores.h"
 #include "core/protocol/gen/confirm_restores_request.h"
 #include "core/protocol/gen/confirm_restores_response.h"
 #include "core/protocol/gen/describe_restores_request.h"

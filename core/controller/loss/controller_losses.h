@@ -4,7 +4,7 @@
 #define KRAFT_CONTROLLER_CONTROLLER_LOSSES_H
 
 #include "core/controller/controller.h"
-#include "core/controller/losses.h"
+#include "core/controller/loss/losses.h"
 
 struct kp_confirm_losses_request;
 struct kp_confirm_losses_response;
