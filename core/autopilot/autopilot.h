@@ -104,7 +104,7 @@ struct autopilot_transfer {
 
 // A key of private_state.h that has lost its meaning.
 struct stale_note {
-    const char *section;
+    const struct private_section *section;
     struct slice key;
 };
 

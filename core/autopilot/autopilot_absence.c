@@ -64,7 +64,7 @@ static struct absence read_absence(const struct image *img, broker_id id, int64_
 {
     char key[12];
     (void)snprintf(key, sizeof key, "%d", id);
-    struct slice text = private_state_get(img, AUTOPILOT_ABSENT, slice_str(key));
+    struct slice text = private_state_get(img, PRIVATE_ABSENT, slice_str(key));
     struct absence a = {.state = private_state_take_number(&text)};
     a.missed_ms = private_state_take_number(&text);
     a.excused_ms = private_state_take_number(&text);
@@ -126,16 +126,16 @@ void autopilot__note_absences(struct controller *c, const struct autopilot_decis
 {
     bool keeps_notes = autopilot_mode(c->image) != AUTOPILOT_ADVISE &&
                        release_cluster_can(c->image, CAPABILITY_AUTOPILOT_NOTES, NULL);
-    const struct image_config *notes = private_state_section(c->image, AUTOPILOT_ABSENT);
+    const struct image_config *notes = private_state_section(c->image, PRIVATE_ABSENT);
     for (int32_t i = 0; i < notes->entries_count; i++)
         if (!keeps_notes || !is_noted(d, notes->entries[i].key))
-            private_state_set(records, AUTOPILOT_ABSENT, notes->entries[i].key, SLICE_NULL);
+            private_state_set(records, PRIVATE_ABSENT, notes->entries[i].key, SLICE_NULL);
     for (int32_t i = 0; keeps_notes && i < d->watch.brokers_count; i++) {
         const struct broker_watch *b = &d->watch.brokers[i];
         if ((b->up && !b->has_failed) || image_broker(c->image, b->id) != image_broker(d->image, b->id))
             continue;
         if (is_news(read_absence(c->image, b->id, state_of(b)), b, d->settings.dead_after_ms))
-            private_state_set(records, AUTOPILOT_ABSENT, slice_str(arena_printf(c->arena, "%d", b->id)),
+            private_state_set(records, PRIVATE_ABSENT, slice_str(arena_printf(c->arena, "%d", b->id)),
                               slice_str(arena_printf(c->arena, "%lld %lld %lld", (long long)state_of(b),
                                                      (long long)b->missed_ms, (long long)b->excused_ms)));
     }

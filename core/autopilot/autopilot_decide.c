@@ -13,7 +13,7 @@
 // A voter that has been removed stays in this list until its successor is one.
 static void report_voters(struct model *m)
 {
-    const struct image_config *voters = private_state_section(m->d->image, AUTOPILOT_VOTERS);
+    const struct image_config *voters = private_state_section(m->d->image, PRIVATE_VOTERS);
     for (int32_t i = 0; i < voters->entries_count; i++)
         autopilot__wait(m, "voter", true,
                         "voter " SLICE_FMT

@@ -212,19 +212,18 @@ static void attach_plan(struct model *m)
 
 // ---- notes and choices ----
 
-static void forget(struct model *m, const char *section, struct slice key)
+static void forget(struct model *m, struct private_section section, struct slice key)
 {
     struct autopilot_decision *d = m->d;
     if (!d->stale)
         d->stale = arena_alloc(&d->arena, STALE_NOTES_MAX * sizeof *d->stale);
     if (d->stale_count < STALE_NOTES_MAX)
-        d->stale[d->stale_count++] = (struct stale_note){arena_printf(&d->arena, "%s", section), key};
+        d->stale[d->stale_count++] = (struct stale_note){arena_dup(&d->arena, &section, sizeof section), key};
 }
 
 static void forget_note(struct model *m, const struct model_partition *p, const char *key)
 {
-    char section[PARTITION_SECTION_BYTES];
-    forget(m, partition_section(AUTOPILOT_NOTES, topic_id(p->topic), p->index, section), slice_str(key));
+    forget(m, partition_section(PRIVATE_PILOT, topic_id(p->topic), p->index), slice_str(key));
 }
 
 static bool can_go_home(const struct model *m, const struct model_partition *p)
@@ -267,19 +266,17 @@ static void attach_choices(struct model *m, struct uuid topic, int32_t span, str
 static int attach_section(const struct image_config *section, void *data)
 {
     struct model *m = data;
-    struct uuid topic;
-    partition_id index;
-    bool is_notes = partition_section_parse(AUTOPILOT_NOTES, section->type, section->name, &topic, &index);
-    if (!is_notes && !partition_section_parse(INTENT_CHOSEN, section->type, section->name, &topic, &index))
+    struct private_section s;
+    if (!private_section_parse(PRIVATE_PILOT, section->type, section->name, &s) &&
+        !private_section_parse(PRIVATE_CHOSEN, section->type, section->name, &s))
         return 0;
-    if (!image_topic(m->d->image, topic)) {
-        const char *name = arena_printf(m->context.arena, SLICE_FMT, SLICE_ARG(section->name));
+    if (!image_topic(m->d->image, s.topic)) {
         for (int32_t i = 0; i < section->entries_count; i++)
-            forget(m, name, section->entries[i].key);
-    } else if (!is_notes) {
-        attach_choices(m, topic, index, intent_choices(section));
-    } else if (model_partition(m, topic, index)) {
-        attach_notes(m, model_partition(m, topic, index), section);
+            forget(m, s, section->entries[i].key);
+    } else if (s.kind == PRIVATE_CHOSEN) {
+        attach_choices(m, s.topic, s.index, intent_choices(section));
+    } else if (model_partition(m, s.topic, s.index)) {
+        attach_notes(m, model_partition(m, s.topic, s.index), section);
     }
     return 0;
 }

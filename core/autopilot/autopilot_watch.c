@@ -64,7 +64,7 @@ static void advance_clock(struct autopilot_watch *w, int64_t step)
 // An unregistered broker may be among the noted ones.
 static void watch_noted(struct autopilot_watch *w, const struct image *img)
 {
-    const struct image_config *notes = private_state_section(img, AUTOPILOT_ABSENT);
+    const struct image_config *notes = private_state_section(img, PRIVATE_ABSENT);
     for (int32_t i = 0; i < notes->entries_count; i++) {
         struct slice key = notes->entries[i].key;
         int64_t id = private_state_take_number(&key);

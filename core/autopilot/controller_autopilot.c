@@ -15,17 +15,17 @@
 // ---- rounds ----
 
 // Images share what has not changed, and the decision keeps its own alive.
-static bool is_same_section(const struct image *a, const struct image *b, const char *section)
+static bool is_same_section(const struct image *a, const struct image *b, enum private_kind kind)
 {
-    return private_state_section(a, section) == private_state_section(b, section);
+    return private_state_section(a, kind) == private_state_section(b, kind);
 }
 
 bool autopilot_settings_hold(const struct autopilot_decision *d, const struct image *img)
 {
-    return is_same_section(d->image, img, AUTOPILOT_SECTION) &&
-           is_same_section(d->image, img, AUTOPILOT_PINNED) &&
-           is_same_section(d->image, img, AUTOPILOT_CONFIRMED) &&
-           is_same_section(d->image, img, AUTOPILOT_VOTERS);
+    return is_same_section(d->image, img, PRIVATE_AUTOPILOT) &&
+           is_same_section(d->image, img, PRIVATE_PINNED) &&
+           is_same_section(d->image, img, PRIVATE_CONFIRMED) &&
+           is_same_section(d->image, img, PRIVATE_VOTERS);
 }
 
 static bool has_same_brokers(const struct image *a, const struct image *b)
@@ -112,7 +112,7 @@ static bool start_round(struct applying *a)
 static bool is_current(const struct autopilot_decision *d, const struct image *img)
 {
     return autopilot_settings_hold(d, img) && has_same_brokers(d->image, img) &&
-           !autopilot__hold(img).reason && is_same_section(d->image, img, INTENT_SHED) &&
+           !autopilot__hold(img).reason && is_same_section(d->image, img, PRIVATE_INTENT_SHED) &&
            (autopilot_goal_heals(d->goal) || !controller_plan_active(img));
 }
 
@@ -139,13 +139,14 @@ const char *autopilot_apply(struct controller *c, const struct autopilot_decisio
 {
     const char *line = NULL;
     if ((d->acts || d->withdrawals.count + d->stalls.count > 0) &&
-        is_same_section(d->image, c->image, PLAN_GOALS))
+        is_same_section(d->image, c->image, PRIVATE_PLAN_GOALS))
         line = change_plan(c, d, records);
     if (line)
         autopilot_remember(c, line, records);
     for (const struct stale_note *note = d->stale; note < d->stale + d->stale_count; note++)
-        if (is_same_section(d->image, c->image, note->section))
-            private_state_set(records, note->section, note->key, SLICE_NULL);
+        if (private_section_entries(d->image, *note->section) ==
+            private_section_entries(c->image, *note->section))
+            private_section_set(records, *note->section, note->key, SLICE_NULL);
     autopilot__note_absences(c, d, records);
     autopilot_sweep(c, records);
     return line;
@@ -179,7 +180,7 @@ static struct refusal set_mode(struct controller *c, int mode, struct record_lis
                             : controller__require(c, CAPABILITY_AUTOPILOT, KE_POLICY_VIOLATION);
     if (no.code != KE_NONE)
         return no;
-    autopilot_set(c->image, AUTOPILOT_SECTION, SLICE_LIT("mode"), slice_str(autopilot_mode_name(mode)),
+    autopilot_set(c->image, PRIVATE_AUTOPILOT, SLICE_LIT("mode"), slice_str(autopilot_mode_name(mode)),
                   records);
     if (autopilot_number(c->image, "since") < 0)
         autopilot_set_number(c->image, "since", c->wall, records);
@@ -196,7 +197,7 @@ static struct refusal set_pins(struct controller *c, const struct kp_alter_autop
         if (!t)
             return controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION,
                                       "The topic " SLICE_FMT " does not exist.", SLICE_ARG(in->topics[i]));
-        autopilot_set_for_topic(c->image, AUTOPILOT_PINNED, topic_id(t),
+        autopilot_set_for_topic(c->image, PRIVATE_PINNED, topic_id(t),
                                 in->action == AUTOPILOT_PIN ? SLICE_LIT("true") : SLICE_NULL, records);
         if (in->action == AUTOPILOT_UNPIN)
             intent_release_topic(c->image, t, records);
@@ -214,7 +215,7 @@ static struct refusal act(struct controller *c, const struct kp_alter_autopilot_
     case AUTOPILOT_PAUSE:
     case AUTOPILOT_RESUME:
         *line = in->action == AUTOPILOT_PAUSE ? "paused" : "resumed";
-        autopilot_set(c->image, AUTOPILOT_SECTION, SLICE_LIT("paused"),
+        autopilot_set(c->image, PRIVATE_AUTOPILOT, SLICE_LIT("paused"),
                       in->action == AUTOPILOT_PAUSE ? SLICE_LIT("true") : SLICE_NULL, records);
         return NO_REFUSAL;
     case AUTOPILOT_PIN:
@@ -225,7 +226,7 @@ static struct refusal act(struct controller *c, const struct kp_alter_autopilot_
         *line = "the absent brokers were confirmed as lost";
         for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
             if (b->fenced)
-                autopilot_set_for_node(c->image, AUTOPILOT_CONFIRMED, b->id, true, records);
+                autopilot_set_for_node(c->image, PRIVATE_CONFIRMED, b->id, true, records);
         return NO_REFUSAL;
     default:
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not an action of the autopilot.", in->action);
@@ -263,7 +264,7 @@ void controller_alter_autopilot(struct controller *c, const struct kp_alter_auto
 
 static void describe_state(struct controller *c, struct kp_describe_autopilot_response *out)
 {
-    const struct image_config *pins = private_state_section(c->image, AUTOPILOT_PINNED);
+    const struct image_config *pins = private_state_section(c->image, PRIVATE_PINNED);
     out->pinned = arena_alloc(c->arena, (size_t)pins->entries_count * sizeof *out->pinned + 1);
     for (int32_t i = 0; i < pins->entries_count; i++) {
         struct uuid id;
@@ -272,7 +273,7 @@ static void describe_state(struct controller *c, struct kp_describe_autopilot_re
         if (t)
             out->pinned[out->pinned_count++] = arena_dup_slice(c->arena, topic_name(t));
     }
-    const struct image_config *history = private_state_section(c->image, AUTOPILOT_HISTORY);
+    const struct image_config *history = private_state_section(c->image, PRIVATE_HISTORY);
     out->history = arena_zalloc(c->arena, (size_t)history->entries_count * sizeof *out->history + 1);
     for (int32_t i = history->entries_count - 1; i >= 0; i--) {
         struct kp_describe_autopilot_response_event *event = &out->history[out->history_count++];

@@ -7,25 +7,22 @@
 
 static struct slice read_note(const struct image *img, struct uuid topic, partition_id index, const char *key)
 {
-    char section[PARTITION_SECTION_BYTES];
-    return private_state_get(img, partition_section(AUTOPILOT_NOTES, topic, index, section), slice_str(key));
+    return private_section_get(img, partition_section(PRIVATE_PILOT, topic, index), slice_str(key));
 }
 
 // Frees the text.
 static void write_note(const struct plan_move *m, const char *key, struct strbuf *text,
                        struct record_list *records)
 {
-    char section[PARTITION_SECTION_BYTES];
-    private_state_set(records, partition_section(AUTOPILOT_NOTES, m->topic, m->index, section),
-                      slice_str(key), strbuf_slice(text));
+    private_section_set(records, partition_section(PRIVATE_PILOT, m->topic, m->index), slice_str(key),
+                        strbuf_slice(text));
     strbuf_fini(text);
 }
 
 void autopilot_notes_clear(const struct image *img, struct uuid topic, partition_id index,
                            struct record_list *records)
 {
-    char section[PARTITION_SECTION_BYTES];
-    private_state_clear(records, img, partition_section(AUTOPILOT_NOTES, topic, index, section));
+    private_section_clear(records, img, partition_section(PRIVATE_PILOT, topic, index));
 }
 
 static struct home read_home(const struct image *img, struct uuid topic, partition_id index, const char *key,
@@ -86,9 +83,8 @@ void autopilot_note_stay(struct controller *c, const struct plan_move *m, struct
     struct home reached = read_home(c->image, m->topic, m->index, AUTOPILOT_NOTE_NEXT, m->from, c->arena);
     if (reached.replicas.count > 0)
         write_home(m, AUTOPILOT_NOTE_HOME, reached, m->from, records);
-    char section[PARTITION_SECTION_BYTES];
-    private_state_set(records, partition_section(AUTOPILOT_NOTES, m->topic, m->index, section),
-                      SLICE_LIT(AUTOPILOT_NOTE_NEXT), SLICE_NULL);
+    private_section_set(records, partition_section(PRIVATE_PILOT, m->topic, m->index),
+                        SLICE_LIT(AUTOPILOT_NOTE_NEXT), SLICE_NULL);
 }
 
 void autopilot_note_departure(struct controller *c, const struct plan_move *m, struct record_list *records)

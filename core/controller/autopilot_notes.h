@@ -12,7 +12,6 @@
 
 #include "core/controller/plan_store.h"
 
-#define AUTOPILOT_NOTES "pilot/"
 #define AUTOPILOT_NOTE_HOME "home"
 #define AUTOPILOT_NOTE_NEXT "next"
 #define AUTOPILOT_NOTE_SETBACK "setback"

@@ -1,31 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the autopilot keeps in the metadata log, in these sections of private_state.h:
+// What the autopilot keeps in the metadata log, in these private sections:
 //
-//   autopilot            mode = its name; absent means advise
-//                        paused = true
-//                        since = for controllers of 0.3.0, the wall clock from which unclean epochs are
-//                        complete
-//                        yielded = offset at which it last withdrew moves for an operator's plan
-//   autopilot.absent     BROKER_ID = "STATE MISSED_MS EXCUSED_MS"; see struct broker_watch
-//   autopilot.pinned     TOPIC_ID = true
-//   autopilot.confirmed  BROKER_ID = true, from the operator's confirmation until the broker returns
-//   autopilot.voters     NODE_ID = the intended number of voters, while that voter is being replaced;
-//                        release 0.3.0 writes true
-//   autopilot.history    OFFSET = "TIME_MS TEXT", for the latest decisions
+//   autopilot            mode: absent means advise
+//                        since: for controllers of 0.3.0, the time since which no unclean epoch is lost
+//                        yielded: the offset at which it last withdrew moves for an operator's plan
+//   autopilot.absent     see struct broker_watch
+//   autopilot.pinned     the pinned topics
+//   autopilot.confirmed  a broker, from the operator's confirmation until the broker returns
+//   autopilot.voters     the intended number of voters, while a voter is being replaced; 0.3.0 writes true
+//   autopilot.history    the latest decisions
 //
 // Its goals in a move plan begin with AUTOPILOT_GOAL_PREFIX. autopilot_notes.h has its notes on partitions.
 #ifndef KRAFT_CONTROLLER_AUTOPILOT_STATE_H
 #define KRAFT_CONTROLLER_AUTOPILOT_STATE_H
 
 #include "core/controller/controller.h"
+#include "core/metadata/private_state.h"
 
-#define AUTOPILOT_SECTION "autopilot"
-#define AUTOPILOT_ABSENT "autopilot.absent"
 #define AUTOPILOT_RETURNED 2 // the state in an absence that has ended; those of brokers that are up are odd
-#define AUTOPILOT_PINNED "autopilot.pinned"
-#define AUTOPILOT_CONFIRMED "autopilot.confirmed"
-#define AUTOPILOT_VOTERS "autopilot.voters"
-#define AUTOPILOT_HISTORY "autopilot.history"
 #define AUTOPILOT_GOAL_PREFIX "autopilot: "
 
 // The numbers of both enums are on the wire.
@@ -94,11 +86,11 @@ int64_t autopilot_voters_before(const struct image *img, node_id id);
 bool autopilot_next_replaced(const struct image *img, int32_t *cursor, node_id *out);
 
 // Each of these appends a record if the value changes. A null or negative value deletes the key.
-void autopilot_set(const struct image *img, const char *section, struct slice key, struct slice value,
+void autopilot_set(const struct image *img, enum private_kind kind, struct slice key, struct slice value,
                    struct record_list *records);
 void autopilot_set_number(const struct image *img, const char *key, int64_t value,
                           struct record_list *records);
-void autopilot_set_for_node(const struct image *img, const char *section, node_id id, bool on,
+void autopilot_set_for_node(const struct image *img, enum private_kind kind, node_id id, bool on,
                             struct record_list *records);
 // Ends the broker's noted absence. Its length stays until the next decision, which another controller may
 // take.
@@ -106,7 +98,7 @@ void autopilot_note_return(struct controller *c, broker_id id, struct record_lis
 // Notes a voter's replacement with the intended number of voters; 0 drops the note.
 void autopilot_set_replacement(const struct image *img, node_id id, int32_t voters,
                                struct record_list *records);
-void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
+void autopilot_set_for_topic(const struct image *img, enum private_kind kind, struct uuid topic,
                              struct slice value, struct record_list *records);
 // Adds a line to the history and drops the oldest. Call it at most once in an operation.
 void autopilot_remember(struct controller *c, const char *text, struct record_list *records);

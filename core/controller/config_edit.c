@@ -13,6 +13,11 @@ void config_edit_fini(struct config_edit *e)
     hmap_fini(&e->written);
 }
 
+struct config_setting config_edit_private(struct config_edit *e, struct private_section s, struct slice key)
+{
+    return (struct config_setting){PRIVATE_STATE_RESOURCE, private_section_name(s, e->records->arena), key};
+}
+
 static struct slice path_of(struct config_edit *e, struct config_setting s)
 {
     return slice_str(arena_printf(e->records->arena, "%d/" SLICE_FMT "/" SLICE_FMT, s.type,

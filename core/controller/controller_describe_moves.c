@@ -159,7 +159,7 @@ static void describe_moves(struct controller *c, struct plan_moves moves, bool r
 // A controller of release 0.3.0 leaves those of an earlier plan in place.
 static void describe_diversions(struct controller *c, struct kp_describe_move_plan_response *out)
 {
-    const struct image_config *stored = private_state_section(c->image, PLAN_DIVERTED);
+    const struct image_config *stored = private_state_section(c->image, PRIVATE_PLAN_DIVERTED);
     out->diversions = arena_zalloc(c->arena, DIVERSIONS_MAX * sizeof *out->diversions);
     for (int32_t i = 0; i < stored->entries_count && out->diversions_count < DIVERSIONS_MAX; i++) {
         struct slice text = stored->entries[i].value;
@@ -186,7 +186,7 @@ void controller_describe_plan(struct controller *c, const struct kp_describe_mov
                                                    .moves_skipped = plan.moves_skipped,
                                                    .bytes_total = plan.bytes_total,
                                                    .bytes_done = plan.bytes_done};
-    const struct image_config *goals = private_state_section(c->image, PLAN_GOALS);
+    const struct image_config *goals = private_state_section(c->image, PRIVATE_PLAN_GOALS);
     out->goals = arena_alloc(c->arena, (size_t)goals->entries_count * sizeof *out->goals + 1);
     for (int32_t i = 0; i < goals->entries_count; i++)
         out->goals[out->goals_count++] = arena_dup_slice(c->arena, goals->entries[i].key);

@@ -1,35 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// Notes and takes back the changes of drills. The section drill/MIRROR has these keys:
-//
-//   acl ACL-ID
-//   group CONFIG GROUP
-//   topic CONFIG TOPIC-ID
+// Notes and takes back the changes of drills, in the private section drill/MIRROR.
 //
 // A value is "=" and what there was before the drill, or "-" for nothing.
 #include "core/controller/controller_drills.h"
 
-#include <stdio.h>
 #include "core/controller/controller_priv.h"
-#include "core/controller/private_state.h"
 #include "core/metadata/acl_index.h"
 #include "core/metadata/acl_text.h"
 #include "core/metadata/copied.h"
+#include "core/metadata/private_state.h"
 #include "core/security/acl.h"
 
 #define TAKEN_BACK_MAX 1000 // records of one batch, to which clearing an ELR may add
 #define NOTE_BYTES_MAX 30000
 #define TAKEN_BACK_BYTES_MAX (1U << 20) // of the notes of one batch
 
-static const char *section_of(const struct mirror *m, char out[MIRROR_SECTION_BYTES])
-{
-    (void)snprintf(out, MIRROR_SECTION_BYTES, "drill/" SLICE_FMT, SLICE_ARG(m->name));
-    return out;
-}
-
 static const struct image_config *notes_of(const struct image *image, const struct mirror *m)
 {
-    char section[MIRROR_SECTION_BYTES];
-    return private_state_section(image, section_of(m, section));
+    return private_section_entries(image, named_section(PRIVATE_DRILL, m->name));
 }
 
 // Walks the topics that are in a drill, as mirrored_topic_next does.
@@ -73,10 +61,9 @@ static struct slice id_text(struct controller *c, struct uuid id)
 static bool note(struct controller *c, const struct mirror *m, struct slice key, struct slice before,
                  struct record_list *records)
 {
-    char section[MIRROR_SECTION_BYTES];
-    if (slice_is_null(private_state_get(c->image, section_of(m, section), key)))
-        private_state_set(records, section, key,
-                          slice_is_null(before) ? SLICE_LIT("-") : joined(c, "=", before));
+    if (slice_is_null(private_section_get(c->image, named_section(PRIVATE_DRILL, m->name), key)))
+        private_section_set(records, named_section(PRIVATE_DRILL, m->name), key,
+                            slice_is_null(before) ? SLICE_LIT("-") : joined(c, "=", before));
     return key.len <= NOTE_BYTES_MAX && before.len <= NOTE_BYTES_MAX;
 }
 
@@ -193,7 +180,7 @@ static void take_back_acl(struct controller *c, struct slice id, struct slice be
         record_list_add(records, METADATA_REMOVE_ACCESS_CONTROL_ENTRY, 0)
             ->body.remove_access_control_entry.id = acl.id;
     } else if (!exists && !slice_is_null(before) && acl_text_parse(before, &acl) &&
-               !copied_acl_is_revoked(c->image, before, c->arena)) {
+               !copied_acl_is_revoked(c->image, before)) {
         struct kp_access_control_entry_record r = acl_record_of(&acl);
         r.id = acl.id;
         record_list_add(records, METADATA_ACCESS_CONTROL_ENTRY, 0)->body.access_control_entry = r;
@@ -211,7 +198,6 @@ static void take_back_config(struct controller *c, struct slice topic, struct sl
 bool drills__take_back(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
                        struct record_list *records)
 {
-    char section[MIRROR_SECTION_BYTES];
     const struct image_config *notes = notes_of(c->image, m);
     bool is_last = notes->entries_count > 0 && !goes_on(c->image, m, s);
     uint32_t first = records->count;
@@ -239,7 +225,8 @@ bool drills__take_back(struct controller *c, const struct mirror *m, const struc
         } else {
             take_back_acl(c, rest, before, records);
         }
-        private_state_set(records, section_of(m, section), notes->entries[i].key, SLICE_NULL);
+        private_section_set(records, named_section(PRIVATE_DRILL, m->name), notes->entries[i].key,
+                            SLICE_NULL);
         bytes += notes->entries[i].key.len + value.len;
     }
     return records->count > first;

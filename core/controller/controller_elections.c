@@ -7,10 +7,7 @@
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
-#include "core/controller/loss/given_up.h"
-#include "core/controller/loss/losses.h"
-#include "core/controller/loss/lost_logs.h"
-#include "core/controller/loss/restores.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 
@@ -302,9 +299,6 @@ bool controller_elect_unclean(struct controller *c, struct record_list *records)
         partition_change__init(&b, c, w.topic, w.index, w.partition);
         (void)partition_change__finish(&b, records);
     }
-    lost_logs_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
-    losses_sweep(c->image, c->wall, records, CONTROLLER_ELECTIONS_MAX);
-    given_up_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
-    restores_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
+    controller__sweep_losses(c, records, CONTROLLER_ELECTIONS_MAX);
     return records->count >= CONTROLLER_ELECTIONS_MAX;
 }

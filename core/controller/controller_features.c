@@ -7,8 +7,8 @@
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
-#include "core/controller/private_state.h"
 #include "core/metadata/mirrors.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
 
@@ -246,7 +246,7 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
     if (!autopilot_knows_elections(visible)) // an older predecessor may register anew before the first sweep
         autopilot_set_number(visible, "since", -1, records);
     if (!release_cluster_can(visible, CAPABILITY_AUTOPILOT_NOTES, NULL)) // and it has not kept these current
-        private_state_clear(records, visible, AUTOPILOT_ABSENT);
+        private_state_clear(records, visible, PRIVATE_ABSENT);
     if (mirror_in_use(visible)) // an older predecessor gave out the shared ids
         controller__take_producer_range(c, SLICE_NULL, records);
     if (image_metadata_version(visible) != 0)

@@ -6,10 +6,9 @@
 // follows the highest of them until an operator sets another. The controller recognizes its own value by a
 // copy in its private state; no copy means 1.
 #include "core/controller/controller_priv.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 
 #define MIN_ISR SLICE_LIT("min.insync.replicas")
-#define SECTION "derived-configs"
 #define ALL SLICE_LIT("") // all brokers, or all topics
 
 static struct slice cluster_value(const struct image *img)
@@ -19,7 +18,7 @@ static struct slice cluster_value(const struct image *img)
 
 static int32_t derived_value(const struct image *img)
 {
-    return controller__parse_count(private_state_get(img, SECTION, MIN_ISR), 1);
+    return controller__parse_count(private_state_get(img, PRIVATE_DERIVED_CONFIGS, MIN_ISR), 1);
 }
 
 static int32_t raised_by(int32_t value, const struct image_feature_range *features, int32_t count)
@@ -45,7 +44,7 @@ static void write_derived(struct controller *c, int32_t value, struct record_lis
     struct slice text = slice_str(arena_printf(c->arena, "%d", value));
     config_record_add(records, CONFIG_RESOURCE_BROKER, ALL, MIN_ISR, text);
     if (value != derived_value(c->image))
-        private_state_set(records, SECTION, MIN_ISR, text);
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, text);
 }
 
 static int drop_broker_value(const struct image_config *config, void *records)
@@ -63,7 +62,7 @@ void controller__establish_min_isr(struct controller *c, struct record_list *rec
     if (slice_is_null(cluster_value(c->image)))
         write_derived(c, highest_in_files(c), records);
     else // an operator's value, which must not pass for a derived one
-        private_state_set(records, SECTION, MIN_ISR, SLICE_LIT("0"));
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
     (void)image_config_each(c->image, drop_broker_value, records);
 }
 
@@ -71,13 +70,14 @@ void controller__establish_min_isr(struct controller *c, struct record_list *rec
 void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *records)
 {
     const struct image *img = image_visible(c->image);
-    if (!controller__elr_enabled(img) || !slice_is_null(private_state_get(img, SECTION, MIN_ISR)))
+    if (!controller__elr_enabled(img) ||
+        !slice_is_null(private_state_get(img, PRIVATE_DERIVED_CONFIGS, MIN_ISR)))
         return;
     const struct image_controller *n = image_controller_next(img, NULL);
     while (n && release_of(n->features, n->features_count) != RELEASE_STOCK)
         n = image_controller_next(img, n);
     if (n)
-        private_state_set(records, SECTION, MIN_ISR, SLICE_LIT("0"));
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
 }
 
 void controller_follow_min_isr(struct controller *c, struct record_list *records)

@@ -124,7 +124,7 @@ static bool goal_known(struct controller *c, const request *in)
     for (int32_t i = 0; i < in->brokers_count; i++)
         if (image_broker(c->image, in->brokers[i]) && !drain__marked(c->image, in->brokers[i]))
             return false;
-    return !slice_is_null(private_state_get(c->image, PLAN_GOALS, in->goal));
+    return !slice_is_null(private_state_get(c->image, PRIVATE_PLAN_GOALS, in->goal));
 }
 
 // Whether the operator has named the replicas, rather than left them to the planner of kraft-admin.
@@ -262,7 +262,7 @@ static void pause_autopilot(struct plan_change *change)
     if (!plan_active(&change->plan) || autopilot_mode(c->image) == AUTOPILOT_ADVISE ||
         autopilot_paused(c->image))
         return;
-    private_state_set(change->records, AUTOPILOT_SECTION, SLICE_LIT("paused"), SLICE_LIT("true"));
+    private_state_set(change->records, PRIVATE_AUTOPILOT, SLICE_LIT("paused"), SLICE_LIT("true"));
     autopilot_remember(c, "paused, because a plan was cancelled", change->records);
 }
 
@@ -307,5 +307,5 @@ void controller_alter_plan(struct controller *c, const request *in, struct kp_al
     *out = (struct kp_alter_move_plan_response){
         .error_code = (int16_t)no.code, .error_message = no.text, .changed = records->count > 0};
     out->partial = in->action == MOVE_PLAN_START && controller_plan_active(c->image) &&
-                   slice_equal_str(private_state_get(c->image, PLAN_GOALS, in->goal), GOAL_PARTIAL);
+                   slice_equal_str(private_state_get(c->image, PRIVATE_PLAN_GOALS, in->goal), GOAL_PARTIAL);
 }

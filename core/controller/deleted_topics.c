@@ -2,31 +2,22 @@
 // Notes the ids of deleted topics, and forgets the oldest.
 #include "core/controller/deleted_topics.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/base/mem.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 
-#define SECTION_BYTES 32
-
-static unsigned section_of(struct uuid topic)
+static struct private_section section_of(struct uuid topic)
 {
-    return topic.b[sizeof topic.b - 1] % DELETED_TOPICS_SECTIONS;
-}
-
-static const char *section_name(unsigned section, char out[SECTION_BYTES])
-{
-    (void)snprintf(out, SECTION_BYTES, "deleted.topics/%u", section);
-    return out;
+    return (struct private_section){.kind = PRIVATE_DELETED_TOPICS,
+                                    .index = topic.b[sizeof topic.b - 1] % DELETED_TOPICS_SECTIONS};
 }
 
 bool deleted_topics_have(const struct image *img, struct uuid topic)
 {
-    char name[SECTION_BYTES];
     char key[UUID_TEXT_BYTES];
     uuid_format(topic, key);
-    return !slice_is_null(private_state_get(img, section_name(section_of(topic), name), slice_str(key)));
+    return !slice_is_null(private_section_get(img, section_of(topic), slice_str(key)));
 }
 
 static int by_age(const void *left, const void *right)
@@ -40,17 +31,17 @@ static int by_age(const void *left, const void *right)
 }
 
 // Makes room for one more in a section to which this operation has added `added`.
-static void make_room(const struct controller *c, const char *name, int32_t added,
+static void make_room(const struct controller *c, struct private_section s, int32_t added,
                       struct record_list *records)
 {
-    const struct image_config *section = private_state_section(c->image, name);
+    const struct image_config *section = private_section_entries(c->image, s);
     int32_t dropped = section->entries_count + added - DELETED_TOPICS_OF_SECTION;
     if (dropped < 0)
         return;
     struct image_config_entry *entries =
         mem_dup(section->entries, (size_t)section->entries_count * sizeof *entries);
     qsort(entries, (size_t)section->entries_count, sizeof *entries, by_age);
-    private_state_set(records, name, entries[dropped].key, SLICE_NULL);
+    private_section_set(records, s, entries[dropped].key, SLICE_NULL);
     mem_free(entries);
 }
 
@@ -63,13 +54,12 @@ void deleted_topics_note(const struct controller *c, struct record_list *records
         if (records->items[i].type != METADATA_REMOVE_TOPIC)
             continue;
         struct uuid topic = records->items[i].body.remove_topic.topic_id;
-        unsigned section = section_of(topic);
-        if (added[section] == DELETED_TOPICS_OF_SECTION)
+        struct private_section section = section_of(topic);
+        if (added[section.index] == DELETED_TOPICS_OF_SECTION)
             continue;
-        char name[SECTION_BYTES];
         char key[UUID_TEXT_BYTES];
         uuid_format(topic, key);
-        make_room(c, section_name(section, name), added[section]++, records);
-        private_state_set(records, name, slice_str(key), offset);
+        make_room(c, section, added[section.index]++, records);
+        private_section_set(records, section, slice_str(key), offset);
     }
 }

@@ -2,9 +2,7 @@
 // The ids of the topics that were deleted last, so that a broker that was away can delete their logs too.
 //
 // That the metadata lacks a topic proves nothing: it may have been recovered or put back. The ids are spread
-// over the sections deleted.topics/0 and so on of private_state.h, which keeps each change small:
-//
-//   TOPIC_ID = metadata offset of the deletion
+// over several private sections, which keeps each change small. A value is the offset of the deletion.
 #ifndef KRAFT_CONTROLLER_DELETED_TOPICS_H
 #define KRAFT_CONTROLLER_DELETED_TOPICS_H
 

@@ -4,23 +4,21 @@
 
 #include <stdio.h>
 
-#include "core/controller/private_state.h"
-
-#define SECTION "drained" // keys are broker ids
+#include "core/metadata/private_state.h"
 
 bool drain__marked(const struct image *img, broker_id id)
 {
-    if (private_state_section(img, SECTION)->entries_count == 0)
+    if (private_state_section(img, PRIVATE_DRAINED)->entries_count == 0)
         return false;
     char key[12];
     (void)snprintf(key, sizeof key, "%d", id);
-    return !slice_is_null(private_state_get(img, SECTION, slice_str(key)));
+    return !slice_is_null(private_state_get(img, PRIVATE_DRAINED, slice_str(key)));
 }
 
 void drain__set_mark(const struct image *img, broker_id id, bool drained, struct record_list *records)
 {
     if (drain__marked(img, id) != drained)
-        private_state_set(records, SECTION, slice_str(arena_printf(records->arena, "%d", id)),
+        private_state_set(records, PRIVATE_DRAINED, slice_str(arena_printf(records->arena, "%d", id)),
                           drained ? SLICE_LIT("true") : SLICE_NULL);
 }
 

@@ -5,9 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 
-#define SECTION "former.dirs"
 #define ABSENT "absent"
 #define SUPERSEDED "superseded"
 #define KEY_BYTES (12 + UUID_TEXT_BYTES)
@@ -45,7 +44,7 @@ static bool any_is(const struct image *img, broker_id id, const struct uuid *dir
 {
     char key[KEY_BYTES];
     for (int32_t i = 0; i < count; i++)
-        if (says(private_state_get(img, SECTION, key_of(id, dirs[i], key)), state))
+        if (says(private_state_get(img, PRIVATE_FORMER_DIRS, key_of(id, dirs[i], key)), state))
             return true;
     return false;
 }
@@ -101,7 +100,7 @@ static void make_room(const struct image_config *section, int32_t wanted, struct
     }
     qsort(entries, (size_t)count, sizeof *entries, by_worth);
     for (int32_t i = 0; i < excess && i < wanted; i++)
-        private_state_set(records, SECTION, entries[i].key, SLICE_NULL);
+        private_state_set(records, PRIVATE_FORMER_DIRS, entries[i].key, SLICE_NULL);
 }
 
 static struct slice value_of(const struct image *img, const char *state, struct arena *arena)
@@ -112,7 +111,7 @@ static struct slice value_of(const struct image *img, const char *state, struct 
 void former_dirs_update(const struct image *img, broker_id id, const struct uuid *dirs, int32_t count,
                         bool registered, struct record_list *records)
 {
-    const struct image_config *section = private_state_section(img, SECTION);
+    const struct image_config *section = private_state_section(img, PRIVATE_FORMER_DIRS);
     const struct image_broker *old = image_broker(img, id);
     bool is_new_machine = count > 0 && !are_of_present_machine(img, id, dirs, counted(count));
     struct slice value = value_of(img, is_new_machine ? SUPERSEDED : ABSENT, records->arena);
@@ -125,15 +124,16 @@ void former_dirs_update(const struct image *img, broker_id id, const struct uuid
             leaving[leaving_count++] = old->log_dirs[i];
     for (int32_t i = 0; is_new_machine && i < section->entries_count && i < FORMER_DIRS_MAX; i++)
         if (is_of(section->entries[i].key, id) && says(section->entries[i].value, ABSENT))
-            private_state_set(records, SECTION, section->entries[i].key, value);
+            private_state_set(records, PRIVATE_FORMER_DIRS, section->entries[i].key, value);
     make_room(section, leaving_count + (registered ? 0 : counted(count)), records);
     for (int32_t i = 0; i < leaving_count; i++)
-        private_state_set(records, SECTION, key_of(id, leaving[i], key), value);
+        private_state_set(records, PRIVATE_FORMER_DIRS, key_of(id, leaving[i], key), value);
     for (int32_t i = 0; i < counted(count); i++) {
-        struct slice stored = private_state_get(img, SECTION, key_of(id, dirs[i], key));
+        struct slice stored = private_state_get(img, PRIVATE_FORMER_DIRS, key_of(id, dirs[i], key));
         if (!registered)
-            private_state_set(records, SECTION, slice_str(key), value_of(img, ABSENT, records->arena));
+            private_state_set(records, PRIVATE_FORMER_DIRS, slice_str(key),
+                              value_of(img, ABSENT, records->arena));
         else if (!slice_is_null(stored))
-            private_state_set(records, SECTION, slice_str(key), SLICE_NULL);
+            private_state_set(records, PRIVATE_FORMER_DIRS, slice_str(key), SLICE_NULL);
     }
 }

@@ -2,9 +2,8 @@
 // The log directories that a broker id had in earlier registrations, which tell its machines apart.
 //
 // A registration is of the present machine if it has one of the registered directories, or an absent one.
-// Any other begins a new machine and supersedes all of those. The section former.dirs of private_state.h:
-//
-//   BROKER_ID/DIRECTORY_ID = "absent OFFSET" or "superseded OFFSET"
+// Any other begins a new machine and supersedes all of those. The private section former.dirs has the state
+// of each directory, "absent" or "superseded", and the metadata offset since which it has had that state.
 #ifndef KRAFT_CONTROLLER_FORMER_DIRS_H
 #define KRAFT_CONTROLLER_FORMER_DIRS_H
 

@@ -14,7 +14,7 @@ struct shedding intent_shedding(const struct image *img, broker_id id)
 {
     char key[12];
     (void)snprintf(key, sizeof key, "%d", id);
-    struct slice text = private_state_get(img, INTENT_SHED, slice_str(key));
+    struct slice text = private_state_get(img, PRIVATE_INTENT_SHED, slice_str(key));
     log_offset offset = private_state_take_number(&text);
     return (struct shedding){offset, offset >= 0 && private_state_take_number(&text) == 0};
 }
@@ -29,9 +29,9 @@ struct slice intent_choices(const struct image_config *section)
 static void set_choices(struct config_edit *e, const char *key, struct uuid topic, partition_id first,
                         int32_t count, enum choice choice)
 {
-    char section[PARTITION_SECTION_BYTES], letters[INTENT_SPAN];
-    (void)partition_section(INTENT_CHOSEN, topic, first / INTENT_SPAN, section);
-    struct config_setting s = {PRIVATE_STATE_RESOURCE, slice_str(section), slice_str(key)};
+    char letters[INTENT_SPAN];
+    struct config_setting s =
+        config_edit_private(e, partition_section(PRIVATE_CHOSEN, topic, first / INTENT_SPAN), slice_str(key));
     struct slice old = config_edit_get(e, s);
     memset(letters, CHOICE_NONE, sizeof letters);
     if (old.len > 0)
@@ -45,10 +45,8 @@ static void set_choices(struct config_edit *e, const char *key, struct uuid topi
 
 static enum choice get_choice(struct config_edit *e, const char *key, const struct plan_move *m)
 {
-    char section[PARTITION_SECTION_BYTES];
-    (void)partition_section(INTENT_CHOSEN, m->topic, m->index / INTENT_SPAN, section);
-    struct slice letters = config_edit_get(
-        e, (struct config_setting){PRIVATE_STATE_RESOURCE, slice_str(section), slice_str(key)});
+    struct private_section section = partition_section(PRIVATE_CHOSEN, m->topic, m->index / INTENT_SPAN);
+    struct slice letters = config_edit_get(e, config_edit_private(e, section, slice_str(key)));
     size_t at = (size_t)(m->index % INTENT_SPAN);
     return at < letters.len ? (enum choice)letters.data[at] : CHOICE_NONE;
 }
@@ -58,10 +56,10 @@ bool intent_names_target(struct config_edit *e, const struct plan_move *m)
     return get_choice(e, CHOICES_KEY, m) == CHOICE_MOVED;
 }
 
-static struct config_setting broker_setting(struct config_edit *e, const char *section, broker_id id)
+static struct config_setting broker_setting(struct config_edit *e, enum private_kind kind, broker_id id)
 {
-    return (struct config_setting){PRIVATE_STATE_RESOURCE, slice_str(section),
-                                   slice_str(arena_printf(e->records->arena, "%d", id))};
+    return config_edit_private(e, cluster_section(kind),
+                               slice_str(arena_printf(e->records->arena, "%d", id)));
 }
 
 void intent_note_created(struct controller *c, struct uuid topic, partition_id first, int32_t count,
@@ -149,7 +147,7 @@ static void mark_shedding(struct intent_change *change, broker_id id, int64_t ta
     int64_t left = replicas_staying(c, id) - taken;
     const char *value =
         arena_printf(c->arena, "%lld %lld", (long long)c->next_offset, (long long)(left > 0 ? left : 0));
-    private_state_set(change->edit.records, INTENT_SHED, slice_str(arena_printf(c->arena, "%d", id)),
+    private_state_set(change->edit.records, PRIVATE_INTENT_SHED, slice_str(arena_printf(c->arena, "%d", id)),
                       slice_str(value));
 }
 
@@ -157,12 +155,12 @@ static void mark_shedding(struct intent_change *change, broker_id id, int64_t ta
 struct undo {
     bool known;
     int64_t gained, lost; // replicas, by the operators' moves that were not reverted
-    struct slice mark;    // its entry in INTENT_SHED before the plan; empty: it had none
+    struct slice mark;    // its entry in PRIVATE_INTENT_SHED before the plan; empty: it had none
 };
 
 static struct undo read_undo(struct config_edit *e, broker_id id)
 {
-    struct slice text = config_edit_get(e, broker_setting(e, INTENT_UNDO, id));
+    struct slice text = config_edit_get(e, broker_setting(e, PRIVATE_INTENT_UNDO, id));
     struct undo undo = {.gained = private_state_take_number(&text)};
     undo.lost = private_state_take_number(&text);
     undo.mark = text;
@@ -176,13 +174,13 @@ static void add_to_undo(struct config_edit *e, broker_id id, struct undo *undo, 
     undo->lost += gain < 0 ? -gain : 0;
     const char *value = arena_printf(e->records->arena, "%lld %lld " SLICE_FMT, (long long)undo->gained,
                                      (long long)undo->lost, SLICE_ARG(undo->mark));
-    config_edit_set(e, broker_setting(e, INTENT_UNDO, id), slice_str(value));
+    config_edit_set(e, broker_setting(e, PRIVATE_INTENT_UNDO, id), slice_str(value));
 }
 
 static void note_gain(struct intent_change *change, broker_id id, int64_t gain)
 {
     struct config_edit *e = &change->edit;
-    struct config_setting mark = broker_setting(e, INTENT_SHED, id);
+    struct config_setting mark = broker_setting(e, PRIVATE_INTENT_SHED, id);
     if (change->in_plan) {
         struct undo undo = read_undo(e, id);
         struct slice before = config_edit_get(e, mark);
@@ -190,7 +188,7 @@ static void note_gain(struct intent_change *change, broker_id id, int64_t gain)
             undo = (struct undo){.mark = before.len > 0 ? before : SLICE_LIT("")};
         add_to_undo(e, id, &undo, gain);
     } else if (change->chosen) {
-        config_edit_set(e, broker_setting(e, INTENT_UNDO, id), SLICE_NULL);
+        config_edit_set(e, broker_setting(e, PRIVATE_INTENT_UNDO, id), SLICE_NULL);
     }
     if (gain > 0)
         config_edit_set(e, mark, SLICE_NULL);
@@ -217,7 +215,7 @@ static void revert_gain(struct config_edit *e, broker_id id, int64_t gain)
     if (!undo.known)
         return;
     add_to_undo(e, id, &undo, -gain);
-    struct config_setting mark = broker_setting(e, INTENT_SHED, id);
+    struct config_setting mark = broker_setting(e, PRIVATE_INTENT_SHED, id);
     struct slice text = config_edit_get(e, mark);
     long long offset = private_state_take_number(&text);
     long long left = private_state_take_number(&text);
@@ -244,16 +242,15 @@ void intent_revert_move(struct config_edit *e, const struct plan_move *m)
 void intent_release_broker(const struct image *img, broker_id id, struct record_list *records)
 {
     struct slice key = slice_str(arena_printf(records->arena, "%d", id));
-    bool in_plan = !slice_is_null(private_state_get(img, INTENT_UNDO, key));
+    bool in_plan = !slice_is_null(private_state_get(img, PRIVATE_INTENT_UNDO, key));
     if (in_plan)
-        private_state_set(records, INTENT_UNDO, key, SLICE_NULL);
+        private_state_set(records, PRIVATE_INTENT_UNDO, key, SLICE_NULL);
     if (in_plan || intent_shedding(img, id).offset >= 0)
-        private_state_set(records, INTENT_SHED, key, SLICE_NULL);
+        private_state_set(records, PRIVATE_INTENT_SHED, key, SLICE_NULL);
 }
 
 void intent_release_topic(const struct image *img, const struct image_topic *t, struct record_list *records)
 {
-    char section[PARTITION_SECTION_BYTES];
     for (int32_t span = 0; span <= topic_partition_count(t) / INTENT_SPAN; span++)
-        private_state_clear(records, img, partition_section(INTENT_CHOSEN, topic_id(t), span, section));
+        private_section_clear(records, img, partition_section(PRIVATE_CHOSEN, topic_id(t), span));
 }

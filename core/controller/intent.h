@@ -14,9 +14,6 @@
 #include "core/controller/config_edit.h"
 #include "core/controller/plan_store.h"
 
-#define INTENT_CHOSEN "chosen/"
-#define INTENT_SHED "intent.shed"
-#define INTENT_UNDO "intent.undo"
 #define INTENT_SPAN 256 // partitions of one section; few records for a large request, and small ones
 
 enum choice {
@@ -31,7 +28,7 @@ struct shedding {
 };
 
 struct shedding intent_shedding(const struct image *img, broker_id id);
-// The letters of a section whose name begins with INTENT_CHOSEN.
+// The letters of a section of the kind PRIVATE_CHOSEN.
 struct slice intent_choices(const struct image_config *section);
 // Whether an operator has named the target of this move of theirs.
 bool intent_names_target(struct config_edit *e, const struct plan_move *m);

@@ -8,12 +8,11 @@
 #include "core/config/check.h"
 #include "core/config/endpoint.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/security/authorizer.h"
 #include "core/security/scan.h"
 #include "core/security/scram.h"
 
-#define SECTION "node.logins"
 #define KEY_BYTES 24
 #define ENTRIES_MAX 8192    // two for each node
 #define USER_BYTES_MAX 4096 // the subject of a certificate can be long
@@ -87,7 +86,8 @@ bool node_login_find(const struct image *img, node_id node, enum node_listener_k
                      struct node_login *out)
 {
     char text[KEY_BYTES];
-    struct slice key = write_key(text, node, listener), value = private_state_get(img, SECTION, key);
+    struct slice key = write_key(text, node, listener),
+                 value = private_state_get(img, PRIVATE_NODE_LOGINS, key);
     return !slice_is_null(value) && read_entry(key, value, out);
 }
 
@@ -109,7 +109,7 @@ static bool is_in_use(const struct controller *c, const struct node_login *login
 
 bool node_login_next(const struct controller *c, int32_t *cursor, struct node_login *out)
 {
-    const struct image_config *section = private_state_section(c->image, SECTION);
+    const struct image_config *section = private_state_section(c->image, PRIVATE_NODE_LOGINS);
     while (*cursor < section->entries_count) {
         const struct image_config_entry *entry = &section->entries[(*cursor)++];
         if (read_entry(entry->key, entry->value, out) && is_in_use(c, out))
@@ -143,7 +143,7 @@ enum node_standing node_standing_of(const struct image *img, const struct contro
 {
     if (caller->security_protocol == SECURITY_PLAINTEXT)
         return STANDING_NODE;
-    const struct image_config *section = private_state_section(img, SECTION);
+    const struct image_config *section = private_state_section(img, PRIVATE_NODE_LOGINS);
     struct node_login login;
     for (int32_t i = 0; i < section->entries_count; i++)
         if (read_entry(section->entries[i].key, section->entries[i].value, &login) &&
@@ -157,8 +157,8 @@ static void set_entry(const struct image *img, node_id node, enum node_listener_
 {
     char text[KEY_BYTES];
     struct slice key = write_key(text, node, listener);
-    if (!slice_equal(private_state_get(img, SECTION, key), slice_str(value)))
-        private_state_set(records, SECTION, key, slice_str(value));
+    if (!slice_equal(private_state_get(img, PRIVATE_NODE_LOGINS, key), slice_str(value)))
+        private_state_set(records, PRIVATE_NODE_LOGINS, key, slice_str(value));
 }
 
 void node_login_store(const struct image *img, const struct node_login *login, struct record_list *records)
@@ -252,7 +252,7 @@ static enum kafka_error take_report(struct controller *c, const struct request_c
     struct node_login known;
     if (in->node_id < 0)
         return KE_INVALID_REQUEST;
-    if (private_state_section(c->image, SECTION)->entries_count >= ENTRIES_MAX &&
+    if (private_state_section(c->image, PRIVATE_NODE_LOGINS)->entries_count >= ENTRIES_MAX &&
         !node_login_find(c->image, in->node_id, TO_CONTROLLERS, &known))
         return KE_POLICY_VIOLATION;
     for (int32_t i = 0; i < in->logins_count; i++) {

@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // How each node logs in to the others, as the nodes have reported it.
 //
-// The section node.logins of private_state.h has one entry for each node and listener:
-//
-//   NODE_ID.LISTENER = "MECHANISM STAMP GUARD HOST USER"
-//
-// Nothing in it is derived from a password. The stamp identifies, by its salt, the SCRAM credential that is
-// known to match the node's password.
+// The private section node.logins has one entry for each node and listener. Nothing in it is derived from a
+// password. The stamp identifies, by its salt, the SCRAM credential that is known to match the node's
+// password.
 #ifndef KRAFT_CONTROLLER_NODE_LOGINS_H
 #define KRAFT_CONTROLLER_NODE_LOGINS_H
 

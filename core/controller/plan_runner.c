@@ -22,7 +22,7 @@ void plan_change_end(struct plan_change *change)
         plan->state = MOVE_PLAN_DONE;
     if (!plan_active(plan)) {
         throttle_restore_rates(&change->throttle, plan);
-        private_state_clear(change->records, change->c->image, INTENT_UNDO);
+        private_state_clear(change->records, change->c->image, PRIVATE_INTENT_UNDO);
     }
     plan_write(change->c->image, plan, change->records);
     config_edit_fini(&change->throttle);
@@ -37,8 +37,8 @@ bool plan_change_add(struct plan_change *change, struct slice goal, struct slice
     if (!plan_active(&plan)) {
         plan = (struct plan){
             .state = MOVE_PLAN_RUNNING, .started_ms = c->wall, .concurrency = MOVE_PLAN_CONCURRENCY};
-        private_state_clear(change->records, c->image, PLAN_GOALS);
-        private_state_clear(change->records, c->image, PLAN_DIVERTED);
+        private_state_clear(change->records, c->image, PRIVATE_PLAN_GOALS);
+        private_state_clear(change->records, c->image, PRIVATE_PLAN_DIVERTED);
     }
     while (plan.chunks > 0 && plan_read_chunk(c->image, plan.chunks - 1, c->arena).count == 0)
         plan.chunks--;
@@ -47,7 +47,7 @@ bool plan_change_add(struct plan_change *change, struct slice goal, struct slice
         return false;
     }
     change->plan = plan;
-    private_state_set(change->records, PLAN_GOALS, goal, note);
+    private_state_set(change->records, PRIVATE_PLAN_GOALS, goal, note);
     return true;
 }
 
@@ -166,7 +166,7 @@ void plan_change_report_diversion(struct plan_change *change, const struct plan_
     strbuf_printf(&text, "%lld", (long long)change->plan.started_ms);
     plan_print_brokers(&text, m->to);
     const char *name = arena_printf(c->arena, SLICE_FMT "-%d", SLICE_ARG(topic_name(t)), m->index);
-    private_state_set(change->records, PLAN_DIVERTED, slice_str(name), strbuf_slice(&text));
+    private_state_set(change->records, PRIVATE_PLAN_DIVERTED, slice_str(name), strbuf_slice(&text));
     strbuf_fini(&text);
 }
 

@@ -277,11 +277,11 @@ static void start_others(struct step *s, uint32_t *cursor)
 // A plan that goes on no longer names the goals of the autopilot that it has reached.
 static void drop_reached_goals(struct step *s)
 {
-    const struct image_config *goals = private_state_section(s->change.c->image, PLAN_GOALS);
+    const struct image_config *goals = private_state_section(s->change.c->image, PRIVATE_PLAN_GOALS);
     for (int32_t i = 0; goals->entries_count > 1 && i < goals->entries_count; i++) {
         enum autopilot_goal goal = autopilot_goal_of(goals->entries[i].key);
         if (goal && !s->goals[goal])
-            private_state_set(s->change.records, PLAN_GOALS, goals->entries[i].key, SLICE_NULL);
+            private_state_set(s->change.records, PRIVATE_PLAN_GOALS, goals->entries[i].key, SLICE_NULL);
     }
 }
 

@@ -109,14 +109,14 @@ static void print_move(struct strbuf *text, const struct plan_move *m, struct ar
     strbuf_add_char(text, '\n');
 }
 
-static const char *chunk_section(int64_t chunk, struct arena *arena)
+static struct private_section chunk_section(int64_t chunk)
 {
-    return arena_printf(arena, "plan.pending.%lld", (long long)chunk);
+    return (struct private_section){.kind = PRIVATE_PLAN_PENDING, .index = (int32_t)chunk};
 }
 
 struct plan plan_read(const struct image *img)
 {
-    struct slice text = private_state_get(img, "plan", SLICE_LIT("status"));
+    struct slice text = private_state_get(img, PRIVATE_PLAN, SLICE_LIT("status"));
     int64_t fields[PLAN_FIELDS];
     for (size_t i = 0; i < PLAN_FIELDS; i++)
         fields[i] = take_number(&text, ' ');
@@ -129,7 +129,7 @@ struct plan plan_read(const struct image *img)
 
 struct plan_moves plan_read_chunk(const struct image *img, int64_t chunk, struct arena *arena)
 {
-    struct slice text = private_state_get(img, chunk_section(chunk, arena), SLICE_LIT("moves"));
+    struct slice text = private_section_get(img, chunk_section(chunk), SLICE_LIT("moves"));
     size_t lines = 0;
     for (struct slice rest = text; rest.len > 0; lines++)
         (void)plan_take_field(&rest, '\n');
@@ -142,13 +142,13 @@ struct plan_moves plan_read_chunk(const struct image *img, int64_t chunk, struct
 
 enum autopilot_goal plan_chunk_goal(const struct image *img, int64_t chunk, struct arena *arena)
 {
-    struct slice text = private_state_get(img, chunk_section(chunk, arena), SLICE_LIT("moves"));
+    struct slice text = private_section_get(img, chunk_section(chunk), SLICE_LIT("moves"));
     return text.len > 0 ? take_move(&text, autopilot_sole_goal(img), arena).goal : AUTOPILOT_NO_GOAL;
 }
 
 struct plan_moves plan_read_running(const struct image *img, struct arena *arena)
 {
-    const struct image_config *running = private_state_section(img, PLAN_RUNNING);
+    const struct image_config *running = private_state_section(img, PRIVATE_PLAN_RUNNING);
     struct plan_moves moves = {arena_alloc(arena, (size_t)running->entries_count * sizeof *moves.items + 1),
                                0};
     enum autopilot_goal sole_goal = autopilot_sole_goal(img);
@@ -160,9 +160,10 @@ struct plan_moves plan_read_running(const struct image *img, struct arena *arena
 }
 
 // Stores the text, or deletes the key if it is empty, and frees the text.
-static void write_text(const char *section, const char *key, struct strbuf *text, struct record_list *records)
+static void write_text(struct private_section section, const char *key, struct strbuf *text,
+                       struct record_list *records)
 {
-    private_state_set(records, section, slice_str(key), text->len > 0 ? strbuf_slice(text) : SLICE_NULL);
+    private_section_set(records, section, slice_str(key), text->len > 0 ? strbuf_slice(text) : SLICE_NULL);
     strbuf_fini(text);
 }
 
@@ -180,7 +181,7 @@ void plan_write(const struct image *img, const struct plan *plan, struct record_
         strbuf_printf(&text, i ? " %lld" : "%lld", (long long)fields[i]);
     if (stored.throttle != plan->throttle)
         strbuf_printf(&text, " " UNTHROTTLED);
-    write_text("plan", "status", &text, records);
+    write_text(cluster_section(PRIVATE_PLAN), "status", &text, records);
 }
 
 void plan_write_chunk(int64_t chunk, struct plan_moves moves, struct record_list *records)
@@ -188,7 +189,7 @@ void plan_write_chunk(int64_t chunk, struct plan_moves moves, struct record_list
     struct strbuf text = {0};
     for (int32_t i = 0; i < moves.count; i++)
         print_move(&text, &moves.items[i], records->arena);
-    write_text(chunk_section(chunk, records->arena), "moves", &text, records);
+    write_text(chunk_section(chunk), "moves", &text, records);
 }
 
 void plan_write_running(const struct plan_move *m, bool running, struct record_list *records)
@@ -198,7 +199,8 @@ void plan_write_running(const struct plan_move *m, bool running, struct record_l
     struct strbuf text = {0};
     if (running)
         print_move(&text, m, records->arena);
-    write_text(PLAN_RUNNING, arena_printf(records->arena, "%s:%d", topic, m->index), &text, records);
+    write_text(cluster_section(PRIVATE_PLAN_RUNNING), arena_printf(records->arena, "%s:%d", topic, m->index),
+               &text, records);
 }
 
 bool plan_append(struct plan *plan, struct plan_moves moves, struct record_list *records)
@@ -213,7 +215,7 @@ bool plan_append(struct plan *plan, struct plan_moves moves, struct record_list 
                 __builtin_add_overflow(plan->bytes_total, m->size * plan_move_copies(m), &plan->bytes_total);
         }
         written += text.len;
-        write_text(chunk_section(plan->chunks++, records->arena), "moves", &text, records);
+        write_text(chunk_section(plan->chunks++), "moves", &text, records);
         if (overflow || written > APPEND_BYTES_MAX || plan->chunks > CHUNKS_MAX)
             return false;
     }

@@ -24,11 +24,7 @@
 #include "core/base/strbuf.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_moves.h"
-#include "core/controller/private_state.h"
-
-#define PLAN_GOALS "plan.goals"
-#define PLAN_DIVERTED "plan.diverted"
-#define PLAN_RUNNING "plan.running"
+#include "core/metadata/private_state.h"
 
 struct plan {
     int64_t state;         // enum move_plan_state

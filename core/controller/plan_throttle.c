@@ -7,8 +7,6 @@
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 
-#define SAVED_RATES "plan.rates"       // "BROKER/KEY" = the earlier value; empty if there was none
-#define SAVED_REPLICAS "plan.replicas" // "TOPIC_ID:PARTITION/KEY" = the earlier entries, if there were any
 #define LEADER_REPLICAS "leader.replication.throttled.replicas"
 #define FOLLOWER_REPLICAS "follower.replication.throttled.replicas"
 #define LEADER_RATE "leader.replication.throttled.rate"
@@ -51,7 +49,7 @@ bool throttle_rate_is_autopilots(const struct image *img, broker_id id, const ch
 {
     char path[96];
     (void)snprintf(path, sizeof path, "%d/%s", id, key);
-    struct slice before = private_state_get(img, SAVED_RATES, slice_str(path));
+    struct slice before = private_state_get(img, PRIVATE_PLAN_RATES, slice_str(path));
     return !slice_is_null(before) && before.len == 0 &&
            rate_in(own_rate(img, id, key)) == plan_read(img).own_throttle;
 }
@@ -87,8 +85,9 @@ static void list_replicas(struct config_edit *e, const struct plan_move *m, cons
     struct arena *arena = e->records->arena;
     char topic[UUID_TEXT_BYTES];
     uuid_format(m->topic, topic);
-    struct config_setting saved = {PRIVATE_STATE_RESOURCE, SLICE_LIT(SAVED_REPLICAS),
-                                   slice_str(arena_printf(arena, "%s:%d/%s", topic, m->index, key))};
+    struct config_setting saved =
+        config_edit_private(e, cluster_section(PRIVATE_PLAN_REPLICAS),
+                            slice_str(arena_printf(arena, "%s:%d/%s", topic, m->index, key)));
     struct slice earlier = config_edit_get(e, saved);
     config_edit_set(e, saved, SLICE_NULL);
     const struct image_topic *t = image_topic(e->image, m->topic);
@@ -117,9 +116,9 @@ static void set_rates(struct config_edit *e, struct broker_list brokers, const c
 {
     for (int32_t i = 0; i < brokers.count; i++) {
         struct config_setting own = {CONFIG_RESOURCE_BROKER, decimal(e, brokers.ids[i]), slice_str(key)};
-        struct config_setting saved = {
-            PRIVATE_STATE_RESOURCE, SLICE_LIT(SAVED_RATES),
-            slice_str(arena_printf(e->records->arena, "%d/%s", brokers.ids[i], key))};
+        struct config_setting saved =
+            config_edit_private(e, cluster_section(PRIVATE_PLAN_RATES),
+                                slice_str(arena_printf(e->records->arena, "%d/%s", brokers.ids[i], key)));
         struct slice before = config_edit_get(e, own);
         if (!slice_is_null(config_edit_get(e, saved)) ||
             (only_lowers && rate_or_default(e->image, before, key) <= rate))
@@ -162,15 +161,14 @@ void throttle_remove_move(struct config_edit *e, const struct plan *plan, const 
 
 void throttle_restore_rates(struct config_edit *e, const struct plan *plan)
 {
-    const struct image_config *saved = private_state_section(e->image, SAVED_RATES);
+    const struct image_config *saved = private_state_section(e->image, PRIVATE_PLAN_RATES);
     for (int32_t i = 0; i < saved->entries_count; i++) {
         const struct image_config_entry *entry = &saved->entries[i];
         struct config_setting own = {.type = CONFIG_RESOURCE_BROKER, .key = entry->key};
         own.resource = plan_take_field(&own.key, '/');
         if (slice_equal(config_edit_get(e, own), decimal(e, plan_rate(plan))))
             config_edit_set(e, own, entry->value.len > 0 ? entry->value : SLICE_NULL);
-        config_edit_set(e,
-                        (struct config_setting){PRIVATE_STATE_RESOURCE, SLICE_LIT(SAVED_RATES), entry->key},
+        config_edit_set(e, config_edit_private(e, cluster_section(PRIVATE_PLAN_RATES), entry->key),
                         SLICE_NULL);
     }
 }

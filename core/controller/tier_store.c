@@ -9,15 +9,14 @@
 
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
-#include "core/controller/private_state.h"
 #include "core/controller/tier_store.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/adopt_store_request.h"
 #include "core/protocol/gen/adopt_store_response.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"
 
-_Static_assert(TIER_RESOURCE == PRIVATE_STATE_RESOURCE, "heads are private state");
 _Static_assert(2 * TIER_COMMITS_MAX + 1 <= CONTROLLER_RECORDS_MAX, "a request fits into one batch");
 
 typedef struct kp_commit_remote_heads_request_commit commit;
@@ -25,9 +24,9 @@ typedef struct kp_commit_remote_heads_request_commit commit;
 static void set_key(struct record_list *records, struct uuid topic, partition_id index, struct slice key,
                     const struct remote_head *head)
 {
-    char section[TIER_SECTION_BYTES], text[REMOTE_HEAD_TEXT_BYTES];
-    private_state_set(records, tier_section_name(topic, index, section), key,
-                      head ? remote_head_format(head, text) : SLICE_NULL);
+    char text[REMOTE_HEAD_TEXT_BYTES];
+    private_section_set(records, partition_section(PRIVATE_TIER, topic, index), key,
+                        head ? remote_head_format(head, text) : SLICE_NULL);
 }
 
 void tier_head_set(struct record_list *records, struct uuid topic, partition_id index,
@@ -40,7 +39,7 @@ void tier_head_set(struct record_list *records, struct uuid topic, partition_id 
 static void set_identity(struct record_list *records, uint64_t id, broker_epoch founder)
 {
     const char *text = arena_printf(records->arena, "%016" PRIx64 " %016" PRIx64, id, (uint64_t)founder);
-    private_state_set(records, TIER_STORE_SECTION, SLICE_LIT(TIER_STORE_KEY), slice_str(text));
+    private_state_set(records, PRIVATE_STORE, SLICE_LIT(TIER_STORE_KEY), slice_str(text));
 }
 
 void controller_adopt_store(struct controller *c, const struct kp_adopt_store_request *in,
@@ -144,10 +143,9 @@ void controller_commit_remote_heads(struct controller *c, const struct kp_commit
     for (int32_t i = 0; i < in->commits_count; i++) {
         const commit *one = &in->commits[i];
         struct remote_head head;
-        char *section = arena_alloc(c->arena, TIER_SECTION_BYTES);
+        struct private_section section = partition_section(PRIVATE_TIER, one->topic_id, one->partition_index);
         if (!remote_head_parse(one->head, &head) ||
-            controller__seen(&seen,
-                             slice_str(tier_section_name(one->topic_id, one->partition_index, section))))
+            controller__seen(&seen, private_section_name(section, c->arena)))
             out->results[i].error_code = KE_INVALID_REQUEST;
         else if (one->release)
             release(c, one, &head, records);

@@ -5,11 +5,10 @@
 #include "core/controller/controller_moves.h"
 #include "core/controller/drain.h"
 #include "core/planner/planner.h"
-#include "core/controller/private_state.h"
 #include "core/controller/reassignment.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/topic_name.h"
 
-#define SECTION "growing" // keys are topic ids
 #define FULL_FACTOR 3
 #define STEP_RECORDS_MAX 1000
 
@@ -37,15 +36,15 @@ void topic_growth__start(struct slice name, struct uuid topic, int32_t factor, s
     char key[UUID_TEXT_BYTES];
     uuid_format(topic, key);
     if (topic_name_is_internal(name) && factor < FULL_FACTOR)
-        private_state_set(records, SECTION, slice_str(key), name);
+        private_state_set(records, PRIVATE_GROWING, slice_str(key), name);
 }
 
 void topic_growth__stop(const struct image *img, struct uuid topic, struct record_list *records)
 {
     char key[UUID_TEXT_BYTES];
     uuid_format(topic, key);
-    if (!slice_is_null(private_state_get(img, SECTION, slice_str(key))))
-        private_state_set(records, SECTION, slice_str(key), SLICE_NULL);
+    if (!slice_is_null(private_state_get(img, PRIVATE_GROWING, slice_str(key))))
+        private_state_set(records, PRIVATE_GROWING, slice_str(key), SLICE_NULL);
 }
 
 // The fewest replicas that a partition of the topic has or is getting.
@@ -100,21 +99,21 @@ static void grow(struct controller *c, const struct image_topic *t, int32_t fact
 
 bool controller_topics_growing(const struct image *img)
 {
-    return private_state_section(img, SECTION)->entries_count > 0 && image_broker_count(img) > 1;
+    return private_state_section(img, PRIVATE_GROWING)->entries_count > 0 && image_broker_count(img) > 1;
 }
 
 void controller_grow_topics(struct controller *c, struct record_list *records)
 {
     if (!release_cluster_can(c->image, CAPABILITY_REASSIGNMENT, NULL))
         return;
-    const struct image_config *growing = private_state_section(c->image, SECTION);
+    const struct image_config *growing = private_state_section(c->image, PRIVATE_GROWING);
     int32_t factor = reachable_factor(c->image);
     for (int32_t i = 0; i < growing->entries_count; i++) {
         struct uuid id;
         const struct image_topic *t =
             uuid_parse(growing->entries[i].key, &id) ? image_topic(c->image, id) : NULL;
         if (!t || smallest_factor(t) == FULL_FACTOR)
-            private_state_set(records, SECTION, growing->entries[i].key, SLICE_NULL);
+            private_state_set(records, PRIVATE_GROWING, growing->entries[i].key, SLICE_NULL);
         else if (smallest_factor(t) < factor)
             grow(c, t, factor, records);
     }

@@ -7,7 +7,6 @@
 #include "core/base/broker_list.h"
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
-#include "core/controller/loss/given_up.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/health/layout_problems.h"
@@ -96,21 +95,12 @@ static void examine_restores(struct problems *list, const struct image *image)
     }
 }
 
-struct examination {
-    struct problems *list;
-    const struct image *image;
-};
-
-static int examine_given_up(const struct image_config *section, void *data)
+static void examine_given_up(struct problems *list, const struct image *image)
 {
-    const struct examination *e = data;
-    struct uuid id;
-    partition_id index = 0;
-    if (section->entries_count > 0 && given_up_section_parse(section->type, section->name, &id, &index) &&
-        image_partition(e->image, id, index))
-        problems_add_partition(e->list, PROBLEM_GIVE_UP_UNFINISHED, -1, topic_name(image_topic(e->image, id)),
-                               index);
-    return 0;
+    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_GIVEN_UP, &w);)
+        if (image_partition(image, w.at.section.topic, w.at.section.index))
+            problems_add_partition(list, PROBLEM_GIVE_UP_UNFINISHED, -1,
+                                   topic_name(image_topic(image, w.at.section.topic)), w.at.section.index);
 }
 
 // At such a rate, a replica that has fallen behind never catches up, and a move never ends.
@@ -172,7 +162,7 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
     problems_of_registrations(list, image, voters);
     examine_losses(list, image);
     examine_restores(list, image);
-    (void)image_config_each(image, examine_given_up, &(struct examination){list, image});
+    examine_given_up(list, image);
     examine_releases(list, image);
     if (autopilot_paused(image))
         problems_add(list, PROBLEM_AUTOPILOT_PAUSED, OF_CLUSTER, NULL);

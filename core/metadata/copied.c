@@ -3,44 +3,25 @@
 #include "core/metadata/copied.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "core/base/strbuf.h"
-#include "core/config/check.h"
 #include "core/metadata/mirrors.h"
-#include "core/metadata/record_list.h"
 
 #define SKIPPED SLICE_LIT("skipped")
 #define ERA SLICE_LIT("era") // the one that the last cut would begin, and the one that goes on
 
-static const char *const prefixes[COPIED_KINDS] = {"copied/topic/", "copied/group/", "copied/acl/"};
-
-static bool take_prefix(struct slice *text, struct slice prefix)
-{
-    if (text->len < prefix.len || (prefix.len > 0 && memcmp(text->data, prefix.data, prefix.len) != 0))
-        return false;
-    *text = slice_of(text->data + prefix.len, text->len - prefix.len);
-    return true;
-}
+static const enum private_kind kinds[COPIED_KINDS] = {PRIVATE_COPIED_TOPIC, PRIVATE_COPIED_GROUP,
+                                                      PRIVATE_COPIED_ACL};
 
 // Takes a number and the space behind it; 0 if there is none.
 static int64_t take_count(struct slice *text)
 {
-    struct slice word = slice_of(text->data, 0);
-    while (word.len < text->len && text->data[word.len] != ' ')
-        word.len++;
-    int64_t count;
-    if (word.len == 0 || !config_read_long(word, &count) || count < 0)
+    struct slice rest = *text;
+    int64_t count = private_state_take_number(&rest);
+    if (count < 0)
         return 0;
-    (void)take_prefix(text, word);
-    (void)take_prefix(text, SLICE_LIT(" "));
+    *text = rest;
     return count;
-}
-
-struct slice copied_topic_section(struct slice topic, char out[COPIED_TOPIC_SECTION_BYTES])
-{
-    (void)snprintf(out, COPIED_TOPIC_SECTION_BYTES, "%s" SLICE_FMT, prefixes[COPIED_TOPIC], SLICE_ARG(topic));
-    return slice_str(out);
 }
 
 struct walk {
@@ -52,15 +33,15 @@ struct walk {
 static int visit_section(const struct image_config *c, void *data)
 {
     const struct walk *w = data;
-    struct copied_row row = {.name = c->name};
-    if (c->type != MIRROR_RESOURCE)
-        return 0;
-    while (row.kind < COPIED_KINDS && !take_prefix(&row.name, slice_str(prefixes[row.kind])))
+    struct copied_row row = {0};
+    struct private_section s;
+    while (row.kind < COPIED_KINDS && !private_section_parse(kinds[row.kind], c->type, c->name, &s))
         row.kind++;
+    row.name = s.name;
     for (int32_t i = 0; row.kind < COPIED_KINDS && i < c->entries_count; i++) {
         row.part = c->entries[i].key;
-        if (!take_prefix(&row.part, w->cluster) ||
-            (row.part.len > 0 && !take_prefix(&row.part, SLICE_LIT(" "))))
+        if (!private_state_take_prefix(&row.part, w->cluster) ||
+            (row.part.len > 0 && !private_state_take_prefix(&row.part, SLICE_LIT(" "))))
             continue;
         row.value = c->entries[i].value;
         row.version = take_count(&row.value);
@@ -86,20 +67,6 @@ static struct slice joined(struct arena *arena, struct slice first, const char *
     return copy;
 }
 
-static void put(struct record_list *records, struct slice section, struct slice key, struct slice value)
-{
-    struct kp_config_record *r = &record_list_add(records, METADATA_CONFIG, 0)->body.config;
-    r->resource_type = MIRROR_RESOURCE;
-    r->resource_name = section;
-    r->name = key;
-    r->value = value;
-}
-
-static struct slice section_of(const struct copied_row *row, struct arena *arena)
-{
-    return joined(arena, slice_str(prefixes[row->kind]), "", row->name);
-}
-
 static struct slice key_of(struct slice cluster, const struct copied_row *row, struct arena *arena)
 {
     return joined(arena, cluster, row->part.len > 0 ? " " : "", row->part);
@@ -109,7 +76,7 @@ int64_t copied_version(const struct image *image, struct slice cluster, const st
                        struct arena *arena)
 {
     struct slice stored =
-        image_config_value(image, MIRROR_RESOURCE, section_of(row, arena), key_of(cluster, row, arena));
+        private_section_get(image, named_section(kinds[row->kind], row->name), key_of(cluster, row, arena));
     return take_count(&stored);
 }
 
@@ -121,20 +88,22 @@ bool copied_replaces(const struct copied_row *row, int64_t stored_version)
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row)
 {
-    struct arena *arena = records->arena;
-    struct slice section = section_of(row, arena), key = key_of(cluster, row, arena);
-    struct slice version = slice_str(arena_printf(arena, "%" PRId64, row->version));
-    struct slice text = slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value);
-    struct slice stored = image_config_value(image, MIRROR_RESOURCE, section, key);
+    struct arena scratch;
+    arena_init(&scratch);
+    struct private_section section = named_section(kinds[row->kind], row->name);
+    struct slice key = key_of(cluster, row, &scratch);
+    struct slice version = slice_str(arena_printf(&scratch, "%" PRId64, row->version));
+    struct slice text = slice_is_null(row->value) ? SLICE_NULL : joined(&scratch, version, " ", row->value);
+    struct slice stored = private_section_get(image, section, key);
     if (!slice_equal(stored, text) && copied_replaces(row, take_count(&stored)))
-        put(records, section, key, text);
+        private_section_set(records, section, key, text);
+    arena_fini(&scratch);
 }
 
-bool copied_acl_is_revoked(const struct image *image, struct slice name, struct arena *arena)
+bool copied_acl_is_revoked(const struct image *image, struct slice name)
 {
-    const struct image_config *rows =
-        image_config(image, MIRROR_RESOURCE, joined(arena, slice_str(prefixes[COPIED_ACL]), "", name));
-    for (int32_t i = 0; rows && i < rows->entries_count; i++) {
+    const struct image_config *rows = private_section_entries(image, named_section(PRIVATE_COPIED_ACL, name));
+    for (int32_t i = 0; i < rows->entries_count; i++) {
         struct slice value = rows->entries[i].value;
         (void)take_count(&value);
         if (slice_equal_str(value, COPIED_REVOKED))
@@ -150,28 +119,24 @@ int64_t copied_era(const struct image *image, struct uuid topic)
     struct mirrored_topic copy;
     if (!mirrored_topic_of(image, topic, &copy))
         return 0;
-    char section[MIRROR_SECTION_BYTES];
     int64_t era = 1 + (int64_t)mirrored_partition_of(image, topic, &copy, 0).cut_epoch;
-    struct slice row = image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, 0, section), ERA);
+    struct slice row = private_section_get(image, mirrored_section(topic, 0), ERA);
     return take_count(&row) == era ? take_count(&row) : era;
 }
 
 void copied_era_keep(struct record_list *records, const struct image *image, struct uuid topic,
                      leader_epoch cut_epoch)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, arena_dup_slice(records->arena, mirrored_section(topic, 0, section)), ERA,
-        slice_str(arena_printf(records->arena, "%" PRId64 " %" PRId64, 1 + (int64_t)cut_epoch,
-                               copied_era(image, topic))));
+    private_section_set(records, mirrored_section(topic, 0), ERA,
+                        slice_str(arena_printf(records->arena, "%" PRId64 " %" PRId64, 1 + (int64_t)cut_epoch,
+                                               copied_era(image, topic))));
 }
 
 // ---- skips
 
 struct copied_skips copied_skips_of(const struct image *image, struct uuid topic, partition_id index)
 {
-    char section[MIRROR_SECTION_BYTES];
-    struct slice row =
-        image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, index, section), SKIPPED);
+    struct slice row = private_section_get(image, mirrored_section(topic, index), SKIPPED);
     struct copied_skips skips = {.offsets = take_count(&row)};
     skips.end = take_count(&row);
     return skips;
@@ -187,7 +152,7 @@ struct copied_skips copied_skips_with(struct copied_skips known, log_offset from
 void copied_skips_write(struct record_list *records, struct uuid topic, partition_id index,
                         struct copied_skips skips)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, arena_dup_slice(records->arena, mirrored_section(topic, index, section)), SKIPPED,
+    private_section_set(
+        records, mirrored_section(topic, index), SKIPPED,
         slice_str(arena_printf(records->arena, "%" PRId64 " %" PRId64, skips.offsets, skips.end)));
 }

@@ -13,7 +13,6 @@ struct arena;
 struct record_list;
 
 #define COPIED_TEXT_BYTES_MAX 30000 // of a name, part or value
-#define COPIED_TOPIC_SECTION_BYTES 280
 
 enum copied_kind { COPIED_TOPIC, COPIED_GROUP, COPIED_ACL, COPIED_KINDS };
 
@@ -39,8 +38,7 @@ void copied_write(struct record_list *records, const struct image *image, struct
                   const struct copied_row *row);
 // Whether the source of a mirror has revoked the ACL of this name during a drill, which its row then says.
 #define COPIED_REVOKED "revoked"
-bool copied_acl_is_revoked(const struct image *image, struct slice name, struct arena *arena);
-struct slice copied_topic_section(struct slice topic, char out[COPIED_TOPIC_SECTION_BYTES]);
+bool copied_acl_is_revoked(const struct image *image, struct slice name);
 
 // ---- the era of a copy, which rises whenever a failback or a discard makes the topic a copy again
 

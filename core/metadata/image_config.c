@@ -32,8 +32,8 @@ static struct slice put_slice(uint8_t **at, struct slice s)
 // ------------------------------------------------------------------------------------------------- The map's
 // key is read out of the value: type and name, in one struct inside of it.
 struct config_object {
-    struct image_config c; // first, so that pointers convert
-    struct config_key key; // copy of c.type and c.name
+    struct image_config c;   // first, so that pointers convert
+    struct resource_key key; // copy of c.type and c.name
 };
 
 static const void *config_key_of(const void *value)
@@ -43,13 +43,13 @@ static const void *config_key_of(const void *value)
 
 static uint64_t config_hash(const void *key)
 {
-    const struct config_key *k = key;
+    const struct resource_key *k = key;
     return hash_bytes_seeded(k->name.data, k->name.len, (uint8_t)k->type);
 }
 
 static bool config_equal(const void *a, const void *b)
 {
-    const struct config_key *x = a, *y = b;
+    const struct resource_key *x = a, *y = b;
     return x->type == y->type && slice_equal(x->name, y->name);
 }
 
@@ -62,7 +62,7 @@ static struct slice not_null(struct slice s)
 
 const struct image_config *image_config(const struct image *img, int8_t type, struct slice name)
 {
-    struct config_key key = {not_null(name), type};
+    struct resource_key key = {not_null(name), type};
     const struct config_object *o = pmap_get(&img->configs, &key);
     return o ? &o->c : NULL;
 }
@@ -105,7 +105,7 @@ static struct config_object *config_pack(int8_t type, struct slice name,
     o->c.name = put_slice(&at, name);
     o->c.entries = list;
     o->c.entries_count = count;
-    o->key = (struct config_key){o->c.name, type};
+    o->key = (struct resource_key){o->c.name, type};
     for (int32_t i = 0; i < count; i++) {
         list[i].key = put_slice(&at, entries[i].key);
         list[i].value = put_slice(&at, entries[i].value);
@@ -139,7 +139,7 @@ void config__set(struct image *img, int8_t type, struct slice name, struct slice
 
 void config__remove_all(struct image *img, int8_t type, struct slice name)
 {
-    struct config_key key = {not_null(name), type};
+    struct resource_key key = {not_null(name), type};
     (void)pmap_remove(&img->configs, &key);
 }
 

@@ -46,7 +46,7 @@ struct image_features {
     struct image_feature items[]; // sorted by name; the names lie behind
 };
 
-struct config_key {
+struct resource_key {
     struct slice name; // resource name
     int8_t type;       // enum config_resource_type
 };

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads and writes a mirror's switch. Its section has a key for each topic, and one that sorts before them:
-//
-//   #  ID KIND PHASE BEGAN LIMIT QUIET BEFORE REASON
+// Reads and writes a mirror's switch. Its section has a key for each topic, and ROW, which sorts before them.
 #include "core/metadata/mirror_switches.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/base/hash.h"
-#include "core/metadata/mirror_rows.h"
 
 #define ROW SLICE_LIT("#")
 
@@ -27,38 +23,32 @@ const char *switch_phase_name(enum switch_phase phase)
     return phase_names[phase];
 }
 
-static struct slice section_of(struct slice mirror, char out[MIRROR_SECTION_BYTES])
-{
-    (void)snprintf(out, MIRROR_SECTION_BYTES, MIRROR_SWITCH_PREFIX SLICE_FMT, SLICE_ARG(mirror));
-    return slice_str(out);
-}
-
 static void parse(struct slice row, struct mirror_switch *s)
 {
-    s->id = take_number(&row);
-    struct slice kind = take_word(&row), phase = take_word(&row);
+    s->id = private_state_take_number(&row);
+    struct slice kind = private_state_take_word(&row), phase = private_state_take_word(&row);
     for (enum switch_kind k = 0; k <= SWITCH_GIVE; k++)
         if (slice_equal_str(kind, kind_names[k]))
             s->kind = k;
     for (enum switch_phase p = 0; p <= SWITCH_UNDONE; p++)
         if (slice_equal_str(phase, phase_names[p]))
             s->phase = p;
-    s->began = take_number(&row);
-    s->limit_ms = take_number(&row);
-    s->quiet_ms = take_number(&row);
-    int64_t before = take_number(&row);
+    s->began = private_state_take_number(&row);
+    s->limit_ms = private_state_take_number(&row);
+    s->quiet_ms = private_state_take_number(&row);
+    int64_t before = private_state_take_number(&row);
     s->before = before >= 0 && before <= MIRROR_PROMOTED ? (int)before : SWITCH_NO_MIRROR;
     s->reason = row;
 }
 
 struct mirror_switch mirror_switch_of(const struct image *image, const struct mirror *m)
 {
-    char section[MIRROR_SECTION_BYTES];
     const struct mirror_switch none = {
         .id = -1, .phase = SWITCH_DONE, .quiet_ms = SWITCH_QUIET_MS, .reason = SLICE_LIT("")};
     struct mirror_switch s = none;
-    const struct image_config *stored = image_config(image, MIRROR_RESOURCE, section_of(m->name, section));
-    if (stored && stored->entries_count > 0 && slice_equal(stored->entries[0].key, ROW)) {
+    const struct image_config *stored =
+        private_section_entries(image, named_section(PRIVATE_SWITCH, m->name));
+    if (stored->entries_count > 0 && slice_equal(stored->entries[0].key, ROW)) {
         parse(stored->entries[0].value, &s);
         s.topics = stored->entries + 1;
         s.topics_count = stored->entries_count - 1;
@@ -113,9 +103,9 @@ bool mirror_switch_is_overdue(const struct mirror_switch *s, time_ms now)
 
 void mirror_switch_write(struct record_list *records, struct slice mirror, const struct mirror_switch *s)
 {
-    char section[MIRROR_SECTION_BYTES];
     if (s->id >= 0)
-        put(records, section_of(mirror, section), ROW,
+        private_section_set(
+            records, named_section(PRIVATE_SWITCH, mirror), ROW,
             slice_str(arena_printf(records->arena,
                                    "%" PRId64 " %s %s %" PRId64 " %" PRId64 " %" PRId64 " %d " SLICE_FMT,
                                    s->id, kind_names[s->kind], phase_names[s->phase], s->began, s->limit_ms,
@@ -125,16 +115,12 @@ void mirror_switch_write(struct record_list *records, struct slice mirror, const
 void mirror_switch_write_topics(struct record_list *records, struct slice mirror,
                                 const struct mirror_switch *s)
 {
-    char section[MIRROR_SECTION_BYTES];
     for (int32_t i = 0; i < s->topics_count; i++)
-        put(records, section_of(mirror, section), s->topics[i].key, SLICE_LIT("topic"));
+        private_section_set(records, named_section(PRIVATE_SWITCH, mirror), s->topics[i].key,
+                            SLICE_LIT("topic"));
 }
 
 void mirror_switch_write_removal(struct record_list *records, const struct image *image, struct slice mirror)
 {
-    char buffer[MIRROR_SECTION_BYTES];
-    struct slice section = section_of(mirror, buffer);
-    const struct image_config *stored = image_config(image, MIRROR_RESOURCE, section);
-    for (int32_t i = 0; stored && i < stored->entries_count; i++)
-        put(records, section, stored->entries[i].key, SLICE_NULL);
+    private_section_clear(records, image, named_section(PRIVATE_SWITCH, mirror));
 }

@@ -14,18 +14,13 @@
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "core/config/check.h"
 #include "core/config/endpoint.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/mirror_configs.h"
-#include "core/metadata/mirror_rows.h"
 #include "core/metadata/mirror_switches.h"
 
-#define LIST SLICE_LIT("mirrors")
-#define SETTINGS_PREFIX "mirror/"
-#define TOPIC_PREFIX "mirrored/"
 #define ROW SLICE_LIT("state")
 #define PROMOTION SLICE_LIT("promotion")
 #define EPOCHS SLICE_LIT("epochs")
@@ -48,29 +43,9 @@ const char *promotion_name(enum promotion promotion)
     return names[promotion];
 }
 
-static bool take_prefix(struct slice *text, struct slice prefix)
+struct private_section mirrored_section(struct uuid topic, partition_id index)
 {
-    if (text->len < prefix.len || memcmp(text->data, prefix.data, prefix.len) != 0)
-        return false;
-    *text = slice_of(text->data + prefix.len, text->len - prefix.len);
-    return true;
-}
-
-static struct slice settings_section(struct slice name, char out[MIRROR_SECTION_BYTES])
-{
-    (void)snprintf(out, MIRROR_SECTION_BYTES, SETTINGS_PREFIX SLICE_FMT, SLICE_ARG(name));
-    return slice_str(out);
-}
-
-struct slice mirrored_section(struct uuid topic, partition_id index, char out[MIRROR_SECTION_BYTES])
-{
-    size_t at = sizeof TOPIC_PREFIX - 1;
-    memcpy(out, TOPIC_PREFIX, at);
-    uuid_format(topic, out + at);
-    at += UUID_TEXT_BYTES - 1;
-    if (index >= 0)
-        (void)snprintf(out + at, MIRROR_SECTION_BYTES - at, "/%d", index);
-    return slice_str(out);
+    return partition_section(PRIVATE_MIRRORED, topic, index);
 }
 
 // ---- mirrors
@@ -78,29 +53,24 @@ struct slice mirrored_section(struct uuid topic, partition_id index, char out[MI
 static struct mirror parse_mirror(struct slice name, struct slice row)
 {
     struct mirror m = {.name = name, .state = MIRROR_PAUSED, .replication_factor = -1};
-    struct slice state = take_word(&row);
+    struct slice state = private_state_take_word(&row);
     for (enum mirror_state s = 0; s <= MIRROR_PROMOTED; s++)
         if (slice_equal_str(state, state_names[s]))
             m.state = s;
-    m.version = take_number(&row);
-    m.id = take_number(&row);
+    m.version = private_state_take_number(&row);
+    m.id = private_state_take_number(&row);
     m.source_cluster = row;
     return m;
 }
 
 const struct image_config *mirror_settings_of(const struct image *image, struct slice name)
 {
-    static const struct image_config none;
-    char buffer[MIRROR_SECTION_BYTES];
-    const struct image_config *all = image_config(image, MIRROR_RESOURCE, settings_section(name, buffer));
-    return all ? all : &none;
+    return private_section_entries(image, named_section(PRIVATE_MIRROR, name));
 }
 
 static struct mirror with_settings(const struct image *image, struct mirror m)
 {
-    char buffer[MIRROR_SECTION_BYTES];
-    struct slice section = settings_section(m.name, buffer);
-#define SETTING(key) image_config_value(image, MIRROR_RESOURCE, section, SLICE_LIT(key))
+#define SETTING(key) private_section_get(image, named_section(PRIVATE_MIRROR, m.name), SLICE_LIT(key))
     m.source = SETTING(MIRROR_SOURCE);
     m.topics = SETTING(MIRROR_TOPICS);
     m.exclude = SETTING(MIRROR_EXCLUDE);
@@ -112,9 +82,9 @@ static struct mirror with_settings(const struct image *image, struct mirror m)
     struct slice throttle = SETTING(MIRROR_THROTTLE), factor = SETTING(MIRROR_REPLICATION_FACTOR);
 #undef SETTING
     if (throttle.len > 0)
-        m.throttle = take_number(&throttle);
+        m.throttle = private_state_take_number(&throttle);
     if (factor.len > 0)
-        m.replication_factor = (int16_t)take_number(&factor);
+        m.replication_factor = (int16_t)private_state_take_number(&factor);
     m.settings = mirror_settings_of(image, m.name);
     for (int32_t i = 0; i < m.settings->entries_count; i++)
         m.keep |= mirror_config_cleans_up(mirror_foreign_key(m.settings->entries[i].key));
@@ -123,20 +93,19 @@ static struct mirror with_settings(const struct image *image, struct mirror m)
 
 int32_t mirror_count(const struct image *image)
 {
-    const struct image_config *list = image_config(image, MIRROR_RESOURCE, LIST);
-    return list ? list->entries_count : 0;
+    return private_state_section(image, PRIVATE_MIRRORS)->entries_count;
 }
 
 struct mirror mirror_at(const struct image *image, int32_t index)
 {
-    const struct image_config_entry *e = &image_config(image, MIRROR_RESOURCE, LIST)->entries[index];
+    const struct image_config_entry *e = &private_state_section(image, PRIVATE_MIRRORS)->entries[index];
     return with_settings(image, parse_mirror(e->key, e->value));
 }
 
 bool mirror_find(const struct image *image, struct slice name, struct mirror *out)
 {
-    const struct image_config *list = image_config(image, MIRROR_RESOURCE, LIST);
-    for (int32_t i = 0; list && i < list->entries_count; i++) {
+    const struct image_config *list = private_state_section(image, PRIVATE_MIRRORS);
+    for (int32_t i = 0; i < list->entries_count; i++) {
         if (slice_equal(list->entries[i].key, name)) {
             *out = mirror_at(image, i);
             return true;
@@ -164,12 +133,12 @@ bool mirror_name_is_valid(struct slice name)
 
 struct slice mirror_config_key(struct slice setting)
 {
-    return take_prefix(&setting, SLICE_LIT(MIRROR_CONFIG_PREFIX)) ? setting : SLICE_NULL;
+    return private_state_take_prefix(&setting, SLICE_LIT(MIRROR_CONFIG_PREFIX)) ? setting : SLICE_NULL;
 }
 
 struct slice mirror_foreign_key(struct slice setting)
 {
-    return take_prefix(&setting, SLICE_LIT(MIRROR_FOREIGN_PREFIX)) ? setting : SLICE_NULL;
+    return private_state_take_prefix(&setting, SLICE_LIT(MIRROR_FOREIGN_PREFIX)) ? setting : SLICE_NULL;
 }
 
 static bool is_address_list(struct slice list)
@@ -235,24 +204,23 @@ int mirror_check_setting(struct slice key, struct slice value, struct errmsg *wh
 
 bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirrored_topic *out)
 {
-    char section[MIRROR_SECTION_BYTES];
-    struct slice row = image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, -1, section), ROW);
+    struct slice row = private_section_get(image, mirrored_section(topic, -1), ROW);
     if (slice_is_null(row))
         return false;
-    *out = (struct mirrored_topic){.mirror = take_word(&row)};
-    out->mirror_id = take_number(&row);
-    (void)uuid_parse(take_word(&row), &out->source_id);
-    out->promoted = take_number(&row) > 0;
-    out->round = (int32_t)take_number(&row);
-    out->adopted = (int32_t)take_number(&row);
-    out->created = take_number(&row);
+    *out = (struct mirrored_topic){.mirror = private_state_take_word(&row)};
+    out->mirror_id = private_state_take_number(&row);
+    (void)uuid_parse(private_state_take_word(&row), &out->source_id);
+    out->promoted = private_state_take_number(&row) > 0;
+    out->round = (int32_t)private_state_take_number(&row);
+    out->adopted = (int32_t)private_state_take_number(&row);
+    out->created = private_state_take_number(&row);
     out->source_cluster = row;
-    row = image_config_value(image, MIRROR_RESOURCE, slice_str(section), PROMOTION);
-    if (!slice_is_null(row) && take_number(&row) == out->round)
+    row = private_section_get(image, mirrored_section(topic, -1), PROMOTION);
+    if (!slice_is_null(row) && private_state_take_number(&row) == out->round)
         for (enum promotion kind = PROMOTION_PLANNED; kind <= PROMOTION_DRILL; kind++)
             if (slice_equal_str(row, promotion_name(kind)))
                 out->promotion = kind;
-    struct slice owner = image_config_value(image, MIRROR_RESOURCE, LIST, out->mirror);
+    struct slice owner = private_state_get(image, PRIVATE_MIRRORS, out->mirror);
     if (slice_is_null(owner) || parse_mirror(out->mirror, owner).id != out->mirror_id)
         out->mirror.len = 0;
     return true;
@@ -281,56 +249,55 @@ static struct mirrored_partition untouched_partition(void)
 }
 
 // What follows the round in a partition's row. False: it has none, or that of another round.
-static bool find_row(const struct image *image, struct slice section, struct slice key, int32_t round,
-                     struct slice *row)
+static bool find_row(const struct image *image, struct private_section section, struct slice key,
+                     int32_t round, struct slice *row)
 {
-    *row = image_config_value(image, MIRROR_RESOURCE, section, key);
-    return !slice_is_null(*row) && take_number(row) == round;
+    *row = private_section_get(image, section, key);
+    return !slice_is_null(*row) && private_state_take_number(row) == round;
 }
 
 int64_t mirrored_topic_source_ahead(const struct image *image, struct uuid topic)
 {
-    char section[MIRROR_SECTION_BYTES];
     struct slice row;
     leader_epoch fork_epoch = mirrored_partition_in(image, topic, 0).fork_epoch;
-    return find_row(image, mirrored_section(topic, -1, section), TWICE, fork_epoch, &row) ? take_number(&row)
-                                                                                          : -1;
+    return find_row(image, mirrored_section(topic, -1), TWICE, fork_epoch, &row)
+               ? private_state_take_number(&row)
+               : -1;
 }
 
-static struct mirrored_partition read_partition(const struct image *image, struct slice section,
+static struct mirrored_partition read_partition(const struct image *image, struct private_section section,
                                                 int32_t round)
 {
     struct mirrored_partition p = untouched_partition();
     struct slice row;
     if (find_row(image, section, ROW, round, &row)) {
-        p.cut_epoch = (leader_epoch)take_number(&row);
-        p.cut_offset = take_number(&row);
-        p.cut_done = take_number(&row) > 0;
-        p.fork_epoch = (leader_epoch)take_number(&row);
-        p.fork_offset = take_number(&row);
+        p.cut_epoch = (leader_epoch)private_state_take_number(&row);
+        p.cut_offset = private_state_take_number(&row);
+        p.cut_done = private_state_take_number(&row) > 0;
+        p.fork_epoch = (leader_epoch)private_state_take_number(&row);
+        p.fork_offset = private_state_take_number(&row);
         p.stop = row;
         p.waited = p.fork_epoch == 0 || (p.cut_epoch < 0 && p.cut_done);
     }
     if (find_row(image, section, EPOCHS, round, &row)) {
-        p.followed = (leader_epoch)take_number(&row);
-        p.copied = (leader_epoch)take_number(&row);
-        p.shared_epoch = (leader_epoch)take_number(&row);
+        p.followed = (leader_epoch)private_state_take_number(&row);
+        p.copied = (leader_epoch)private_state_take_number(&row);
+        p.shared_epoch = (leader_epoch)private_state_take_number(&row);
     }
     return p;
 }
 
-static bool names_cut(const struct image *image, struct slice section, struct slice key,
+static bool names_cut(const struct image *image, struct private_section section, struct slice key,
                       leader_epoch cut_epoch)
 {
-    struct slice row = cut_epoch >= 0 ? image_config_value(image, MIRROR_RESOURCE, section, key) : SLICE_NULL;
-    return !slice_is_null(row) && take_number(&row) == cut_epoch;
+    struct slice row = cut_epoch >= 0 ? private_section_get(image, section, key) : SLICE_NULL;
+    return !slice_is_null(row) && private_state_take_number(&row) == cut_epoch;
 }
 
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index)
 {
-    char buffer[MIRROR_SECTION_BYTES];
-    struct slice section = mirrored_section(topic, index, buffer);
+    struct private_section section = mirrored_section(topic, index);
     struct mirrored_partition p = read_partition(image, section, t->round);
     if (p.fork_epoch > 0)
         p.mode = MIRROR_MODE_PROMOTED;
@@ -410,26 +377,17 @@ bool mirror_explain_fixed(const struct image *image, const struct image_topic *t
     return true;
 }
 
-bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index)
+bool mirror_section_parse(int8_t type, struct slice name, struct private_section *out)
 {
-    *topic = UUID_ZERO;
-    *index = -1;
-    if (type != MIRROR_RESOURCE)
-        return false;
-    if (!take_prefix(&name, SLICE_LIT(TOPIC_PREFIX)))
-        return slice_equal(name, LIST) || take_prefix(&name, SLICE_LIT(SETTINGS_PREFIX)) ||
-               take_prefix(&name, SLICE_LIT(MIRROR_SWITCH_PREFIX));
-    if (name.len > UUID_TEXT_BYTES) {
-        struct slice number = slice_of(name.data + UUID_TEXT_BYTES, name.len - UUID_TEXT_BYTES);
-        *index = (partition_id)take_number(&number);
-        name.len = UUID_TEXT_BYTES - 1;
-    }
-    return uuid_parse(name, topic);
+    return private_section_parse(PRIVATE_MIRRORED, type, name, out) ||
+           private_section_parse(PRIVATE_MIRRORS, type, name, out) ||
+           private_section_parse(PRIVATE_MIRROR, type, name, out) ||
+           private_section_parse(PRIVATE_SWITCH, type, name, out);
 }
 
 static int is_mirror_section(const struct image_config *c, void *data)
 {
-    return mirror_section_parse(c->type, c->name, &(struct uuid){0}, &(partition_id){0});
+    return mirror_section_parse(c->type, c->name, &(struct private_section){0});
 }
 
 bool mirror_delta_matters(const struct image_delta *delta)
@@ -443,12 +401,10 @@ bool mirror_delta_matters(const struct image_delta *delta)
 bool mirror_delta_changes_roles(const struct image_delta *delta)
 {
     for (const struct delta_config *c = delta->configs; c && c < delta->configs + delta->configs_count; c++) {
-        const struct image_config *section = c->after ? c->after : c->before;
-        partition_id index;
-        if (!mirror_section_parse(section->type, section->name, &(struct uuid){0}, &index))
-            continue;
-        if (index < 0 || !slice_equal(image_config_value(delta->from, MIRROR_RESOURCE, section->name, ROW),
-                                      image_config_value(delta->to, MIRROR_RESOURCE, section->name, ROW)))
+        struct private_section s;
+        if (mirror_section_parse(c->type, c->name, &s) &&
+            (s.index < 0 ||
+             !slice_equal(private_section_get(delta->from, s, ROW), private_section_get(delta->to, s, ROW))))
             return true;
     }
     return false;
@@ -463,7 +419,8 @@ bool mirror_in_use(const struct image *image)
 
 void mirror_write(struct record_list *records, const struct mirror *m)
 {
-    put(records, LIST, m->name,
+    private_state_set(
+        records, PRIVATE_MIRRORS, m->name,
         slice_str(arena_printf(records->arena, "%s %" PRId64 " %" PRId64 " " SLICE_FMT, state_names[m->state],
                                m->version, m->id, SLICE_ARG(m->source_cluster))));
 }
@@ -471,8 +428,7 @@ void mirror_write(struct record_list *records, const struct mirror *m)
 void mirror_write_setting(struct record_list *records, struct slice name, struct slice key,
                           struct slice value)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, settings_section(name, section), key, value);
+    private_section_set(records, named_section(PRIVATE_MIRROR, name), key, value);
 }
 
 static bool is_sites_own(struct slice setting)
@@ -483,7 +439,7 @@ static bool is_sites_own(struct slice setting)
 
 void mirror_write_removal(struct record_list *records, const struct mirror *m, bool retires)
 {
-    put(records, LIST, m->name, SLICE_NULL);
+    private_state_set(records, PRIVATE_MIRRORS, m->name, SLICE_NULL);
     for (int32_t i = 0; i < m->settings->entries_count; i++)
         if (!retires || !is_sites_own(m->settings->entries[i].key))
             mirror_write_setting(records, m->name, m->settings->entries[i].key, SLICE_NULL);
@@ -491,9 +447,10 @@ void mirror_write_removal(struct record_list *records, const struct mirror *m, b
 
 void mirrored_topic_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t)
 {
-    char section[MIRROR_SECTION_BYTES], source[UUID_TEXT_BYTES];
+    char source[UUID_TEXT_BYTES];
     uuid_format(t->source_id, source);
-    put(records, mirrored_section(topic, -1, section), ROW,
+    private_section_set(
+        records, mirrored_section(topic, -1), ROW,
         slice_str(arena_printf(records->arena, SLICE_FMT " %" PRId64 " %s %d %d %d %" PRId64 " " SLICE_FMT,
                                SLICE_ARG(t->mirror), t->mirror_id, source, t->promoted, t->round, t->adopted,
                                t->created, SLICE_ARG(t->source_cluster))));
@@ -502,16 +459,16 @@ void mirrored_topic_write(struct record_list *records, struct uuid topic, const 
 void mirrored_topic_write_source_ahead(struct record_list *records, struct uuid topic,
                                        leader_epoch fork_epoch, int64_t ahead)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, mirrored_section(topic, -1, section), TWICE,
+    private_section_set(
+        records, mirrored_section(topic, -1), TWICE,
         ahead < 0 ? SLICE_NULL : slice_str(arena_printf(records->arena, "%d %" PRId64, fork_epoch, ahead)));
 }
 
 void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,
                               partition_id index, const struct mirrored_partition *p)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, mirrored_section(topic, index, section), ROW,
+    private_section_set(
+        records, mirrored_section(topic, index), ROW,
         slice_str(arena_printf(records->arena, "%d %d %" PRId64 " %d %d %" PRId64 " " SLICE_FMT, t->round,
                                p->cut_epoch, p->cut_offset, p->cut_done, p->fork_epoch, p->fork_offset,
                                SLICE_ARG(p->stop))));
@@ -520,45 +477,41 @@ void mirrored_partition_write(struct record_list *records, struct uuid topic, co
 void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
                                     const struct mirrored_topic *t)
 {
-    char section[MIRROR_SECTION_BYTES];
     const char *kind = promotion_name(t->promotion);
-    put(records, mirrored_section(topic, -1, section), PROMOTION,
-        kind ? slice_str(arena_printf(records->arena, "%d %s", t->round, kind)) : SLICE_NULL);
+    private_section_set(records, mirrored_section(topic, -1), PROMOTION,
+                        kind ? slice_str(arena_printf(records->arena, "%d %s", t->round, kind)) : SLICE_NULL);
 }
 
 void mirrored_partition_write_epochs(struct record_list *records, struct uuid topic,
                                      const struct mirrored_topic *t, partition_id index,
                                      const struct mirrored_partition *p)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, mirrored_section(topic, index, section), EPOCHS,
-        slice_str(
-            arena_printf(records->arena, "%d %d %d %d", t->round, p->followed, p->copied, p->shared_epoch)));
+    private_section_set(records, mirrored_section(topic, index), EPOCHS,
+                        slice_str(arena_printf(records->arena, "%d %d %d %d", t->round, p->followed,
+                                               p->copied, p->shared_epoch)));
 }
 
 void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
                                       leader_epoch cut_epoch)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, mirrored_section(topic, index, section), DISCARD,
-        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
+    private_section_set(records, mirrored_section(topic, index), DISCARD,
+                        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
 }
 
 void mirrored_partition_write_recopy(struct record_list *records, struct uuid topic, partition_id index,
                                      leader_epoch cut_epoch)
 {
-    char section[MIRROR_SECTION_BYTES];
-    put(records, mirrored_section(topic, index, section), RECOPY,
-        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
+    private_section_set(records, mirrored_section(topic, index), RECOPY,
+                        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
 }
 
 void mirrored_topic_save(struct record_list *records, const struct image *image, struct uuid topic,
                          int64_t switch_id)
 {
-    char buffer[MIRROR_SECTION_BYTES];
-    struct slice section = mirrored_section(topic, -1, buffer);
-    struct slice row = image_config_value(image, MIRROR_RESOURCE, section, ROW);
-    put(records, section, BEFORE,
+    struct private_section section = mirrored_section(topic, -1);
+    struct slice row = private_section_get(image, section, ROW);
+    private_section_set(
+        records, section, BEFORE,
         slice_str(arena_printf(records->arena, "%" PRId64 " " SLICE_FMT, switch_id, SLICE_ARG(row))));
 }
 
@@ -566,12 +519,11 @@ void mirrored_topic_save(struct record_list *records, const struct image *image,
 bool mirrored_topic_restore(struct record_list *records, const struct image *image, struct uuid topic,
                             int64_t switch_id)
 {
-    char buffer[MIRROR_SECTION_BYTES];
-    struct slice section = mirrored_section(topic, -1, buffer);
-    struct slice row = image_config_value(image, MIRROR_RESOURCE, section, BEFORE);
-    if (slice_is_null(row) || take_number(&row) != switch_id)
+    struct private_section section = mirrored_section(topic, -1);
+    struct slice row = private_section_get(image, section, BEFORE);
+    if (slice_is_null(row) || private_state_take_number(&row) != switch_id)
         return false;
-    put(records, section, ROW, row.len > 0 ? row : SLICE_NULL);
-    put(records, section, BEFORE, SLICE_NULL);
+    private_section_set(records, section, ROW, row.len > 0 ? row : SLICE_NULL);
+    private_section_set(records, section, BEFORE, SLICE_NULL);
     return true;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Mirrors of other clusters in an image, and the records that change them.
 //
-// They are private state (core/controller/private_state.h) in these sections:
+// They are private state (private_state.h) in these sections:
 //
 //   mirrors                  for each mirror: its state, version and source cluster
 //   mirror/NAME              its settings. The site's own ones outlast a reversal
@@ -14,15 +14,11 @@
 #define KRAFT_METADATA_MIRRORS_H
 
 #include "core/base/err.h"
-#include "core/metadata/image.h"
 #include "core/metadata/mirror_fork.h"
+#include "core/metadata/private_state.h"
 
 struct image_delta;
-struct record_list;
 
-#define MIRROR_RESOURCE 127 // the resource type of private state
-#define MIRROR_SECTION_BYTES 80
-#define MIRROR_SWITCH_PREFIX "switch/"
 #define MIRRORS_MAX 32
 #define MIRROR_NAME_BYTES_MAX 64 // of letters, digits, '.', '_' and '-'
 #define MIRROR_CLUSTER_ID_BYTES_MAX 255
@@ -176,10 +172,9 @@ bool mirror_explain_fixed(const struct image *image, const struct image_topic *t
                           struct errmsg *why);
 
 // The section of a partition, or for the index -1 of its topic.
-struct slice mirrored_section(struct uuid topic, partition_id index, char out[MIRROR_SECTION_BYTES]);
-// Whether the section holds state of mirrors. *topic is zero unless it is of a topic or partition, and *index
-// is -1 unless it is of a partition.
-bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
+struct private_section mirrored_section(struct uuid topic, partition_id index);
+// Whether a config resource is one of the sections above, and which.
+bool mirror_section_parse(int8_t type, struct slice name, struct private_section *out);
 bool mirror_delta_matters(const struct image_delta *delta);       // it changes such a section
 bool mirror_delta_changes_roles(const struct image_delta *delta); // and not only the progress of copies
 bool mirror_in_use(const struct image *image);                    // there is one; costs all configs

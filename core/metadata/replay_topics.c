@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of topics and partitions, with their epochs.
 #include "core/metadata/image_priv.h"
-#include "core/metadata/copied.h"
 #include "core/metadata/mirrors.h"
 
 #include "core/base/mem.h"
@@ -33,6 +32,19 @@ static int find_topic(const struct image *img, struct uuid id, const struct imag
     return err_set(msg, ERR_INVALID, "there is no topic with the id %s", text);
 }
 
+static void remove_mirror_state(struct image *img, const struct image_topic *t)
+{
+    struct arena names;
+    arena_init(&names);
+    bool mirrored = private_section_entries(img, mirrored_section(topic_id(t), -1))->entries_count > 0;
+    for (partition_id i = -1; mirrored && i < topic_partition_count(t); i++)
+        config__remove_all(img, PRIVATE_STATE_RESOURCE,
+                           private_section_name(mirrored_section(topic_id(t), i), &names));
+    config__remove_all(img, PRIVATE_STATE_RESOURCE,
+                       private_section_name(named_section(PRIVATE_COPIED_TOPIC, topic_name(t)), &names));
+    arena_fini(&names);
+}
+
 int replay__remove_topic(struct image *img, const struct kp_remove_topic_record *r, struct errmsg *msg)
 {
     const struct image_topic *t;
@@ -46,12 +58,7 @@ int replay__remove_topic(struct image *img, const struct kp_remove_topic_record 
         sets__update(img, info->ordinal, (partition_id)index, p, NULL);
         img->partition_count--;
     }
-    char section[MIRROR_SECTION_BYTES];
-    bool mirrored = image_config(img, MIRROR_RESOURCE, mirrored_section(info->id, -1, section)) != NULL;
-    for (partition_id i = -1; mirrored && i < topic_partition_count(t); i++)
-        config__remove_all(img, MIRROR_RESOURCE, mirrored_section(info->id, i, section));
-    char copied[COPIED_TOPIC_SECTION_BYTES];
-    config__remove_all(img, MIRROR_RESOURCE, copied_topic_section(info->name, copied));
+    remove_mirror_state(img, t);
     config__remove_all(img, CONFIG_RESOURCE_TOPIC, info->name);
     (void)pmap_remove(&img->topic_ids, &info->id);
     (void)pmap_remove(&img->topic_names, &info->name);

@@ -5,7 +5,7 @@
 // "KIND LENGTH BYTES", so any bytes may occur. The kind of an unsent value is UNSENT higher.
 #include "core/metadata/seen_configs.h"
 
-#include "core/metadata/mirror_rows.h"
+#include "core/metadata/private_state.h"
 
 #define UNSENT (SEEN_OVERRIDE + 1)
 
@@ -34,7 +34,7 @@ void sync_seen_add(struct strbuf *text, struct slice name, struct seen_config se
 
 static bool take_bytes(struct slice *text, struct slice *out)
 {
-    int64_t len = take_number(text);
+    int64_t len = private_state_take_number(text);
     if (len < 0 || (uint64_t)len >= text->len)
         return false;
     *out = slice_of(text->data, (size_t)len);
@@ -44,7 +44,7 @@ static bool take_bytes(struct slice *text, struct slice *out)
 
 static bool take_value(struct slice *text, struct seen_value *out)
 {
-    int64_t kind = take_number(text);
+    int64_t kind = private_state_take_number(text);
     if (kind < SEEN_NONE || kind > UNSENT + SEEN_OVERRIDE || !take_bytes(text, &out->text))
         return false;
     out->kind = (enum seen_kind)(kind % UNSENT);

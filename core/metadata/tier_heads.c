@@ -5,44 +5,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define PREFIX "tier/"
-#define TOPIC_AT (sizeof PREFIX - 1)
-#define PARTITION_AT (TOPIC_AT + UUID_TEXT_BYTES) // the slash takes the place of the NUL
-
-const char *tier_section_name(struct uuid topic, partition_id index, char out[TIER_SECTION_BYTES])
-{
-    char id[UUID_TEXT_BYTES];
-    uuid_format(topic, id);
-    (void)snprintf(out, TIER_SECTION_BYTES, PREFIX "%s/%d", id, index);
-    return out;
-}
-
-bool tier_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index)
-{
-    if (type != TIER_RESOURCE || name.len <= PARTITION_AT || memcmp(name.data, PREFIX, TOPIC_AT) != 0 ||
-        !uuid_parse(slice_of(name.data + TOPIC_AT, UUID_TEXT_BYTES - 1), topic))
-        return false;
-    int64_t number = 0;
-    for (size_t i = PARTITION_AT; i < name.len; i++) {
-        number = number * 10 + (name.data[i] - '0');
-        if (name.data[i] < '0' || name.data[i] > '9' || number > INT32_MAX)
-            return false;
-    }
-    *index = (partition_id)number;
-    return true;
-}
-
 const struct image_config *tier_section(const struct image *image, struct uuid topic, partition_id index)
 {
-    char name[TIER_SECTION_BYTES];
-    return image_config(image, TIER_RESOURCE, slice_str(tier_section_name(topic, index, name)));
+    const struct image_config *section =
+        private_section_entries(image, partition_section(PRIVATE_TIER, topic, index));
+    return section->entries_count > 0 ? section : NULL;
 }
 
 int tier_head_of(const struct image *image, struct uuid topic, partition_id index, struct remote_head *out)
 {
-    char name[TIER_SECTION_BYTES];
-    struct slice text = image_config_value(
-        image, TIER_RESOURCE, slice_str(tier_section_name(topic, index, name)), SLICE_LIT(TIER_HEAD_KEY));
+    struct slice text =
+        private_section_get(image, partition_section(PRIVATE_TIER, topic, index), SLICE_LIT(TIER_HEAD_KEY));
     *out = (struct remote_head){0};
     if (slice_is_null(text))
         return ERR_NOTFOUND;
@@ -74,8 +47,7 @@ bool tier_deleted_head_of(const struct image *image, struct uuid topic, partitio
 struct tier_store_identity tier_store_identity_of(const struct image *image)
 {
     enum { DIGITS = 16 };
-    struct slice text =
-        image_config_value(image, TIER_RESOURCE, SLICE_LIT(TIER_STORE_SECTION), SLICE_LIT(TIER_STORE_KEY));
+    struct slice text = private_state_get(image, PRIVATE_STORE, SLICE_LIT(TIER_STORE_KEY));
     uint64_t id, founder;
     if (text.len < 2 * DIGITS + 1 || !remote_hex_parse(slice_of(text.data, DIGITS), &id) ||
         !remote_hex_parse(slice_of(text.data + DIGITS + 1, DIGITS), &founder))
@@ -93,29 +65,17 @@ bool tier_topic_has_head(const struct image *image, const struct image_topic *to
     return false;
 }
 
-struct search {
-    const struct image *image; // where
-    struct slice name;         // the smallest one so far, so that the answer does not depend on the order
-};
-
-static int note_use_cb(const struct image_config *section, void *data)
-{
-    struct search *s = data;
-    struct uuid id;
-    partition_id index;
-    struct remote_head head;
-    if (!tier_section_parse(section->type, section->name, &id, &index))
-        return 0;
-    const struct image_topic *topic = image_topic(s->image, id);
-    if (topic && (slice_is_null(s->name) || slice_compare(topic_name(topic), s->name) < 0) &&
-        (tier_head_of(s->image, id, index, &head) == ERR_UNSUPPORTED || head.objects > 0))
-        s->name = topic_name(topic);
-    return 0;
-}
-
+// The smallest name, so that the answer does not depend on the order of the walk.
 struct slice tier_topic_in_use(const struct image *image)
 {
-    struct search s = {image, SLICE_NULL};
-    (void)image_config_each(image, note_use_cb, &s);
-    return s.name;
+    struct slice name = SLICE_NULL;
+    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_TIER, &w);) {
+        const struct image_topic *topic = image_topic(image, w.at.section.topic);
+        struct remote_head head;
+        if (topic && (slice_is_null(name) || slice_compare(topic_name(topic), name) < 0) &&
+            (tier_head_of(image, topic_id(topic), w.at.section.index, &head) == ERR_UNSUPPORTED ||
+             head.objects > 0))
+            name = topic_name(topic);
+    }
+    return name;
 }

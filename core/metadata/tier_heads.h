@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // The heads of tiered partitions in an image.
 //
-// Each partition has the private section "tier/TOPIC-ID/PARTITION" (core/controller/private_state.h), whose
+// Each partition has the private section "tier/TOPIC-ID/PARTITION" (private_state.h), whose
 // key "head" holds the head. A deleted head is the last head of a branch whose objects are still to be
 // removed: the head itself once its topic is deleted, or a key "deleted-BRANCH" after tiering was turned off.
 #ifndef KRAFT_METADATA_TIER_HEADS_H
 #define KRAFT_METADATA_TIER_HEADS_H
 
 #include "core/base/err.h"
-#include "core/metadata/image.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/remote_head.h"
 
-#define TIER_RESOURCE 127              // the resource type of private state
-#define TIER_SECTION_BYTES 48          // with its NUL
 #define TIER_DELETED_HEAD_KEY_BYTES 32 // with its NUL
 #define TIER_HEAD_KEY "head"
 
@@ -20,9 +18,6 @@
 // it. *out is zero after either.
 int tier_head_of(const struct image *image, struct uuid topic, partition_id index, struct remote_head *out);
 
-// Whether a config resource, for example one of a delta, is the section of a partition, and of which.
-bool tier_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
-const char *tier_section_name(struct uuid topic, partition_id index, char out[TIER_SECTION_BYTES]);
 // NULL if the partition has neither a head nor a deleted head.
 const struct image_config *tier_section(const struct image *image, struct uuid topic, partition_id index);
 
@@ -32,7 +27,6 @@ bool tier_deleted_head_of(const struct image *image, struct uuid topic, partitio
                           struct remote_head *last);
 
 // The private section "store" has the identity of the cluster's store.
-#define TIER_STORE_SECTION "store"
 #define TIER_STORE_KEY "identity" // "ID FOUNDER", both as 16 hex digits
 struct tier_store_identity {
     uint64_t id;          // 0: none is recorded

@@ -3,7 +3,7 @@
 #include "core/recovery/founding.h"
 
 #include "core/config/tier_config.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"
 #include "core/recovery/differences.h"

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The private section "recovery": key = generation in ten digits, value = "EPOCH END_OFFSET HASH".
+// Reads and writes the private section "recovery", whose keys are generations in ten digits.
 #include "core/recovery/generation.h"
 
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/snapshot.h"
 #include "storage/format/text_scan.h"
-
-#define SECTION "recovery"
 
 static leader_epoch generation_in(const struct image_config_entry *entry)
 {
@@ -21,7 +19,7 @@ static int64_t content_hash(const struct image *image)
 
 leader_epoch generation_of(const struct image *image)
 {
-    const struct image_config *section = private_state_section(image, SECTION);
+    const struct image_config *section = private_state_section(image, PRIVATE_RECOVERY);
     return section->entries_count > 0 ? generation_in(&section->entries[section->entries_count - 1]) : 0;
 }
 
@@ -31,12 +29,12 @@ void generation_add(struct record_list *records, leader_epoch generation, const 
     const char *key = arena_printf(records->arena, "%010d", generation);
     const char *value = arena_printf(records->arena, "%d %lld %lld", compared.epoch, (long long)compared.end,
                                      (long long)content_hash(source));
-    private_state_set(records, SECTION, slice_str(key), slice_str(value));
+    private_state_set(records, PRIVATE_RECOVERY, slice_str(key), slice_str(value));
 }
 
 bool generation_covers(const struct image *image, struct history_position at, const struct image *own)
 {
-    const struct image_config *section = private_state_section(image, SECTION);
+    const struct image_config *section = private_state_section(image, PRIVATE_RECOVERY);
     for (int32_t i = 0; i < section->entries_count; i++) {
         if (generation_in(&section->entries[i]) <= at.epoch)
             continue;

@@ -275,10 +275,10 @@ static void warn_of_lower_min_isr(struct server *s, const struct image *image)
 // The controller keeps the producer ids of a copy out of later blocks only.
 static bool holds_a_new_restore(const struct image *image, const struct image_delta *delta)
 {
-    struct uuid topic;
+    struct private_section s;
     for (int64_t i = 0; i < delta->configs_count; i++)
-        if (restore_section_parse(delta->configs[i].type, delta->configs[i].name, &topic) &&
-            restores_hold_topic(image, topic))
+        if (private_section_parse(PRIVATE_RESTORE, delta->configs[i].type, delta->configs[i].name, &s) &&
+            restores_hold_topic(image, s.topic))
             return true;
     return false;
 }

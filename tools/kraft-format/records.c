@@ -4,9 +4,8 @@
 
 #include "core/base/base64.h"
 #include "core/config/check.h"
-#include "core/controller/autopilot_state.h"
-#include "core/controller/private_state.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/private_state.h"
 #include "core/security/scram.h"
 #include "tools/kraft-format/format.h"
 
@@ -266,15 +265,6 @@ static void add_default_levels(const struct format_options *o, int16_t metadata_
     }
 }
 
-static void add_autopilot_setting(struct record_list *out, const char *key, const char *value)
-{
-    record_list_add(out, METADATA_CONFIG, 0)->body.config =
-        (struct kp_config_record){.resource_type = PRIVATE_STATE_RESOURCE,
-                                  .resource_name = SLICE_LIT(AUTOPILOT_SECTION),
-                                  .name = slice_str(key),
-                                  .value = slice_str(value)};
-}
-
 int format_initial_records(const struct format_options *o, const struct server_config *c, struct arena *arena,
                            struct record_list *out, struct errmsg *msg)
 {
@@ -312,7 +302,8 @@ int format_initial_records(const struct format_options *o, const struct server_c
     for (unsigned i = 0; rc == 0 && i < o->scram_count; i++) {
         rc = format_add_scram(o->scram[i], arena, out, msg);
     }
-    add_autopilot_setting(out, "mode", o->autopilot ? o->autopilot : c->initial_autopilot_mode);
-    add_autopilot_setting(out, "since", "0");
+    private_state_set(out, PRIVATE_AUTOPILOT, SLICE_LIT("mode"),
+                      slice_str(o->autopilot ? o->autopilot : c->initial_autopilot_mode));
+    private_state_set(out, PRIVATE_AUTOPILOT, SLICE_LIT("since"), SLICE_LIT("0"));
     return rc;
 }

@@ -7,7 +7,6 @@
 
 #include "core/controller/controller_logs.h"
 #include "core/controller/loss/controller_losses.h"
-#include "core/controller/loss/given_up.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/metadata/snapshot.h"
 #include "core/protocol/gen/report_logs_request.h"
@@ -58,7 +57,8 @@ static bool is_held_copy(const struct controller *c, const struct restore *r)
 static void hold(struct controller *c, const struct restore *r, struct record_list *records)
 {
     store(c, *r, RESTORE_HELD, records);
-    given_up_clear(c->image, r->topic_id, r->partition, records); // they were ranges of the log before it
+    // The given-up ranges were those of the log before the copy.
+    private_section_clear(records, c->image, partition_section(PRIVATE_GIVEN_UP, r->topic_id, r->partition));
     bool is_unrelated = r->log.other_topic && !is_held_copy(c, r);
     if (r->log.former_start >= r->log.former_end || (r->log.former_end == r->log.end && !is_unrelated))
         return;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// DescribeLosses and ConfirmLosses, and the record of a new loss.
+// DescribeLosses and ConfirmLosses, the record of a new loss, and the sweep of old ones.
 #include "core/controller/loss/controller_losses.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/loss/lost_logs.h"
+#include "core/controller/loss/restores.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
 #include "core/protocol/gen/describe_losses_request.h"
@@ -24,6 +26,19 @@ void controller__note_loss(struct controller *c, struct record_loss loss, struct
     loss.id = c->next_offset + records->count;
     loss.time = c->wall;
     loss_store(records, c->image, loss);
+}
+
+static bool has_lapsed(struct private_section s, struct image_config_entry e, void *data)
+{
+    const struct controller *c = data;
+    return (s.kind == PRIVATE_LOST_LOG && log_mark_has_lapsed(c->image, s, e)) ||
+           (s.kind == PRIVATE_LOSS && loss_has_lapsed(s, e, c->wall)) ||
+           (s.kind == PRIVATE_RESTORE && restore_has_lapsed(c->image, s, e));
+}
+
+void controller__sweep_losses(struct controller *c, struct record_list *records, uint32_t records_max)
+{
+    private_state_sweep(c->image, records, records_max, has_lapsed, c);
 }
 
 // The losses that a request asks for.

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Given-up ranges: section "given-up/TOPIC-ID/PARTITION", key "FIRST-LAST", value "FROM TO EPOCH" and then
-// "PRODUCER-ID PRODUCER-EPOCH COMMIT TIMESTAMP" for each marker.
+// Reads the given-up ranges, and answers GiveUpRanges.
 #include "core/controller/loss/given_up.h"
 
 #include "core/base/mem.h"
@@ -8,12 +7,10 @@
 #include "core/config/check.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/give_up_ranges_request.h"
 #include "core/protocol/gen/give_up_ranges_response.h"
-
-#define PREFIX "given-up/"
 
 typedef struct kp_give_up_ranges_request_range asked_range;
 
@@ -22,13 +19,10 @@ typedef struct kp_give_up_ranges_request_range asked_range;
 static bool take_numbers(struct slice *text, int64_t *numbers, int count)
 {
     for (int i = 0; i < count; i++) {
-        size_t len = 0;
-        while (len < text->len && text->data[len] != ' ')
-            len++;
-        if (len == 0 || !config_read_long(slice_of(text->data, len), &numbers[i]))
+        struct slice rest = *text;
+        if (!config_read_long(private_state_take_word(&rest), &numbers[i]))
             return false;
-        len += len < text->len ? 1 : 0;
-        *text = slice_of(text->data + len, text->len - len);
+        *text = rest;
     }
     return true;
 }
@@ -53,9 +47,8 @@ static bool parse(struct slice value, struct given_up_range *out)
 struct given_up_range *given_up_list(const struct image *image, struct uuid topic, partition_id index,
                                      int32_t *count)
 {
-    char name[PARTITION_SECTION_BYTES];
     const struct image_config *section =
-        private_state_section(image, partition_section(PREFIX, topic, index, name));
+        private_section_entries(image, partition_section(PRIVATE_GIVEN_UP, topic, index));
     int32_t entries =
         section->entries_count < GIVEN_UP_RANGES_MAX ? section->entries_count : GIVEN_UP_RANGES_MAX;
     struct given_up_range *ranges = entries > 0 ? mem_calloc((size_t)entries, sizeof *ranges) : NULL;
@@ -64,44 +57,6 @@ struct given_up_range *given_up_list(const struct image *image, struct uuid topi
         if (parse(section->entries[i].value, &ranges[*count]))
             ++*count;
     return ranges;
-}
-
-bool given_up_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index)
-{
-    return partition_section_parse(PREFIX, type, name, topic, index);
-}
-
-void given_up_clear(const struct image *image, struct uuid topic, partition_id index,
-                    struct record_list *records)
-{
-    char name[PARTITION_SECTION_BYTES];
-    private_state_clear(records, image, partition_section(PREFIX, topic, index, name));
-}
-
-// ---- deleted topics -------------------------------------------------------------------------------------
-struct sweep {
-    const struct image *image;
-    struct record_list *records;
-    uint32_t records_max;
-};
-
-static int sweep_section(const struct image_config *section, void *data)
-{
-    struct sweep *s = data;
-    struct uuid topic;
-    partition_id index = 0;
-    if (!given_up_section_parse(section->type, section->name, &topic, &index) ||
-        image_partition(s->image, topic, index))
-        return 0;
-    for (int32_t i = 0; i < section->entries_count && s->records->count < s->records_max; i++)
-        config_record_add(s->records, section->type, section->name, section->entries[i].key, SLICE_NULL);
-    return 0;
-}
-
-void given_up_sweep(const struct image *image, struct record_list *records, uint32_t records_max)
-{
-    struct sweep s = {image, records, records_max};
-    (void)image_config_each(image, sweep_section, &s);
 }
 
 // ---- GiveUpRanges ---------------------------------------------------------------------------------------
@@ -184,14 +139,13 @@ void controller_give_up_ranges(struct controller *c, const struct kp_give_up_ran
     out->error_message = refusal.text;
     if (refusal.code != KE_NONE || in->ranges_count == 0)
         return;
-    char section[PARTITION_SECTION_BYTES];
-    (void)partition_section(PREFIX, in->topic_id, in->partition_index, section);
+    struct private_section section = partition_section(PRIVATE_GIVEN_UP, in->topic_id, in->partition_index);
     for (int32_t i = 0; i < in->ranges_count; i++) {
         const asked_range *r = &in->ranges[i];
         const char *key =
             arena_printf(c->arena, "%lld-%lld", (long long)r->start_offset, (long long)r->end_offset - 1);
-        private_state_set(records, section, slice_str(key),
-                          in->finished ? SLICE_NULL : format(c->arena, r, in->leader_epoch));
+        private_section_set(records, section, slice_str(key),
+                            in->finished ? SLICE_NULL : format(c->arena, r, in->leader_epoch));
     }
     if (!in->finished)
         note_loss(c, in, records);

@@ -14,13 +14,6 @@ struct kp_give_up_ranges_response;
 // The ranges of a partition, by mem_alloc. NULL if it has none.
 struct given_up_range *given_up_list(const struct image *image, struct uuid topic, partition_id index,
                                      int32_t *count);
-// Whether a config resource holds such ranges, and of which partition.
-bool given_up_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
-// Appends records that delete the ranges of a partition.
-void given_up_clear(const struct image *image, struct uuid topic, partition_id index,
-                    struct record_list *records);
-// Appends records that delete the ranges of deleted topics, until the list has `records_max`.
-void given_up_sweep(const struct image *image, struct record_list *records, uint32_t records_max);
 
 // GiveUpRanges. New ranges are stored together with their loss (losses.h).
 void controller_give_up_ranges(struct controller *c, const struct kp_give_up_ranges_request *in,

@@ -8,8 +8,7 @@
 #ifndef KRAFT_CONTROLLER_LOSSES_H
 #define KRAFT_CONTROLLER_LOSSES_H
 
-#include "core/metadata/image.h"
-#include "core/metadata/record_list.h"
+#include "core/metadata/private_state.h"
 
 // The causes. They are stored and sent as these words, so a node also lists those of a later release.
 #define LOSS_UNCLEAN_ELECTION "unclean_election" // `broker` leads, although another replica may have more
@@ -48,7 +47,7 @@ bool loss_of_record(const struct kp_config_record *r, struct record_loss *out);
 
 // The losses of the partitions that exist, by topic name, partition and id. They point into the image.
 struct record_loss *losses_list(const struct image *image, struct arena *arena, int32_t *count);
-// Appends records that delete old doubts and the losses of deleted topics, until the list has `records_max`.
-void losses_sweep(const struct image *image, time_ms now, struct record_list *records, uint32_t records_max);
+// Whether a stored loss is a doubt that has ended.
+bool loss_has_lapsed(struct private_section s, struct image_config_entry e, time_ms now);
 
 #endif

@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Marks of lost logs: section "lost-log/TOPIC-ID/PARTITION", key = broker id, value = leader epoch,
-// followed by " unclean" for that kind. Older controllers take the latter for void and delete it.
+// Reads and writes the marks of lost logs. Older controllers take an unclean mark for void and delete it.
 #include "core/controller/loss/lost_logs.h"
 
 #include <stdio.h>
 
-#include "core/controller/private_state.h"
-
-#define PREFIX "lost-log/"
 #define NUMBER_BYTES 12
 #define VALUE_BYTES (NUMBER_BYTES + sizeof " unclean")
 #define RESTORED (-1) // in the place of a broker id
@@ -37,12 +33,13 @@ static enum log_mark mark_in(struct slice value, const struct image_partition *p
 enum log_mark log_mark_of(const struct image *img, const struct image_topic *t, partition_id index,
                           broker_id id)
 {
-    char section[PARTITION_SECTION_BYTES], key[NUMBER_BYTES];
+    char key[NUMBER_BYTES];
     const struct image_partition *p = topic_partition(t, index);
     if (p->leader != LEADER_NONE)
         return LOG_MARK_NONE;
     return mark_in(
-        private_state_get(img, partition_section(PREFIX, topic_id(t), index, section), decimal(id, key)), p);
+        private_section_get(img, partition_section(PRIVATE_LOST_LOG, topic_id(t), index), decimal(id, key)),
+        p);
 }
 
 bool lost_log(const struct image *img, const struct image_topic *t, partition_id index, broker_id id)
@@ -71,9 +68,9 @@ bool log_marks_exist(const struct image *img, const struct image_topic *t, parti
 void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
                   enum log_mark mark, leader_epoch epoch)
 {
-    char section[PARTITION_SECTION_BYTES], key[NUMBER_BYTES], value[VALUE_BYTES];
-    private_state_set(records, partition_section(PREFIX, topic_id(t), index, section), decimal(id, key),
-                      value_of(mark, epoch, value));
+    char key[NUMBER_BYTES], value[VALUE_BYTES];
+    private_section_set(records, partition_section(PRIVATE_LOST_LOG, topic_id(t), index), decimal(id, key),
+                        value_of(mark, epoch, value));
 }
 
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
@@ -90,32 +87,15 @@ bool logs_are_restored(const struct image *img, const struct image_topic *t, par
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index)
 {
-    return partition_section_parse(PREFIX, r->resource_type, r->resource_name, topic, index) &&
-           mark_in(r->value, image_partition(img, *topic, *index)) == LOG_MARK_LOST;
+    struct private_section s;
+    if (!private_section_parse(PRIVATE_LOST_LOG, r->resource_type, r->resource_name, &s))
+        return false;
+    *topic = s.topic;
+    *index = s.index;
+    return mark_in(r->value, image_partition(img, s.topic, s.index)) == LOG_MARK_LOST;
 }
 
-struct sweep {
-    const struct image *image;   // where the marks are
-    struct record_list *records; // takes the deletions
-    uint32_t records_max;        // the sweep ends here
-};
-
-static int sweep_section(const struct image_config *config, void *data)
+bool log_mark_has_lapsed(const struct image *img, struct private_section s, struct image_config_entry e)
 {
-    struct sweep *s = data;
-    struct uuid topic;
-    partition_id index;
-    if (!partition_section_parse(PREFIX, config->type, config->name, &topic, &index))
-        return 0;
-    const struct image_partition *p = image_partition(s->image, topic, index);
-    for (int32_t i = 0; i < config->entries_count && s->records->count < s->records_max; i++)
-        if (mark_in(config->entries[i].value, p) == LOG_MARK_NONE)
-            config_record_add(s->records, config->type, config->name, config->entries[i].key, SLICE_NULL);
-    return s->records->count >= s->records_max;
-}
-
-void lost_logs_sweep(const struct image *img, struct record_list *records, uint32_t records_max)
-{
-    struct sweep s = {img, records, records_max};
-    (void)image_config_each(img, sweep_section, &s);
+    return mark_in(e.value, image_partition(img, s.topic, s.index)) == LOG_MARK_NONE;
 }

@@ -7,8 +7,7 @@
 #ifndef KRAFT_CONTROLLER_LOST_LOGS_H
 #define KRAFT_CONTROLLER_LOST_LOGS_H
 
-#include "core/metadata/image.h"
-#include "core/metadata/record_list.h"
+#include "core/metadata/private_state.h"
 
 enum log_mark {
     LOG_MARK_NONE,
@@ -33,7 +32,7 @@ bool logs_are_restored(const struct image *img, const struct image_topic *t, par
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index);
 
-// Appends records that delete void marks, until the list has `records_max`.
-void lost_logs_sweep(const struct image *img, struct record_list *records, uint32_t records_max);
+// Whether a stored mark is void.
+bool log_mark_has_lapsed(const struct image *img, struct private_section s, struct image_config_entry e);
 
 #endif

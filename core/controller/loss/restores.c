@@ -1,15 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Stored restores: section "restore/TOPIC-ID", key = "PARTITION" if held and else "PARTITION BROKER",
-// value = "STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT OTHER-TOPIC NEXT-EPOCH".
+// Reads and writes the stored restores. The key of an entry names its broker unless the entry is a hold.
 #include "core/controller/loss/restores.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/controller/private_state.h"
-
-#define PREFIX "restore/"
-#define SECTION_BYTES (sizeof PREFIX + UUID_TEXT_BYTES)
 #define KEY_BYTES 24
 
 const char *restore_state_name(enum restore_state state)
@@ -48,19 +43,9 @@ bool restored_log_is_current(const struct restored_log *copy)
     return copy->end == copy->former_end && !copy->other_topic;
 }
 
-static const char *section_of(struct uuid topic, char out[SECTION_BYTES])
+static struct private_section section_of(struct uuid topic)
 {
-    char id[UUID_TEXT_BYTES];
-    uuid_format(topic, id);
-    (void)snprintf(out, SECTION_BYTES, PREFIX "%s", id);
-    return out;
-}
-
-bool restore_section_parse(int8_t type, struct slice name, struct uuid *topic)
-{
-    size_t at = strlen(PREFIX);
-    return type == PRIVATE_STATE_RESOURCE && name.len > at && memcmp(name.data, PREFIX, at) == 0 &&
-           uuid_parse(slice_of(name.data + at, name.len - at), topic);
+    return (struct private_section){.kind = PRIVATE_RESTORE, .topic = topic};
 }
 
 static struct slice key_of(const struct restore *r, char out[KEY_BYTES])
@@ -98,9 +83,8 @@ static struct restore parse(struct uuid topic, struct slice key, struct slice va
 
 static void set(struct record_list *records, const struct restore *r, struct slice value)
 {
-    char section[SECTION_BYTES];
     char key[KEY_BYTES];
-    private_state_set(records, section_of(r->topic_id, section), key_of(r, key), value);
+    private_section_set(records, section_of(r->topic_id), key_of(r, key), value);
 }
 
 void restore_store(struct record_list *records, const struct restore *r)
@@ -122,10 +106,9 @@ void restore_delete(struct record_list *records, const struct restore *r)
 // Replaces *r with the entry that has its key.
 static bool find(const struct image *image, struct restore *r)
 {
-    char section[SECTION_BYTES];
     char text[KEY_BYTES];
     struct slice key = key_of(r, text);
-    struct slice value = private_state_get(image, section_of(r->topic_id, section), key);
+    struct slice value = private_section_get(image, section_of(r->topic_id), key);
     if (slice_is_null(value))
         return false;
     *r = parse(r->topic_id, key, value);
@@ -147,8 +130,7 @@ bool restore_find_apart(const struct image *image, struct uuid topic, partition_
 
 bool restores_hold_topic(const struct image *image, struct uuid topic)
 {
-    char name[SECTION_BYTES];
-    const struct image_config *section = private_state_section(image, section_of(topic, name));
+    const struct image_config *section = private_section_entries(image, section_of(topic));
     for (int32_t i = 0; i < section->entries_count; i++)
         if (parse(topic, section->entries[i].key, section->entries[i].value).state == RESTORE_HELD)
             return true;
@@ -157,100 +139,42 @@ bool restores_hold_topic(const struct image *image, struct uuid topic)
 
 bool restore_of_record(const struct kp_config_record *r, struct restore *out)
 {
-    struct uuid topic;
-    if (!restore_section_parse(r->resource_type, r->resource_name, &topic))
+    struct private_section s;
+    if (!private_section_parse(PRIVATE_RESTORE, r->resource_type, r->resource_name, &s))
         return false;
-    *out = parse(topic, r->name, r->value);
+    *out = parse(s.topic, r->name, r->value);
     return true;
 }
 
-// ---- all of them ----------------------------------------------------------------------------------------
 // What was set aside stays listed when its replica is moved away.
-static bool is_void(const struct image *image, const struct restore *r)
+bool restore_has_lapsed(const struct image *image, struct private_section s, struct image_config_entry e)
 {
-    const struct image_partition *p = image_partition(image, r->topic_id, r->partition);
-    bool is_apart = r->state == RESTORE_WAITING || r->state == RESTORE_REPLACED;
-    return !p || (is_apart && !partition_has_replica(p, r->broker));
+    struct restore r = parse(s.topic, e.key, e.value);
+    const struct image_partition *p = image_partition(image, r.topic_id, r.partition);
+    bool is_apart = r.state == RESTORE_WAITING || r.state == RESTORE_REPLACED;
+    return !p || (is_apart && !partition_has_replica(p, r.broker));
 }
 
-struct named_restore {
-    struct slice topic;
-    struct restore restore;
-};
-
-struct collection {
-    const struct image *image;
-    struct named_restore *items; // NULL: only count
-    int32_t count;
-};
-
-static int collect_section(const struct image_config *section, void *data)
+static int by_partition_and_id(const void *left, const void *right)
 {
-    struct collection *all = data;
-    struct uuid topic;
-    if (!restore_section_parse(section->type, section->name, &topic))
-        return 0;
-    for (int32_t i = 0; i < section->entries_count; i++) {
-        struct restore r = parse(topic, section->entries[i].key, section->entries[i].value);
-        if (is_void(all->image, &r))
-            continue;
-        if (all->items)
-            all->items[all->count] = (struct named_restore){topic_name(image_topic(all->image, topic)), r};
-        all->count++;
-    }
-    return 0;
-}
-
-static int by_place(const void *a, const void *b)
-{
-    const struct named_restore *x = a;
-    const struct named_restore *y = b;
-    int order = slice_compare(x->topic, y->topic);
-    if (order != 0)
-        return order;
-    if (x->restore.partition != y->restore.partition)
-        return x->restore.partition < y->restore.partition ? -1 : 1;
-    return (x->restore.id > y->restore.id) - (x->restore.id < y->restore.id);
+    const struct restore *a = left, *b = right;
+    if (a->partition != b->partition)
+        return a->partition < b->partition ? -1 : 1;
+    return (a->id > b->id) - (a->id < b->id);
 }
 
 struct restore *restores_list(const struct image *image, struct arena *arena, int32_t *count)
 {
-    struct collection all = {.image = image};
-    (void)image_config_each(image, collect_section, &all);
-    *count = all.count;
-    if (all.count == 0)
-        return NULL;
-    all = (struct collection){image, arena_alloc(arena, (size_t)*count * sizeof *all.items), 0};
-    (void)image_config_each(image, collect_section, &all);
-    qsort(all.items, (size_t)all.count, sizeof *all.items, by_place);
-    struct restore *list = arena_alloc(arena, (size_t)all.count * sizeof *list);
-    for (int32_t i = 0; i < all.count; i++)
-        list[i] = all.items[i].restore;
-    return list;
-}
-
-struct sweep {
-    const struct image *image;
-    struct record_list *records; // takes the deletions
-    uint32_t records_max;        // the sweep ends here
-};
-
-static int sweep_section(const struct image_config *section, void *data)
-{
-    struct sweep *s = data;
-    struct uuid topic;
-    if (!restore_section_parse(section->type, section->name, &topic))
-        return 0;
-    for (int32_t i = 0; i < section->entries_count && s->records->count < s->records_max; i++) {
-        struct restore r = parse(topic, section->entries[i].key, section->entries[i].value);
-        if (is_void(s->image, &r))
-            config_record_add(s->records, section->type, section->name, section->entries[i].key, SLICE_NULL);
+    struct private_list all = private_state_list(image, PRIVATE_RESTORE, arena);
+    struct restore *list = arena_alloc(arena, all.entries_count * sizeof *list);
+    *count = 0;
+    for (const struct stored_section *s = all.sections; s < all.sections + all.count; s++) {
+        const struct image_config_entry *entries = s->config->entries;
+        int32_t first = *count;
+        for (int32_t i = 0; i < s->config->entries_count; i++)
+            if (!restore_has_lapsed(image, s->section, entries[i]))
+                list[(*count)++] = parse(s->section.topic, entries[i].key, entries[i].value);
+        qsort(list + first, (size_t)(*count - first), sizeof *list, by_partition_and_id);
     }
-    return s->records->count >= s->records_max;
-}
-
-void restores_sweep(const struct image *image, struct record_list *records, uint32_t records_max)
-{
-    struct sweep s = {image, records, records_max};
-    (void)image_config_each(image, sweep_section, &s);
+    return list;
 }

@@ -7,8 +7,7 @@
 #ifndef KRAFT_CONTROLLER_RESTORES_H
 #define KRAFT_CONTROLLER_RESTORES_H
 
-#include "core/metadata/image.h"
-#include "core/metadata/record_list.h"
+#include "core/metadata/private_state.h"
 
 // A partition has at most one entry in the first state, and each replica at most one in the others.
 enum restore_state {
@@ -67,14 +66,12 @@ bool restore_find_apart(const struct image *image, struct uuid topic, partition_
 // Whether the retention and compaction of the topic must wait.
 bool restores_hold_topic(const struct image *image, struct uuid topic);
 
-// Whether a config resource holds the entries of a topic, and of which.
-bool restore_section_parse(int8_t type, struct slice name, struct uuid *topic);
 // Whether the record stores or deletes an entry. Of a deleted one, *out has only the topic and the partition.
 bool restore_of_record(const struct kp_config_record *r, struct restore *out);
 
 // The entries of the partitions that exist, by topic name, partition and id.
 struct restore *restores_list(const struct image *image, struct arena *arena, int32_t *count);
-// Appends records that delete void entries, until the list has `records_max`.
-void restores_sweep(const struct image *image, struct record_list *records, uint32_t records_max);
+// Whether a stored entry is void: its partition is gone, or its replica was apart and has been moved away.
+bool restore_has_lapsed(const struct image *image, struct private_section s, struct image_config_entry e);
 
 #endif

@@ -3,7 +3,6 @@
 //
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
-#include "core/controller/loss/given_up.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/acl_index.h"
@@ -59,11 +58,10 @@ static struct audit_line config_line(struct controller_op *op, const struct kp_c
     if (slice_is_null(r->value) && loss_of_record(r, &loss))
         return LINE(op, "loss confirmed", "topic=%s partition=%d cause=%s",
                     AUDIT_TEXT(name_of_topic(op, loss.topic_id)), loss.partition, AUDIT_TEXT(loss.cause));
-    struct uuid topic;
-    partition_id index = 0;
-    if (given_up_section_parse(r->resource_type, r->resource_name, &topic, &index))
+    struct private_section s;
+    if (private_section_parse(PRIVATE_GIVEN_UP, r->resource_type, r->resource_name, &s))
         return LINE(op, slice_is_null(r->value) ? "gap completed" : "range given up",
-                    "topic=%s partition=%d offsets=%s", AUDIT_TEXT(name_of_topic(op, topic)), index,
+                    "topic=%s partition=%d offsets=%s", AUDIT_TEXT(name_of_topic(op, s.topic)), s.index,
                     AUDIT_TEXT(r->name));
     struct restore restore;
     if (slice_is_null(r->value) && restore_of_record(r, &restore))

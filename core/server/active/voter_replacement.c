@@ -171,7 +171,7 @@ void voter_replacement_step(struct autopilot_host *h)
     if (h->voter.busy || h->watch.clock_ms < h->voter.next_look || quorum_kraft_version(cn->quorum) < 1)
         return;
     h->voter.next_look = h->watch.clock_ms + LOOK_MS;
-    if (private_state_section(cn->committed, AUTOPILOT_VOTERS)->entries_count == 0 &&
+    if (private_state_section(cn->committed, PRIVATE_VOTERS)->entries_count == 0 &&
         !find_observer(cn, -1, UUID_ZERO)) {
         memset(h->voter.silences, 0, sizeof h->voter.silences);
         return;

@@ -72,15 +72,12 @@ static int vouch_cb(void *data, const struct store_entry *entry)
 }
 
 // Head copies prove nothing: release 0.2 put them into any store. ERR_EXISTS ends the search.
-static int ask_witness_cb(const struct image_config *section, void *data)
+static int ask_witness(struct check *c, struct uuid topic, partition_id index)
 {
-    struct check *c = data;
-    struct uuid topic;
-    partition_id index;
     struct remote_head head;
     char directory[REMOTE_KEY_BYTES];
-    if (!tier_section_parse(section->type, section->name, &topic, &index) || !image_topic(c->image, topic) ||
-        tier_head_of(c->image, topic, index, &head) != 0 || head.objects == 0)
+    if (!image_topic(c->image, topic) || tier_head_of(c->image, topic, index, &head) != 0 ||
+        head.objects == 0)
         return 0;
     if (++c->witnesses > WITNESSES_MAX)
         return ERR_EXISTS;
@@ -97,7 +94,8 @@ static int choose_id(struct check *c, bool writes, uint64_t *id)
     int err = store_list(s->inner, remote_identity_directory(c->cluster, directory), STORE_ALL, lowest_id_cb,
                          id, c->call, c->msg);
     if (err == 0 && *id == 0) {
-        err = image_config_each(c->image, ask_witness_cb, c);
+        for (struct private_walk w = {0}; err == 0 && private_state_next(c->image, PRIVATE_TIER, &w);)
+            err = ask_witness(c, w.at.section.topic, w.at.section.index);
         if (err == 0 || err == ERR_EXISTS)
             err = c->witnesses > 0 && !c->vouched ? ERR_NOTFOUND : 0;
         if (err == 0 && writes) {

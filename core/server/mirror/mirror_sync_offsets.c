@@ -12,7 +12,7 @@
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include <stdlib.h>
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_share_group_offsets_request.h"

@@ -2,7 +2,7 @@
 // The rules of ownership.
 #include "core/server/mirror/mirror_sync_owners.h"
 
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 
 static bool is_untouched_copy(const struct sync_offset *o)
 {

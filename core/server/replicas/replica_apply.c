@@ -7,8 +7,6 @@
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/controller/autopilot_state.h"
-#include "core/controller/loss/given_up.h"
-#include "core/controller/loss/restores.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/producer_range.h"
 #include "core/metadata/tier_heads.h"
@@ -364,14 +362,13 @@ static void apply_configs(struct applying *a)
     bool all = false, syncs_changed = false;
     for (int64_t i = 0; i < a->delta->configs_count; i++) {
         const struct delta_config *c = &a->delta->configs[i];
-        struct uuid id;
-        partition_id index;
-        bool of_mirror = mirror_section_parse(c->type, c->name, &id, &index);
+        struct private_section s;
+        bool of_mirror = mirror_section_parse(c->type, c->name, &s);
         syncs_changed |= changes_own_sync(a, c);
-        if (c->type == CONFIG_RESOURCE_BROKER || (of_mirror && uuid_is_zero(id))) {
+        if (c->type == CONFIG_RESOURCE_BROKER || (of_mirror && s.kind != PRIVATE_MIRRORED)) {
             all = true; // the default of every topic may have changed
-        } else if (of_mirror && index < 0 && image_topic(a->image, id) != NULL) {
-            set_topic_rules(a, image_topic(a->image, id));
+        } else if (of_mirror && s.index < 0 && image_topic(a->image, s.topic) != NULL) {
+            set_topic_rules(a, image_topic(a->image, s.topic));
         } else if (c->type == CONFIG_RESOURCE_TOPIC && !all) {
             const struct image_topic *t = image_topic_named(a->image, c->name);
             if (t != NULL) {
@@ -390,86 +387,51 @@ static void apply_configs(struct applying *a)
     }
 }
 
-// Before the roles: a new leader must know the last commit of its predecessor.
-static void apply_heads(struct applying *a)
+static void set_head(struct applying *a, struct partition *p)
 {
-    for (int64_t i = 0; i < a->delta->configs_count && !a->abandoned; i++) {
-        const struct delta_config *c = &a->delta->configs[i];
-        struct uuid id;
-        partition_id index;
-        struct remote_head head;
-        if (!tier_section_parse(c->type, c->name, &id, &index) ||
-            tier_head_of(a->image, id, index, &head) != 0) {
-            continue;
-        }
-        struct partition *p = replica_manager_find(a->m, &id, index);
-        if (p != NULL) {
-            step_begin(a, p->dir);
-            partition_set_head(p, &head, &a->wl);
-            (void)step_end(a);
-            partition_unref(p);
-        }
+    struct remote_head head;
+    if (tier_head_of(a->image, p->topic_id, p->index, &head) == 0) {
+        partition_set_head(p, &head, &a->wl);
     }
 }
 
-// Before the roles too: a leader must not serve its new epoch as it did the last one.
-static void apply_mirrors(struct applying *a)
+static void set_mirror(struct applying *a, struct partition *p)
+{
+    replica_set_mirror(a->image, p);
+}
+
+static void set_given_up(struct applying *a, struct partition *p)
+{
+    partition_set_given_up(p, a->image);
+}
+
+static void set_apart(struct applying *a, struct partition *p)
+{
+    replica_set_apart(a->image, p);
+}
+
+// Calls `set` for each replica whose section of this kind has changed, or whose topic's section has.
+static void apply_private(struct applying *a, enum private_kind kind,
+                          void (*set)(struct applying *a, struct partition *p))
 {
     for (int64_t i = 0; i < a->delta->configs_count; i++) {
         const struct delta_config *c = &a->delta->configs[i];
-        struct uuid id;
-        partition_id index;
+        struct private_section s;
         const struct image_topic *t =
-            mirror_section_parse(c->type, c->name, &id, &index) ? image_topic(a->image, id) : NULL;
-        partition_id end = t == NULL ? 0 : index < 0 ? topic_partition_count(t) : index + 1;
-        for (index = index < 0 ? 0 : index; index < end && !a->abandoned; index++) {
-            struct partition *p = replica_manager_find(a->m, &id, index);
-            if (p != NULL) {
-                step_begin(a, p->dir);
-                replica_set_mirror(a->image, p);
-                (void)step_end(a);
-                partition_unref(p);
-            }
-        }
-    }
-}
-
-// Before the restores: the ranges of the former log must be gone when a copy takes its place.
-static void apply_given_up(struct applying *a)
-{
-    for (int64_t i = 0; i < a->delta->configs_count && !a->abandoned; i++) {
-        const struct delta_config *c = &a->delta->configs[i];
-        struct uuid id;
-        partition_id index;
-        struct partition *p = given_up_section_parse(c->type, c->name, &id, &index)
-                                  ? replica_manager_find(a->m, &id, index)
-                                  : NULL;
-        if (p != NULL) {
-            step_begin(a, p->dir);
-            partition_set_given_up(p, a->image);
-            (void)step_end(a);
-            partition_unref(p);
-        }
-    }
-}
-
-// Before the roles too: a copy must be held before it is led, and a replica apart before it follows.
-static void apply_restores(struct applying *a)
-{
-    for (int64_t i = 0; i < a->delta->configs_count; i++) {
-        const struct delta_config *c = &a->delta->configs[i];
-        struct uuid id;
-        const struct image_topic *t =
-            restore_section_parse(c->type, c->name, &id) ? image_topic(a->image, id) : NULL;
+            private_section_parse(kind, c->type, c->name, &s) ? image_topic(a->image, s.topic) : NULL;
         if (t == NULL) {
             continue;
         }
-        set_topic_rules(a, t);
-        for (partition_id index = 0; index < topic_partition_count(t) && !a->abandoned; index++) {
-            struct partition *p = replica_manager_find(a->m, &id, index);
+        if (kind == PRIVATE_RESTORE) {
+            set_topic_rules(a, t); // a held copy pauses the cleanup of its whole topic
+        }
+        partition_id count = topic_partition_count(t),
+                     end = s.index >= 0 && s.index < count ? s.index + 1 : count;
+        for (partition_id index = s.index < 0 ? 0 : s.index; index < end && !a->abandoned; index++) {
+            struct partition *p = replica_manager_find(a->m, &s.topic, index);
             if (p != NULL) {
                 step_begin(a, p->dir);
-                replica_set_apart(a->image, p);
+                set(a, p);
                 (void)step_end(a);
                 partition_unref(p);
             }
@@ -517,10 +479,12 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (delta->configs_count > 0) {
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
     }
-    apply_heads(&a);
-    apply_mirrors(&a);
-    apply_given_up(&a);
-    apply_restores(&a);
+    // The private state comes before the roles. A new leader must know the last commit of its predecessor,
+    // and its part in a mirror. A copy must be held before it is led, and a replica apart before it follows.
+    apply_private(&a, PRIVATE_TIER, set_head);
+    apply_private(&a, PRIVATE_MIRRORED, set_mirror);
+    apply_private(&a, PRIVATE_GIVEN_UP, set_given_up); // a former log's ranges go before a copy replaces it
+    apply_private(&a, PRIVATE_RESTORE, set_apart);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);

@@ -282,17 +282,16 @@ static void reconfigure(struct tier *t, const struct image *image, const struct 
 
 static void follow_config(struct tier *t, const struct image *image, const struct delta_config *c)
 {
-    struct uuid id;
-    partition_id index;
-    if (tier_section_parse(c->type, c->name, &id, &index)) {
+    struct private_section s;
+    if (private_section_parse(PRIVATE_TIER, c->type, c->name, &s)) {
         tier__presence_wake(t->presence, true);
-        consider(t, image, id, index, false);
+        consider(t, image, s.topic, s.index, false);
     }
-    if (c->type == TIER_RESOURCE && slice_equal_str(c->name, TIER_STORE_SECTION))
+    if (private_section_parse(PRIVATE_STORE, c->type, c->name, &s))
         tier__presence_check_store(t->presence);
     const struct image_topic *topic =
         c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(image, c->name) : NULL;
-    for (index = 0; topic && index < topic_partition_count(topic); index++)
+    for (partition_id index = 0; topic && index < topic_partition_count(topic); index++)
         reconfigure(t, image, topic, index);
     if (c->type == CONFIG_RESOURCE_BROKER) {
         int64_t rate = setting(t, image, "remote.log.manager.copy.max.bytes.per.second");

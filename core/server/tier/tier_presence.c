@@ -180,14 +180,9 @@ struct round {
     struct errmsg msg;          // of the last error
 };
 
-static int add_branches_cb(const struct image_config *section, void *data)
+static void add_branches(struct round *r, struct uuid topic, partition_id index)
 {
-    struct round *r = data;
-    struct uuid topic;
-    partition_id index;
     struct remote_head head;
-    if (!tier_section_parse(section->type, section->name, &topic, &index))
-        return 0;
     if (tier_deleted_head_of(r->image, topic, index, &head)) {
         r->has_tier = true;
         remote_branches_add(&r->own.deleted, head.branch);
@@ -198,7 +193,6 @@ static int add_branches_cb(const struct image_config *section, void *data)
         remote_branches_add(&r->own.used, head.branch);
         remote_branches_add(&r->own.used, head.parent); // which may have no note yet
     }
-    return 0;
 }
 
 static int put_own(struct round *r, const char *key)
@@ -309,7 +303,8 @@ static int make_round(struct round *r)
     int rc = 0;
     (void)remote_presence_key(r->tier->cluster, &w->self, key);
     if (is_registered(r->image, &w->self))
-        (void)image_config_each(r->image, add_branches_cb, r);
+        for (struct private_walk walk = {0}; private_state_next(r->image, PRIVATE_TIER, &walk);)
+            add_branches(r, walk.at.section.topic, walk.at.section.index);
     if (r->has_tier) {
         rc = put_own(r, key);
         rc = rc ? rc

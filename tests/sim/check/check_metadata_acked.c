@@ -11,9 +11,9 @@
 #include "core/base/arena.h"
 #include "core/base/assert.h"
 #include "core/controller/autopilot_state.h"
-#include "core/controller/private_state.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirrors.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
@@ -217,11 +217,10 @@ static bool is_automatic(const struct model *m, const struct config_event *e)
 // The heads of tiers and the state of mirrors have checkers of their own.
 static bool is_checked_elsewhere(int8_t type, struct slice name)
 {
-    struct uuid topic;
-    partition_id index;
-    bool is_copied = type == MIRROR_RESOURCE && name.len > 7 && memcmp(name.data, "copied/", 7) == 0;
-    return is_copied || tier_section_parse(type, name, &topic, &index) ||
-           mirror_section_parse(type, name, &topic, &index);
+    struct private_section s;
+    bool is_copied = type == PRIVATE_STATE_RESOURCE && name.len > 7 && memcmp(name.data, "copied/", 7) == 0;
+    return is_copied || private_section_parse(PRIVATE_TIER, type, name, &s) ||
+           mirror_section_parse(type, name, &s);
 }
 
 static void config_changed(struct model *m, const struct reference_batch *b, const struct kp_config_record *r)
@@ -239,7 +238,7 @@ static void config_changed(struct model *m, const struct reference_batch *b, con
     for (size_t i = m->topics_count; i-- > 0 && m->topics[i].created == b->last;)
         is_new = is_new || strcmp(m->topics[i].name, e.name) == 0;
     // The goals stay when a plan ends.
-    const struct image_config *goals = private_state_section(b->after, "plan.goals");
+    const struct image_config *goals = private_state_section(b->after, PRIVATE_PLAN_GOALS);
     bool by_autopilot = strstr(e.key, "replication.throttled") && goals->entries_count == 1 &&
                         autopilot_is_own_goal(goals->entries->key);
     if (!is_new && !by_autopilot && !is_automatic(m, &e) && !wished_config(m, &e) && !is_mirrored(b, e.name))

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/controller/autopilot_state.h"
-#include "core/controller/private_state.h"
 #include "core/metadata/image.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/metadata_record.h"
 #include "raft/format.h"
 #include "storage/format/meta_properties.h"
@@ -86,8 +86,8 @@ int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg 
         features[count++] = feature_record("streams.version", 1, bytes[RECORDS_MAX - 3]);
     const char *const autopilot[] = {"mode", f->autopilot, "since", "0"};
     for (size_t i = 0; f->autopilot && i < 2; i++)
-        features[count++] = config_record(PRIVATE_STATE_RESOURCE, AUTOPILOT_SECTION, &autopilot[2 * i],
-                                          bytes[RECORDS_MAX - 2 + i]);
+        features[count++] =
+            config_record(PRIVATE_STATE_RESOURCE, "autopilot", &autopilot[2 * i], bytes[RECORDS_MAX - 2 + i]);
     int err = 0;
     // The directory of the metadata log gets its meta.properties last, as kraft-format does.
     for (unsigned i = f->dirs_count; i-- > 0 && err == 0;) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the partitions of a replicated cluster have recovered, and which brokers a move involves.
 #include "core/controller/controller_moves.h"
-#include "core/controller/private_state.h"
 #include "core/metadata/image.h"
+#include "core/metadata/private_state.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/replica.h"
 
@@ -31,7 +31,7 @@ static const char *partition_unwell(const struct sim *s, const struct image_topi
 // The state is the first field of the status; plan_store.h cannot be included beside the simulator's plan.h.
 static bool move_plan_is_running(const struct image *img)
 {
-    struct slice status = private_state_get(img, "plan", SLICE_LIT("status"));
+    struct slice status = private_state_get(img, PRIVATE_PLAN, SLICE_LIT("status"));
     return status.len > 0 && status.data[0] == '0' + MOVE_PLAN_RUNNING;
 }
 

@@ -238,7 +238,7 @@ static void a_voter_without_its_successor_is_reported_whatever_is_confirmed(void
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 1, 0, 1, 1);
-    autopilot_set_for_node(cluster_op(&f->k)->image, AUTOPILOT_VOTERS, 102, true, &f->k.records);
+    autopilot_set_for_node(cluster_op(&f->k)->image, PRIVATE_VOTERS, 102, true, &f->k.records);
     cluster_commit(&f->k);
     fly(f, 10);
     assert_int_equal(flight_waits(f, "voter", true), 1);

@@ -52,7 +52,7 @@ struct world {
 static void describe(const struct world *w)
 {
     print_error("seed %llu, second %lld\n", (unsigned long long)w->seed, (long long)w->f.seconds);
-    const struct image_config *history = private_state_section(w->f.k.img, AUTOPILOT_HISTORY);
+    const struct image_config *history = private_state_section(w->f.k.img, PRIVATE_HISTORY);
     for (int32_t i = 0; i < history->entries_count; i++)
         print_error("  " SLICE_FMT "\n", SLICE_ARG(history->entries[i].value));
     for (partition_id i = 0; i < PARTITIONS; i++) {

@@ -82,16 +82,16 @@ static void set_capacities(struct flight *f, int64_t capacity, int64_t foreign)
         f->brokers[id] = (struct flight_broker){.capacity = capacity, .foreign = foreign};
 }
 
-static void keep_words(struct flight *f, const char *section, int count)
+static void keep_words(struct flight *f, enum private_kind kind, int count)
 {
-    const struct image_config *found = private_state_section(f->k.img, section);
+    const struct image_config *found = private_state_section(f->k.img, kind);
     (void)cluster_op(&f->k);
     for (const struct image_config_entry *e = found->entries; e < found->entries + found->entries_count;
          e++) {
         struct slice rest = e->value;
         for (int i = 0; i < count; i++)
             (void)private_state_take_word(&rest);
-        private_state_set(&f->k.records, section, e->key, slice_of(e->value.data, e->value.len - rest.len));
+        private_state_set(&f->k.records, kind, e->key, slice_of(e->value.data, e->value.len - rest.len));
     }
     cluster_commit(&f->k);
 }
@@ -101,8 +101,8 @@ static void finish_plan_as_release_0_3(struct flight *f)
 {
     struct slice key = SLICE_LIT(FOLLOWER_REPLICAS);
     assert_true(image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), key).len > 0);
-    keep_words(f, "plan", 10);
-    keep_words(f, PLAN_RUNNING, 5);
+    keep_words(f, PRIVATE_PLAN, 10);
+    keep_words(f, PRIVATE_PLAN_RUNNING, 5);
     fly(f, 5 * MINUTE);
     assert_false(controller_plan_active(f->k.img));
     assert_int_equal(image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), key).len, 0);
@@ -159,10 +159,10 @@ static void no_absence_is_stored_beside_an_older_node(void **state)
     flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 3);
     cluster_gone(&f->k, 4);
     fly(f, MINUTE);
-    assert_int_equal(private_state_section(f->k.img, AUTOPILOT_ABSENT)->entries_count, 1);
+    assert_int_equal(private_state_section(f->k.img, PRIVATE_ABSENT)->entries_count, 1);
     register_at(f, 5, RELEASE_HAND_OVER, uuid_number(5005));
     fly(f, MINUTE);
-    assert_int_equal(private_state_section(f->k.img, AUTOPILOT_ABSENT)->entries_count, 0);
+    assert_int_equal(private_state_section(f->k.img, PRIVATE_ABSENT)->entries_count, 0);
     fly(f, TIMEOUT);
     assert_int_equal(replicas_on(f, 4), 0);
 }
@@ -250,15 +250,14 @@ static void a_relieved_disk_is_refilled_only_when_it_has_room(void **state)
 static void the_notes_of_a_deleted_topic_go(void **state)
 {
     struct flight *f = *state;
-    char notes[PARTITION_SECTION_BYTES], choices[PARTITION_SECTION_BYTES];
     begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 3));
     cluster_gone(&f->k, 3);
     fly(f, TIMEOUT + 2 * MINUTE);
-    (void)partition_section(AUTOPILOT_NOTES, topic_id(flight_topic(f)), 0, notes);
-    (void)partition_section(INTENT_CHOSEN, topic_id(flight_topic(f)), 0, choices);
+    struct private_section notes = partition_section(PRIVATE_PILOT, topic_id(flight_topic(f)), 0);
+    struct private_section choices = partition_section(PRIVATE_CHOSEN, topic_id(flight_topic(f)), 0);
     for (int left = 1; left >= 0; left--) {
-        assert_int_equal(private_state_section(f->k.img, notes)->entries_count, left);
-        assert_int_equal(private_state_section(f->k.img, choices)->entries_count, left);
+        assert_int_equal(private_section_entries(f->k.img, notes)->entries_count, left);
+        assert_int_equal(private_section_entries(f->k.img, choices)->entries_count, left);
         struct kp_delete_topics_request_delete_topic_state topic = {.name = SLICE_LIT("t")};
         struct kp_delete_topics_response out;
         controller_delete_topics(cluster_op(&f->k),
@@ -280,7 +279,7 @@ static void a_replacement_that_an_older_controller_finishes_is_given_back(void *
     struct plan plan = plan_read(f->k.img); // that release ends the plan and writes no note
     plan.state = MOVE_PLAN_DONE;
     (void)cluster_op(&f->k);
-    private_state_clear(&f->k.records, f->k.img, PLAN_RUNNING);
+    private_state_clear(&f->k.records, f->k.img, PRIVATE_PLAN_RUNNING);
     plan_write(f->k.img, &plan, &f->k.records);
     cluster_commit(&f->k);
     fly(f, MINUTE);
@@ -381,7 +380,7 @@ static void a_cancelled_plan_leaves_the_marks_of_brokers_as_they_were(void **sta
     assert_int_equal(flight_steer(f, MOVE_PLAN_CANCEL), KE_NONE);
     assert_int_equal(intent_shedding(f->k.img, 3).offset, -1);
     assert_true(intent_shedding(f->k.img, 4).emptied);
-    assert_int_equal(private_state_section(f->k.img, INTENT_UNDO)->entries_count, 0);
+    assert_int_equal(private_state_section(f->k.img, PRIVATE_INTENT_UNDO)->entries_count, 0);
 }
 
 static void a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied(void **state)
@@ -398,7 +397,6 @@ static void a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied(voi
 static void a_cancelled_plan_leaves_choices_and_homes_as_they_were(void **state)
 {
     struct flight *f = *state;
-    char choices[PARTITION_SECTION_BYTES];
     begin_on(f, AUTOPILOT_HEAL, 4, 0, 2, ON(1, 2, 3));
     cluster_gone(&f->k, 3);
     fly(f, TIMEOUT + 5 * MINUTE);
@@ -407,8 +405,8 @@ static void a_cancelled_plan_leaves_choices_and_homes_as_they_were(void **state)
     fly(f, 30);
     assert_int_equal(flight_steer(f, MOVE_PLAN_CANCEL), KE_NONE);
     assert_int_equal(flight_alter(f, AUTOPILOT_RESUME, 0), KE_NONE);
-    (void)partition_section(INTENT_CHOSEN, topic_id(flight_topic(f)), 0, choices);
-    assert_true(slice_equal_str(intent_choices(private_state_section(f->k.img, choices)), "cc"));
+    struct private_section choices = partition_section(PRIVATE_CHOSEN, topic_id(flight_topic(f)), 0);
+    assert_true(slice_equal_str(intent_choices(private_section_entries(f->k.img, choices)), "cc"));
     flight_revive(f, 3);
     fly(f, 2 * HOUR);
     assert_int_equal(replicas_on(f, 3), 2);
@@ -547,7 +545,7 @@ static void a_named_move_that_ends_elsewhere_says_so_and_is_made_up_for(void **s
     fly(f, 2 * HOUR);
     for (partition_id i = 0; i < 2; i++)
         assert_on(f, i, ON(1, 2, 4));
-    assert_int_equal(private_state_section(f->k.img, PLAN_DIVERTED)->entries_count, 0);
+    assert_int_equal(private_state_section(f->k.img, PRIVATE_PLAN_DIVERTED)->entries_count, 0);
 }
 
 // ---- risk and stalls ----

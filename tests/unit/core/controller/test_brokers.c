@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/controller/former_dirs.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
@@ -260,7 +260,7 @@ static void former_directories_are_bounded_and_absent_ones_go_first(void **state
     assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
     for (unsigned dir = 3; dir < FORMER_DIRS_MAX + 10; dir++)
         assert_int_equal(cluster_register(k, start_on(k, 2, dir)), KE_NONE);
-    assert_int_equal(private_state_section(k->img, "former.dirs")->entries_count, FORMER_DIRS_MAX);
+    assert_int_equal(private_state_section(k->img, PRIVATE_FORMER_DIRS)->entries_count, FORMER_DIRS_MAX);
     assert_non_null(refuse(k, start_on(k, 1, 0)));
 }
 

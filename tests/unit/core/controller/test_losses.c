@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/controller/loss/controller_losses.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
 #include "core/protocol/gen/describe_losses_request.h"
@@ -228,25 +228,25 @@ static void a_confirmation_leaves_other_partitions_and_newer_losses(void **state
 
 static void a_loss_goes_with_its_topic(void **state)
 {
-    char section[PARTITION_SECTION_BYTES];
-    (void)partition_section("loss/", topic(), 0, section);
+    struct private_section section = partition_section(PRIVATE_LOSS, topic(), 0);
     truncate_committed("t", 0, 1, 2);
     (void)cluster_op(k);
     record_list_add(&k->records, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id = topic();
     cluster_commit(k);
     cluster_create_on(k, "t", (int32_t[]){1}, 1);
     assert_string_equal(listed(), "");
-    assert_int_equal(private_state_section(k->img, section)->entries_count, 1);
+    assert_int_equal(private_section_entries(k->img, section)->entries_count, 1);
     (void)controller_elect_unclean(cluster_op(k), &k->records);
     cluster_commit(k);
-    assert_int_equal(private_state_section(k->img, section)->entries_count, 0);
+    assert_int_equal(private_section_entries(k->img, section)->entries_count, 0);
 }
 
 static void an_entry_that_cannot_be_read_is_listed_and_can_be_confirmed(void **state)
 {
-    char section[PARTITION_SECTION_BYTES];
-    cluster_set_config(k, PRIVATE_STATE_RESOURCE, partition_section("loss/", topic(), 0, section), "novel",
-                       "?");
+    (void)cluster_op(k);
+    private_section_set(&k->records, partition_section(PRIVATE_LOSS, topic(), 0), SLICE_LIT("novel"),
+                        SLICE_LIT("?"));
+    cluster_commit(k);
     assert_string_equal(listed(), "t-0 novel -1 -1 -1;");
     assert_int_equal(confirm(NULL, -1, 0).confirmed, 1);
 }

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "core/controller/controller_mirrors.h"
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/protocol/gen/commit_mirror_request.h"
@@ -395,7 +395,8 @@ static void a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_gr
     cluster_commit(k);
     assert_int_equal(pass(0), 1);
     assert_null(image_config(k->img, CONFIG_RESOURCE_GROUP, SLICE_LIT("a group")));
-    assert_int_equal(private_state_section(k->img, "drill/dr")->entries_count, 0);
+    assert_int_equal(
+        private_section_entries(k->img, named_section(PRIVATE_DRILL, SLICE_LIT("dr")))->entries_count, 0);
 }
 
 static void a_discard_takes_back_long_notes_in_batches_that_the_log_accepts(void **state)

@@ -89,8 +89,8 @@ static void unregister(struct cluster *k, broker_id id)
 
 static int is_leftover(const struct image_config *config, void *data)
 {
-    bool is_intent = slice_equal_str(config->name, INTENT_SHED) ||
-                     memmem(config->name.data, config->name.len, INTENT_CHOSEN, strlen(INTENT_CHOSEN));
+    bool is_intent = slice_equal_str(config->name, "intent.shed") ||
+                     memmem(config->name.data, config->name.len, "chosen/", strlen("chosen/"));
     return !is_intent && !slice_equal_str(config->name, "plan") &&
            !slice_equal_str(config->name, "plan.goals") && config->name.len > 0;
 }

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['hostile', 'imap', 'reference', 'replay', 'snapshot']
+groups = ['hostile', 'imap', 'private_state', 'reference', 'replay', 'snapshot']
 sources = ['test_million.c']
 foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_metadata = executable('test_metadata', sources, override_options: test_options,
+  c_args: '-DFORMATS_PAGE="@0@"'.format(meson.project_source_root() / 'docs/internals/formats.md'),
   dependencies: [test_group_dep, metadata_dep, vectors_dep])
 foreach group : groups
   test('metadata_' + group, test_metadata, args: group, suite: 'quick')

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/private_state.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/replicas/replica_manager.h"

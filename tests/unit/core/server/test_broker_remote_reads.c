@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "core/controller/private_state.h"
 #include "core/controller/tier_store.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/fetch_request.h"

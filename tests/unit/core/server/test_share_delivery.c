@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "core/base/bytes.h"
-#include "core/controller/private_state.h"
 #include "core/controller/tier_store.h"
+#include "core/metadata/private_state.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
