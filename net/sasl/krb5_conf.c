@@ -2,8 +2,8 @@
 // Rewrites what only Java's parser accepts in krb5.conf, and turns Java's options into such a file.
 //
 // Java allows section names in any case and with blanks, single quotes, several KDCs on a line, an indented
-// include, and a setting on the line of an opening brace. A file with any of these is replaced by a copy in
-// memory. Every other file stays in use itself, so the library goes on noticing its changes.
+// section or include, and a setting on the line of an opening brace. A file with any of these is replaced by
+// a copy in memory. Every other file stays in use itself, so the library goes on noticing its changes.
 #include "net/sasl/krb5_conf.h"
 
 #include <ctype.h>
@@ -146,13 +146,14 @@ static bool add_line(struct rewriter *r, struct slice raw, struct strbuf *out)
     struct slice line = config_trim(raw), rest = line;
     if (line.len == 0 || line.data[0] == '#' || line.data[0] == ';')
         return false;
-    if (is_enclosed(line, '[', ']'))
-        return add_section(line, out);
+    bool is_indented = line.data != raw.data;
+    if (line.data[0] == '[')
+        return (is_enclosed(line, '[', ']') ? add_section(line, out) : add_setting(line, out)) || is_indented;
     bool directory = scan_prefix(&rest, "includedir ");
     if (directory || scan_prefix(&rest, "include ")) {
         const char *path = arena_printf(&r->arena, SLICE_FMT, SLICE_ARG(config_trim(rest)));
         bool changed = directory ? add_directory(r, path, out) : add_include(r, path, out);
-        return changed || line.data != raw.data;
+        return changed || is_indented;
     }
     if (line.len == 1 || !scan_prefix(&rest, "{"))
         return add_setting(line, out);

@@ -123,6 +123,13 @@ def test_the_syntax_of_javas_krb5_conf(site, tmp_path, text):
         assert login == ('app', ''), file
 
 
+@pytest.mark.parametrize('blanks', ['    ', '\t'])
+def test_an_indented_krb5_conf_is_read(site, blanks):
+    text = f'# from a template\n{NO_DNS}default_realm = {REALM}\n[realms]\n{REALM} = {{\nkdc = {site.kdc}\n}}\n'
+    file = site.write('indented.conf', ''.join(blanks + line for line in text.splitlines(keepends=True)))
+    assert site.user_of_entry('useKeyTab=true principal=app keyTab="app.keytab"', KRB5_CONFIG=file) == ('app', '')
+
+
 def test_a_krb5_conf_that_includes_itself_is_refused(site):
     user, said = site.user(KRB5_CONFIG=site.write('cycle.conf', f'include {site.folder}/cycle.conf\n'))
     assert user is None and 'include itself' in said
