@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The image's stand-ins for Kafka's scripts, as health checks and init containers call them."""
+import json
 import os
 import pathlib
 import re
@@ -8,6 +9,7 @@ import subprocess
 
 import pytest
 
+import consumers
 import image
 import kraft
 import quorum
@@ -67,6 +69,37 @@ def test_console_clients_groups_and_offsets(kafka):
         kafka(f'consumer-groups --delete --group g {option}', status=2)
     assert 'successful' in kafka('consumer-groups --delete --group g')
     assert '__consumer_offsets' in kafka('topics --list') and '__consumer_offsets' not in kafka('topics --list --exclude-internal')
+
+
+def test_all_groups_goes_past_a_group_with_members_and_its_export_can_be_put_back(node, kafka, tmp_path):
+    def offsets():
+        return kafka('consumer-groups --reset-offsets --all-topics --to-current --export --group a --group', odd).splitlines()
+
+    odd, reset = 'z, "$(x)" ]*', 'consumer-groups --reset-offsets --all-groups'
+    kafka('console-producer --topic t', input='1\n2\n3\n')
+    for group in 'a', odd:
+        kafka('consumer-groups --reset-offsets --topic t --to-offset 1 --execute --group', group)
+    kraft.admin(node.address, 'groups', 'reset-offsets', 'queue', '--share', '--topic', 't', '--to-earliest')
+    backup = tmp_path / 'offsets.csv'
+    backup.write_text(kafka(f'{reset} --all-topics --to-current --export'))
+    assert backup.read_text().splitlines() == offsets() == ['a,t,0,1', '"z, ""$(x)"" ]*",t,0,1']
+    command = image.script_path(node.root, 'kafka-console-consumer'), '--bootstrap-server', node.address, '--topic', 't', '--group', 'm'
+    member = subprocess.Popen(command, env={'PATH': image.PATH}, stdout=subprocess.DEVNULL)
+    try:
+        consumers.wait_stable(node.address, 'm', 1, 1)
+        assert "group 'm' is inactive, but the current state is Stable" in kafka(f'{reset} --all-topics --to-latest --execute', status=1)
+        assert [line[-1] for line in offsets()] == ['3', '3']
+        assert kafka('consumer-groups --reset-offsets --group a --execute --export --from-file', backup) == 't,0,1\n'
+        assert [line[-1] for line in offsets()] == ['1', '3']
+        assert kafka(f'{reset} --execute --from-file', backup).count('NEW-OFFSET') == 1
+        assert offsets() == backup.read_text().splitlines()
+        backup.write_text('a,t,0,2\nt,0,2\n')
+        assert 'line 2: expected GROUP,TOPIC,PARTITION,OFFSET' in kafka(f'{reset} --execute --from-file', backup, status=1)
+        assert 'group m has members' in kafka('consumer-groups --delete --all-groups', status=1)
+        assert [group['group'] for group in json.loads(kraft.admin(node.address, 'groups', 'list', '-o', 'json').stdout)] == ['m', 'queue']
+    finally:
+        member.kill()
+        member.wait()
 
 
 def test_the_formatter_and_the_line_reader_have_kafkas_forms(kafka):
