@@ -2,59 +2,11 @@
 // Reads Avro's binary encoding. Every value costs the builder a node, which ends arrays of empty items.
 #include "core/base/bytes.h"
 #include "core/decode/avro.h"
+#include "core/decode/datum_time.h"
 #include "core/decode/decimal.h"
-
-#define DAY_SECONDS 86400
-#define FIRST_DAY (-719162) // 0001-01-01, in days since 1970
-#define LAST_DAY 2932896    // 9999-12-31
 
 static void read_value(struct tree_builder *b, const struct avro_type *t, struct slice *in,
                        struct datum *out);
-
-// ---- logical types
-
-static char *put_digits(char *at, int64_t value, int count, char after)
-{
-    for (int i = count - 1; i >= 0; i--, value /= 10)
-        at[i] = (char)('0' + value % 10);
-    at[count] = after;
-    return at + count + 1;
-}
-
-// Counts from 0000-03-01, so that a leap day is the last of its year, and 400 years have 146,097 days.
-static char *put_date(char *at, int64_t days_since_1970)
-{
-    int64_t days = days_since_1970 + 719468, century = (4 * days + 3) / 146097;
-    days -= 146097 * century / 4;
-    int64_t year = (4 * days + 3) / 1461;
-    days -= 1461 * year / 4;
-    int64_t month = (5 * days + 2) / 153; // since March
-    at = put_digits(at, 100 * century + year + (month >= 10), 4, '-');
-    at = put_digits(at, (month + 2) % 12 + 1, 2, '-');
-    return put_digits(at, days - (153 * month + 2) / 5 + 1, 2, 'T');
-}
-
-// As in ISO 8601. A number that is no such date or time stays a number.
-static void set_time(struct tree_builder *b, struct datum *out, const struct avro_type *t, int64_t value)
-{
-    int64_t per_second = t->scale == 3 ? 1000 : t->scale == 6 ? 1000000 : 1000000000;
-    int64_t per_day = t->logical == AVRO_DATE ? 1 : DAY_SECONDS * per_second;
-    int64_t days = value / per_day - (value % per_day < 0);
-    int64_t rest = (value % per_day + per_day) % per_day, seconds = rest / per_second;
-    if (days < FIRST_DAY || days > LAST_DAY || (t->logical == AVRO_TIME && days != 0))
-        return;
-    char text[32], *at = t->logical == AVRO_TIME ? text : put_date(text, days);
-    if (t->logical != AVRO_DATE) {
-        at = put_digits(at, seconds / 3600, 2, ':');
-        at = put_digits(at, seconds / 60 % 60, 2, ':');
-        at = put_digits(at, seconds % 60, 2, '.');
-        at = put_digits(at, rest % per_second, t->scale, 'Z');
-    }
-    size_t len = (size_t)(at - text) - (t->logical != AVRO_TIMESTAMP);
-    datum_set_text(out, DATUM_STRING, tree_copy(b, slice_of(text, len)));
-}
-
-// ---- values
 
 static int64_t take_long(struct tree_builder *b, struct slice *in)
 {
@@ -76,7 +28,7 @@ static void read_number(struct tree_builder *b, const struct avro_type *t, struc
     if (t->kind == AVRO_INT && value != (int32_t)value)
         (void)tree_fail(b, "an int has more than 32 bits");
     else if (t->logical != AVRO_PLAIN)
-        set_time(b, out, t, value);
+        datum_spell_time(b, out, t->logical == AVRO_TIMESTAMP);
 }
 
 static void set_bytes(struct tree_builder *b, const struct avro_type *t, struct slice bytes,

@@ -108,13 +108,14 @@ struct slice avro_bytes_of(struct writer *w, const struct avro_type *t, const st
         return tree_copy(w->b, slice_of(uuid, sizeof uuid));
     }
     if (t->logical != AVRO_DECIMAL)
-        return writer_base64(w, d);
+        return writer_base64(w, d, false);
     struct slice digits = meaning_exact_number(d, &room);
     if (!slice_is_null(digits))
         return bytes_of_decimal(w, t, digits);
     // The reader shows a decimal with too many bytes in base64. A byte holds more than two digits.
     bool may_be_long = t->precision <= 0 || t->precision > 2 * DECIMAL_BYTES_MAX;
-    struct slice bytes = may_be_long && d->text.len > DECIMAL_BYTES_MAX ? writer_base64(w, d) : SLICE_LIT("");
+    struct slice bytes =
+        may_be_long && d->text.len > DECIMAL_BYTES_MAX ? writer_base64(w, d, false) : SLICE_LIT("");
     if (bytes.len <= DECIMAL_BYTES_MAX)
         writer_refuse_kind(w, d, "a number");
     return bytes;

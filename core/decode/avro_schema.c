@@ -3,7 +3,7 @@
 #include "core/base/hmap.h"
 #include "core/decode/avro.h"
 #include "core/decode/datum_json.h"
-#include "core/decode/decimal.h"
+#include "core/decode/meaning.h"
 
 struct compiler {
     struct tree_builder *b;
@@ -97,29 +97,11 @@ static void read_meaning(struct avro_type *t, const struct datum *json)
                                                     [AVRO_TIME] = MEANS_TIME_OF_DAY,
                                                     [AVRO_LOCAL] = MEANS_INSTANT,
                                                     [AVRO_TIMESTAMP] = MEANS_INSTANT};
-    static const struct {
-        const char *name;
-        enum datum_meaning meaning;
-        int scale;
-    } of_connect[] = {{"org.apache.kafka.connect.data.Date", MEANS_DATE, 0},
-                      {"org.apache.kafka.connect.data.Time", MEANS_TIME_OF_DAY, 3},
-                      {"org.apache.kafka.connect.data.Timestamp", MEANS_INSTANT, 3},
-                      {"io.debezium.time.Date", MEANS_DATE, 0},
-                      {"io.debezium.time.Time", MEANS_TIME_OF_DAY, 3},
-                      {"io.debezium.time.MicroTime", MEANS_TIME_OF_DAY, 6},
-                      {"io.debezium.time.NanoTime", MEANS_TIME_OF_DAY, 9},
-                      {"io.debezium.time.Timestamp", MEANS_INSTANT, 3},
-                      {"io.debezium.time.MicroTimestamp", MEANS_INSTANT, 6},
-                      {"io.debezium.time.NanoTimestamp", MEANS_INSTANT, 9},
-                      {"io.debezium.time.MicroDuration", MEANS_DURATION, 6},
-                      {"io.debezium.time.NanoDuration", MEANS_DURATION, 9}};
-    struct slice name = datum_string_of(json, "connect.name");
+    uint8_t scale = 0;
     t->meaning = of_logical[t->logical];
-    for (size_t i = 0; i < sizeof of_connect / sizeof *of_connect; i++) {
-        if (t->logical == AVRO_PLAIN && slice_equal_str(name, of_connect[i].name)) {
-            t->meaning = of_connect[i].meaning;
-            t->scale = of_connect[i].scale;
-        }
+    if (t->logical == AVRO_PLAIN) {
+        t->meaning = meaning_of_connect_type(datum_string_of(json, "connect.name"), &scale);
+        t->scale = scale;
     }
 }
 

@@ -3,6 +3,7 @@
 #include "core/decode/decoder.h"
 
 #include "core/base/bytes.h"
+#include "core/decode/connect_json.h"
 #include "core/decode/datum_json.h"
 #include "core/decode/internal_topics.h"
 
@@ -11,8 +12,9 @@
 #define TREE_BYTES_PER_BYTE 1024
 #define INTERNAL_BYTES_PER_BYTE 32 // jansson's tree has no limit of its own
 
-static const char *const format_names[] = {"auto", "editable", "text", "hex",  "integer",  "float",
-                                           "uuid", "protobuf", "avro", "json", "internal", "null"};
+static const char *const format_names[] = {"auto",  "editable", "text",     "hex",     "integer",
+                                           "float", "uuid",     "protobuf", "connect", "avro",
+                                           "json",  "internal", "null"};
 
 const char *data_format_name(enum data_format format)
 {
@@ -21,7 +23,7 @@ const char *data_format_name(enum data_format format)
 
 bool data_format_parse(const char *name, enum data_format *out)
 {
-    for (*out = FORMAT_AUTO; *out <= FORMAT_PROTOBUF; ++*out)
+    for (*out = FORMAT_AUTO; *out <= FORMAT_CONNECT; ++*out)
         if (strcmp(name, format_names[*out]) == 0)
             return true;
     return false;
@@ -67,6 +69,26 @@ static const struct datum *read_fixed(struct tree_builder *b, enum data_format f
     else
         (void)tree_fail(b, "its size does not fit");
     return out;
+}
+
+bool decoder_guess_integer(struct slice bytes, int64_t *out)
+{
+    if ((bytes.len != 4 && bytes.len != 8) || is_plain_text(bytes))
+        return false;
+    *out = bytes.len == 4 ? (int32_t)bytes_load_be32(bytes.data) : (int64_t)bytes_load_be64(bytes.data);
+    return true;
+}
+
+// FORMAT_TEXT or FORMAT_CONNECT.
+static const struct datum *read_json(struct decoded *out, struct tree_builder *b, enum data_format format)
+{
+    struct datum *tree = datum_from_json(b, out->bytes);
+    bool is_envelope = connect_json_apply(b, tree);
+    if (format == FORMAT_CONNECT && is_envelope)
+        out->preview = connect_json_preview(b, tree);
+    else if (format == FORMAT_CONNECT)
+        (void)tree_fail(b, "it is no object of a schema and a payload");
+    return tree;
 }
 
 static const struct datum *read_internal(struct decoder *d, enum decoder_part part, struct tree_builder *b)
@@ -134,17 +156,31 @@ static bool may_grow(struct decoder *d, enum decoder_part part)
     return limit_of(d, part) == d->bytes_max && d->grow && d->grow(d);
 }
 
+static const struct datum *read_tree(struct decoder *d, enum decoder_part part, const struct attempt *a,
+                                     struct tree_builder *b)
+{
+    if (a->with_schema)
+        return read_with_schema(&d->parts[part], b, a->path, a->bytes);
+    switch (a->format) {
+    case FORMAT_INTERNAL:
+        return read_internal(d, part, b);
+    case FORMAT_PROTOBUF:
+        return proto_read(b, NULL, a->bytes);
+    case FORMAT_TEXT:
+    case FORMAT_CONNECT:
+        return read_json(&d->parts[part], b, a->format);
+    default:
+        return read_fixed(b, a->format, a->bytes);
+    }
+}
+
 static bool attempt(struct decoder *d, enum decoder_part part, struct attempt *a)
 {
     struct decoded *out = &d->parts[part];
     struct tree_builder b = {.arena = &d->arenas[part],
                              .bytes_left = limit_of(d, part),
                              .names_branches = d->formats[part] == FORMAT_EDITABLE};
-    const struct datum *tree = a->with_schema                 ? read_with_schema(out, &b, a->path, a->bytes)
-                               : a->format == FORMAT_INTERNAL ? read_internal(d, part, &b)
-                               : a->format == FORMAT_PROTOBUF ? proto_read(&b, NULL, a->bytes)
-                               : a->format == FORMAT_TEXT     ? datum_from_json(&b, a->bytes)
-                                                              : read_fixed(&b, a->format, a->bytes);
+    const struct datum *tree = read_tree(d, part, a, &b);
     d->work += (int64_t)(limit_of(d, part) - b.bytes_left);
     if (b.exhausted)
         arena_reset(b.arena);
@@ -164,6 +200,14 @@ static void read_as(struct decoder *d, enum decoder_part part, enum data_format 
     if (!attempt(d, part, &a))
         d->parts[part].note =
             arena_printf(&d->arenas[part], "it cannot be read as %s: %s", format_names[format], a.problem);
+}
+
+static void read_text(struct decoder *d, enum decoder_part part)
+{
+    struct decoded *out = &d->parts[part];
+    if (!d->previews || d->formats[part] != FORMAT_AUTO || !connect_json_begins(out->bytes) ||
+        !attempt(d, part, &(struct attempt){.format = FORMAT_CONNECT, .bytes = out->bytes}))
+        out->format = FORMAT_TEXT;
 }
 
 static void guess(struct decoder *d, enum decoder_part part)
@@ -271,7 +315,7 @@ static struct decoded *decode(struct decoder *d, enum decoder_part part)
     else if (find_schema_id(d, part, &a))
         read_named_schema(d, part, &a);
     else if (is_plain_text(out->bytes))
-        out->format = FORMAT_TEXT;
+        read_text(d, part);
     else
         guess(d, part);
     return out;
@@ -286,7 +330,8 @@ const struct decoded *decoder_show(struct decoder *d, enum decoder_part part)
     bool whole;
     do {
         strbuf_clear(text);
-        whole = datum_to_json(out->tree, limit_of(d, part), text);
+        whole =
+            datum_to_json(out->format == FORMAT_CONNECT ? out->preview : out->tree, limit_of(d, part), text);
         d->work += (int64_t)text->len;
     } while (!whole && may_grow(d, part));
     if (whole) {

@@ -20,13 +20,14 @@ enum data_format {
     FORMAT_INTEGER,
     FORMAT_FLOAT,
     FORMAT_UUID,
-    FORMAT_PROTOBUF, // the last that can be asked for; it then uses no schema
+    FORMAT_PROTOBUF, // uses no schema if it is asked for
+    FORMAT_CONNECT,  // the payload of Connect's JSON envelope; the last that can be asked for
     FORMAT_AVRO,
     FORMAT_JSON,
     FORMAT_INTERNAL,
     FORMAT_NULL,
 };
-#define FORMAT_CHOICES "auto|editable|text|hex|integer|float|uuid|protobuf"
+#define FORMAT_CHOICES "auto|editable|text|hex|integer|float|uuid|protobuf|connect"
 const char *data_format_name(enum data_format format);
 bool data_format_parse(const char *name, enum data_format *out); // one of FORMAT_CHOICES
 
@@ -35,6 +36,7 @@ struct decoded {
     enum data_format format; // never FORMAT_AUTO or FORMAT_EDITABLE
     struct slice bytes;
     const struct datum *tree;    // NULL for FORMAT_HEX, FORMAT_NULL and FORMAT_TEXT
+    const struct datum *preview; // of FORMAT_CONNECT: what is shown in place of `tree`
     struct slice json;           // of `tree`, set by decoder_show
     const struct schema *schema; // that the bytes name; NULL if there is none
     struct uuid schema_id;
@@ -50,6 +52,7 @@ struct decoder {
     struct registry *registry; // may be NULL
     const char *no_registry;   // says how to name one
     bool waits;                // blocks while a schema is loaded
+    bool previews;             // FORMAT_AUTO tries FORMAT_CONNECT before it leaves text as it is
     enum data_format formats[DECODER_PARTS];
     size_t bytes_max; // of a tree, and of its text. The decoder holds DECODER_GROWTH times this
     bool (*grow)(struct decoder *d); // may raise bytes_max; may be NULL
@@ -66,6 +69,8 @@ struct decoder {
 #define DECODER_GROWTH 8
 
 const char *decoder_id_header(enum decoder_part part); // the header that may name its schema
+// Guesses that the value of a header is a big-endian integer, as for a key of that size that is not text.
+bool decoder_guess_integer(struct slice bytes, int64_t *out);
 void decoder_begin(struct decoder *d, struct slice topic, const struct record *r); // both are borrowed
 void decoder_fini(struct decoder *d);
 const struct decoded *decoder_show(struct decoder *d, enum decoder_part part);

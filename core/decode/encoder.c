@@ -63,6 +63,12 @@ static const struct proto_type *put_prefix(struct writer *w, const struct encodi
     const struct uuid *id = &e->schema->id;
     uint8_t is_guid = schema_id_format(*id, text);
     size_t len = is_guid ? sizeof id->b : 4;
+    if (!slice_is_null(e->schema->write_rule))
+        writer_refuse(
+            w,
+            "schema %s has the rule %s for writing, and Kraft runs no rules; write such records with "
+            "the registry's own serializer",
+            text, writer_quote(w, e->schema->write_rule));
     writer_put(w, &is_guid, 1);
     writer_put(w, id->b + sizeof id->b - len, len);
     if (e->schema->type == SCHEMA_PROTOBUF)

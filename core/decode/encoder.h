@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes keys and values from JSON by a registry's schema, for the console and for kraft-admin produce.
 //
-// It takes the JSON that the decoder shows, and writes what Confluent's serializers would.
+// It takes the JSON that the decoder shows, and writes what Confluent's serializers would. It runs
+// no rules of data contracts, and therefore refuses a schema that has one for writing.
 #ifndef KRAFT_DECODE_ENCODER_H
 #define KRAFT_DECODE_ENCODER_H
 

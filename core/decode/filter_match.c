@@ -200,6 +200,18 @@ static bool holds_at(struct trial *t, const struct datum *step, const struct dat
     return (by_name || by_index) && holds_without_field(t, REACH_NOTHING);
 }
 
+// A header that looks like an integer is one, unless the condition asks for its bytes.
+static bool holds_for_header(struct trial *t, struct slice bytes)
+{
+    const struct datum *wanted = &t->condition->literal.value;
+    bool wants_bytes =
+        t->condition->operation == CONTAINS || (wanted->kind == DATUM_STRING && !is_plain_text(wanted->text));
+    int64_t number;
+    if (!wants_bytes && decoder_guess_integer(bytes, &number))
+        return holds(t, &(struct datum){.kind = DATUM_INTEGER, .integer = number});
+    return holds(t, slice_is_null(bytes) ? &null : &(struct datum){.kind = DATUM_STRING, .text = bytes});
+}
+
 // A name can occur several times, and one header is enough.
 static bool holds_for_headers(struct trial *t, struct slice rest)
 {
@@ -211,7 +223,7 @@ static bool holds_for_headers(struct trial *t, struct slice rest)
             continue;
         }
         found = true;
-        if (holds(t, slice_is_null(h.value) ? &null : &(struct datum){.kind = DATUM_STRING, .text = h.value}))
+        if (holds_for_header(t, h.value))
             return true;
     }
     return !found && by_name && holds_without_field(t, REACH_MISSING);
@@ -236,8 +248,8 @@ static bool holds_for_part(struct trial *t, struct evaluation *e, enum decoder_p
     if (tree && tree->kind == DATUM_OBJECT && !c->path.first && c->operation == CONTAINS &&
         wanted->kind == DATUM_STRING) {
         reach(t, REACH_COMPARED);
-        return (whole->format == FORMAT_TEXT && has_text(whole->bytes, wanted->text)) ||
-               mentions(tree, wanted->text);
+        bool is_text = whole->format == FORMAT_TEXT || whole->format == FORMAT_CONNECT;
+        return (is_text && has_text(whole->bytes, wanted->text)) || mentions(tree, wanted->text);
     }
     if (tree)
         return holds_at(t, c->path.first, tree);

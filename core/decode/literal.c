@@ -6,7 +6,6 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "core/base/quantity.h"
 #include "core/decode/datum_json.h"
 
 #define COUNT_BYTES_MAX 40    // a longer number is no count of time
@@ -131,21 +130,6 @@ static bool instant_of_plain(const struct datum *d, time_ns *out)
 
 // ---- reading a literal
 
-// Protobuf's JSON writes a duration as seconds with up to nine decimals.
-static bool read_duration(const char *text, time_ns *out)
-{
-    size_t digits = json_number_length(slice_str(text));
-    bool negative = *text == '-';
-    int64_t ms;
-    if (digits > 0 && strcmp(text + digits, "s") == 0)
-        *out = time_of_count(strtold(text, NULL), SECOND_NS);
-    else if (quantity_duration(text + negative, &ms))
-        *out = (negative ? -ms : ms) * MILLISECOND_NS;
-    else
-        return false;
-    return true;
-}
-
 void literal_prepare(struct literal *l, int64_t now_ms, struct arena *arena)
 {
     struct decimal_room room;
@@ -157,7 +141,7 @@ void literal_prepare(struct literal *l, int64_t now_ms, struct arena *arena)
     if (is_text) {
         l->is_instant = time_text_instant(text, now_ms, &l->instant);
         l->is_time_of_day = time_text_of_day(written, &l->time_of_day);
-        l->is_duration = read_duration(text, &l->duration);
+        l->is_duration = meaning_duration_text(written, &l->duration);
     } else {
         l->digits = slice_str(text);
         l->number = strtold(text, NULL);
@@ -229,15 +213,6 @@ static struct slice text_of(const struct datum *d)
     return d->kind == DATUM_STRING ? d->text : SLICE_NULL;
 }
 
-static bool duration_of_text(struct slice written, time_ns *out)
-{
-    char text[COUNT_BYTES_MAX] = "";
-    if (written.len == 0 || written.len >= sizeof text)
-        return false;
-    memcpy(text, written.data, written.len);
-    return strlen(text) == written.len && read_duration(text, out);
-}
-
 // Why text that is a time has no order against the literal. NULL: it is no time, or they have an order.
 static const char *why_unordered(const struct literal *l, struct slice text)
 {
@@ -266,7 +241,7 @@ static struct comparison compare_with_text(const struct literal *l, const struct
     if (obstacle)
         return (struct comparison){ORDER_NONE, obstacle};
     time_ns duration;
-    if (ordering && l->is_duration && duration_of_text(text, &duration))
+    if (ordering && l->is_duration && meaning_duration_text(text, &duration))
         return ordered(ORDER_OF(duration, l->duration));
     struct comparison as_text = ordered(order_of_sign(slice_compare(text, l->value.text)));
     if (is_time && !(ordering && begins_a_time(l->value.text, &time)))

@@ -9,7 +9,10 @@
 
 #include "core/base/base64.h"
 #include "core/base/bytes.h"
+#include "core/base/quantity.h"
 #include "core/decode/datum_json.h"
+
+#define DURATION_BYTES_MAX 128 // longer text is no duration
 
 enum datum_meaning meaning_of_message(struct slice full_name)
 {
@@ -39,6 +42,33 @@ enum datum_meaning meaning_of_message(struct slice full_name)
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         if (slice_equal_str(full_name, types[i].name))
             return types[i].meaning;
+    return MEANS_ITSELF;
+}
+
+enum datum_meaning meaning_of_connect_type(struct slice name, uint8_t *scale)
+{
+    static const struct {
+        const char *name;
+        enum datum_meaning meaning;
+        uint8_t scale;
+    } types[] = {{"org.apache.kafka.connect.data.Date", MEANS_DATE, 0},
+                 {"org.apache.kafka.connect.data.Time", MEANS_TIME_OF_DAY, 3},
+                 {"org.apache.kafka.connect.data.Timestamp", MEANS_INSTANT, 3},
+                 {"io.debezium.time.Date", MEANS_DATE, 0},
+                 {"io.debezium.time.Time", MEANS_TIME_OF_DAY, 3},
+                 {"io.debezium.time.MicroTime", MEANS_TIME_OF_DAY, 6},
+                 {"io.debezium.time.NanoTime", MEANS_TIME_OF_DAY, 9},
+                 {"io.debezium.time.Timestamp", MEANS_INSTANT, 3},
+                 {"io.debezium.time.MicroTimestamp", MEANS_INSTANT, 6},
+                 {"io.debezium.time.NanoTimestamp", MEANS_INSTANT, 9},
+                 {"io.debezium.time.MicroDuration", MEANS_DURATION, 6},
+                 {"io.debezium.time.NanoDuration", MEANS_DURATION, 9}};
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        if (slice_equal_str(name, types[i].name)) {
+            *scale = types[i].scale;
+            return types[i].meaning;
+        }
+    }
     return MEANS_ITSELF;
 }
 
@@ -77,21 +107,26 @@ static struct slice money_text(const struct datum *d, struct decimal_room *room)
     return decimal_text(slice_of(unscaled, sizeof unscaled), 9, room);
 }
 
-// These are known by their members, because Connect writes them in JSON without a schema too.
-static struct slice scaled_text(const struct datum *d, struct decimal_room *room)
+struct slice meaning_scaled_number(struct slice base64, int64_t scale, struct decimal_room *room)
 {
-    const struct datum *scale = datum_member(d, SLICE_LIT("scale"));
-    struct slice base64 = datum_string_of(d, "value");
     uint8_t unscaled[BASE64_DECODED_BYTES(BASE64_ENCODED_BYTES(DECIMAL_BYTES_MAX))];
     size_t len;
-    if (!scale || scale->kind != DATUM_INTEGER || scale->integer < -DECIMAL_SCALE_MAX ||
-        scale->integer > DECIMAL_SCALE_MAX)
+    if (scale < -DECIMAL_SCALE_MAX || scale > DECIMAL_SCALE_MAX)
         return SLICE_NULL;
     if (slice_is_null(base64) || base64.len > BASE64_ENCODED_BYTES(DECIMAL_BYTES_MAX) ||
         base64.len % 4 != 0 || !base64_decode(BASE64_STANDARD, base64, unscaled, &len) ||
         len > DECIMAL_BYTES_MAX)
         return SLICE_NULL;
-    return decimal_text(slice_of(unscaled, len), (int)scale->integer, room);
+    return decimal_text(slice_of(unscaled, len), (int)scale, room);
+}
+
+// These are known by their members, because Connect writes them in JSON without a schema too.
+static struct slice scaled_text(const struct datum *d, struct decimal_room *room)
+{
+    const struct datum *scale = datum_member(d, SLICE_LIT("scale"));
+    if (!scale || scale->kind != DATUM_INTEGER)
+        return SLICE_NULL;
+    return meaning_scaled_number(datum_string_of(d, "value"), scale->integer, room);
 }
 
 struct slice meaning_exact_number(const struct datum *d, struct decimal_room *room)
@@ -114,6 +149,30 @@ struct slice meaning_exact_number(const struct datum *d, struct decimal_room *ro
 }
 
 // ---- times
+
+bool meaning_duration_text(struct slice written, time_ns *out)
+{
+    char text[DURATION_BYTES_MAX] = "";
+    if (written.len == 0 || written.len >= sizeof text || memchr(written.data, 0, written.len))
+        return false;
+    memcpy(text, written.data, written.len);
+    size_t digits = json_number_length(written);
+    if (digits > 0 && strcmp(text + digits, "s") == 0) {
+        struct unscaled count;
+        if (decimal_unscale(slice_of(written.data, digits), 9, &count) != 0 || count.len >= sizeof *out)
+            return false;
+        *out = count.bytes[0] >= 0x80 ? -1 : 0;
+        for (size_t i = DECIMAL_BYTES_MAX - count.len; i < DECIMAL_BYTES_MAX; i++)
+            *out = *out * 256 + count.bytes[i];
+        return true;
+    }
+    bool negative = *text == '-';
+    int64_t ms;
+    if (!quantity_duration(text + negative, &ms))
+        return false;
+    *out = (negative ? -ms : ms) * MILLISECOND_NS;
+    return true;
+}
 
 // Each of Google's types has some of these members.
 static bool time_of_message(const struct datum *d, time_ns *out)

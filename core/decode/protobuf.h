@@ -40,6 +40,7 @@ enum proto_kind {
 // A message's field or an enum's value.
 struct proto_field {
     struct slice name;
+    struct slice json_name; // as the schema declares it; may be empty
     int32_t number;
     uint32_t position; // in the descriptor
     uint32_t oneof;    // its index plus 1; 0: none
@@ -54,6 +55,7 @@ struct proto_field {
 struct proto_type {
     struct slice name; // with its package
     bool is_enum;
+    bool is_closed;             // of an enum: readers drop a number that it lacks
     enum datum_meaning meaning; // of a well-known message
     size_t fields_count, messages_count;
     struct proto_field *fields;         // sorted by number

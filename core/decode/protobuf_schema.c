@@ -13,7 +13,7 @@ struct compiler {
     struct tree_builder *b;
     struct hmap types;             // by their full name
     struct proto_type *unresolved; // the types whose fields are not looked up yet
-    struct features features;      // of the fields of the current file, unless they have their own
+    struct features features;      // of the current file, unless a field or an enum has its own
 };
 
 // The last field with this number, and how many there are. Without one, the number of `out` is 0.
@@ -43,11 +43,11 @@ static struct slice text_of(struct tree_builder *b, struct slice in, uint32_t nu
     return tree_copy(b, text);
 }
 
-// `number` is that of the features in the options of this file or field.
+// `number` is that of the features in the options of this file, field or enum.
 static struct features features_of(struct tree_builder *b, struct slice in, uint32_t number,
                                    struct features inherited)
 {
-    struct slice own = field_of(b, field_of(b, in, FILE_OR_FIELD_OPTIONS).bytes, number).bytes;
+    struct slice own = field_of(b, field_of(b, in, options_with_features(number)).bytes, number).bytes;
     for (struct proto_item item; proto_next(b, &own, &item);)
         if (item.number < FEATURES_END && item.value != 0)
             inherited.values[item.number] = (unsigned char)item.value;
@@ -65,6 +65,7 @@ static void read_field(struct compiler *c, const struct proto_type *t, struct sl
     uint64_t kind = field_of(b, in, FIELD_TYPE).value;
     f->kind = kind < PROTO_KINDS ? (enum proto_kind)kind : PROTO_UNRESOLVED;
     f->type_name = text_of(b, in, FIELD_TYPE_NAME);
+    f->json_name = tree_copy(b, field_of(b, in, FIELD_JSON_NAME).bytes);
     uint64_t label = field_of(b, in, FIELD_LABEL).value;
     struct features features = features_of(b, in, FIELD_FEATURES, c->features);
     struct proto_item packed = field_of(b, field_of(b, in, FILE_OR_FIELD_OPTIONS).bytes, OPTION_PACKED);
@@ -107,7 +108,9 @@ static void read_type(struct compiler *c, struct proto_type *t, struct slice sco
         }
     }
     qsort(t->fields, t->fields_count, sizeof *t->fields, by_number);
-    if (!t->is_enum)
+    if (t->is_enum)
+        t->is_closed = features_of(b, in, ENUM_FEATURES, c->features).values[FEATURE_ENUM] == ENUM_CLOSED;
+    else
         read_nested(c, t, in, MESSAGE_NESTED, MESSAGE_ENUM);
     tree_leave(b);
 }
@@ -135,6 +138,7 @@ static void read_file(struct compiler *c, struct proto_type *file, struct slice 
     bool is_proto2 = syntax.len == 0 || slice_equal_str(syntax, "proto2");
     struct features implied = {
         {[FEATURE_PRESENCE] = slice_equal_str(syntax, "proto3") ? PRESENCE_IMPLICIT : PRESENCE_EXPLICIT,
+         [FEATURE_ENUM] = is_proto2 ? ENUM_CLOSED : ENUM_OPEN,
          [FEATURE_REPEATED] = is_proto2 ? REPEATED_EXPANDED : REPEATED_PACKED}};
     file->name = text_of(c->b, in, FILE_PACKAGE);
     c->features = features_of(c->b, in, FILE_FEATURES, implied);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Translates a .proto file into the parts of its descriptor that reading and writing need.
 //
-// The registry has checked the file, so services and the options that do not affect the wire are only
-// skipped.
+// The registry has checked the file, so services and the options that affect neither the wire nor JSON are
+// only skipped.
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -175,6 +175,7 @@ static void read_option(struct parser *p, struct features *features)
         const char *name, *values[3]; // numbered from 1
         int number;
     } known[] = {{"field_presence", {"EXPLICIT", "IMPLICIT", "LEGACY_REQUIRED"}, FEATURE_PRESENCE},
+                 {"enum_type", {"OPEN", "CLOSED"}, FEATURE_ENUM},
                  {"repeated_field_encoding", {"PACKED", "EXPANDED"}, FEATURE_REPEATED},
                  {"message_encoding", {"LENGTH_PREFIXED", "DELIMITED"}, FEATURE_MESSAGE},
                  {"packed", {"true", "false"}, FEATURE_REPEATED}};
@@ -233,7 +234,7 @@ static void put_part(struct strbuf *out, uint32_t field, struct strbuf *part)
     strbuf_fini(part);
 }
 
-// `number` is that of the features in the options of the file or field.
+// `number` is that of the features in the options of the file, field or enum.
 static void put_features(struct strbuf *out, uint32_t number, struct features features)
 {
     struct strbuf feature_set = {0}, options = {0};
@@ -243,7 +244,7 @@ static void put_features(struct strbuf *out, uint32_t number, struct features fe
     if (feature_set.len == 0)
         return;
     put_part(&options, number, &feature_set);
-    put_part(out, FILE_OR_FIELD_OPTIONS, &options);
+    put_part(out, options_with_features(number), &options);
 }
 
 // Adds to what `field` holds already, and frees it.
@@ -275,9 +276,15 @@ static void read_message(struct parser *p, struct scope *parent, struct slice na
 static void read_enum(struct parser *p, struct scope *parent)
 {
     struct strbuf type = {0}, value = {0};
+    struct features features = {{0}};
     put_bytes(&type, TYPE_NAME, take_word(p));
     expect(p, "{");
     while (has_statement(p)) {
+        if (take(p, "option")) {
+            read_option(p, &features);
+            expect(p, ";");
+            continue;
+        }
         if (skip_statement(p))
             continue;
         put_bytes(&value, FIELD_NAME, take_word(p));
@@ -285,6 +292,7 @@ static void read_enum(struct parser *p, struct scope *parent)
         put_part(&type, TYPE_FIELD, &value);
         skip_to(p, ";");
     }
+    put_features(&type, ENUM_FEATURES, features);
     put_part(&parent->out, parent->is_file ? FILE_ENUM : MESSAGE_ENUM, &type);
 }
 
@@ -309,9 +317,12 @@ static void read_field_options(struct parser *p, struct strbuf *field)
     struct features features = {{0}};
     if (!take(p, "["))
         return;
-    do
-        read_option(p, &features);
-    while (take(p, ","));
+    do {
+        if (take(p, "json_name") && take(p, "="))
+            put_bytes(field, FIELD_JSON_NAME, take_string(p));
+        else
+            read_option(p, &features);
+    } while (take(p, ","));
     expect(p, "]");
     put_features(field, FIELD_FEATURES, features);
 }

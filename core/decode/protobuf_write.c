@@ -6,8 +6,8 @@
 #include <ctype.h>
 
 #include "core/base/bytes.h"
-#include "core/base/time_text.h"
-#include "core/decode/protobuf.h"
+#include "core/decode/datum_json.h"
+#include "core/decode/protobuf_well_known.h"
 
 // ---- the wire
 
@@ -38,15 +38,27 @@ static void insert_length(struct writer *w, size_t start)
 
 // ---- values
 
-static uint64_t number_of_symbol(struct writer *w, const struct proto_type *t, struct slice name)
+static void refuse_symbol(struct writer *w, const struct proto_type *t, const char *given)
 {
-    for (size_t i = 0; i < t->fields_count && tree_spend(w->b, 1); i++)
-        if (slice_equal(t->fields[i].name, name))
-            return (uint64_t)(int64_t)t->fields[i].number;
     const char *symbols = "";
     for (size_t i = 0; i < t->fields_count && !w->b->problem; i++)
         symbols = writer_list(w, symbols, t->fields[i].name);
-    writer_refuse(w, "%s is not one of %s", writer_quote(w, name), symbols);
+    writer_refuse(w, "%s is not one of %s", given, symbols);
+}
+
+static int64_t number_of_symbol(struct writer *w, const struct proto_type *t, const struct datum *d)
+{
+    if (d->kind == DATUM_NULL && well_known_takes_null(t))
+        return 0;
+    bool is_name = d->kind == DATUM_STRING && json_number_length(d->text) == 0;
+    int64_t number = is_name ? 0 : (int64_t)writer_integer(w, d, 32, true);
+    if (!is_name && !t->is_closed)
+        return number;
+    for (size_t i = 0; i < t->fields_count && tree_spend(w->b, 1); i++)
+        if (is_name ? slice_equal(t->fields[i].name, d->text) : t->fields[i].number == number)
+            return t->fields[i].number;
+    refuse_symbol(w, t,
+                  is_name ? writer_quote(w, d->text) : arena_printf(w->b->arena, "%lld", (long long)number));
     return 0;
 }
 
@@ -73,8 +85,8 @@ static uint64_t number_of(struct writer *w, const struct proto_field *f, const s
     case PROTO_SINT64:
         return zigzag_encode64((int64_t)writer_integer(w, d, f->kind == PROTO_SINT32 ? 32 : 64, true));
     default:
-        if (f->type && d->kind == DATUM_STRING)
-            return number_of_symbol(w, f->type, d->text);
+        if (f->type)
+            return (uint64_t)number_of_symbol(w, f->type, d);
         return (uint64_t)writer_integer(w, d, 32, true);
     }
 }
@@ -85,7 +97,7 @@ static void put_text(struct writer *w, const struct proto_field *f, const struct
         writer_refuse_kind(w, d, "text");
         return;
     }
-    struct slice bytes = f->kind == PROTO_STRING ? d->text : writer_base64(w, d);
+    struct slice bytes = f->kind == PROTO_STRING ? d->text : writer_base64(w, d, true);
     if (bytes.len == 0 && omits_zero)
         return;
     put_tag(w, f, WIRE_SIZED);
@@ -201,6 +213,9 @@ static size_t field_named(struct writer *w, const struct proto_type *t, struct s
     for (size_t i = 0; i < count && tree_spend(w->b, 1); i++)
         if (slice_equal(t->fields[(likely + i) % count].name, name))
             return (likely + i) % count;
+    for (size_t i = 0; name.len > 0 && i < count && tree_spend(w->b, 1); i++)
+        if (slice_equal(t->fields[i].json_name, name))
+            return i;
     for (size_t i = 0; i < count && tree_spend(w->b, 1 + t->fields[i].name.len / 16); i++)
         if (is_camel_case_of(name, t->fields[i].name))
             return i;
@@ -223,16 +238,17 @@ static const struct datum **match_members(struct writer *w, const struct proto_t
     return members;
 }
 
-static bool is_set(const struct datum *member)
+static bool is_set(const struct proto_field *f, const struct datum *member)
 {
-    return member && member->kind != DATUM_NULL;
+    return member &&
+           (member->kind != DATUM_NULL || (!f->repeated && f->type && well_known_takes_null(f->type)));
 }
 
 static void check_oneof(struct writer *w, const struct proto_type *t, const struct datum **members,
                         size_t index)
 {
     for (size_t i = 0; t->fields[index].oneof && i < index && tree_spend(w->b, 1); i++)
-        if (t->fields[i].oneof == t->fields[index].oneof && is_set(members[i]))
+        if (t->fields[i].oneof == t->fields[index].oneof && is_set(&t->fields[i], members[i]))
             writer_refuse(w, "it is in a oneof with %s; give only one of them",
                           writer_quote(w, members[i]->name));
 }
@@ -240,14 +256,14 @@ static void check_oneof(struct writer *w, const struct proto_type *t, const stru
 // An empty array needs no type.
 static bool adds_nothing(const struct proto_field *f, const struct datum *member)
 {
-    return !is_set(member) || (f->repeated && !f->is_map && member->kind == DATUM_ARRAY && !member->first);
+    return !is_set(f, member) || (f->repeated && !f->is_map && member->kind == DATUM_ARRAY && !member->first);
 }
 
 static void put_field(struct writer *w, const struct proto_type *t, const struct datum **members,
                       size_t index)
 {
     const struct proto_field *f = &t->fields[index];
-    if (f->is_required && !is_set(members[index]))
+    if (f->is_required && !is_set(f, members[index]))
         writer_refuse(w, "the field is required");
     if (adds_nothing(f, members[index]) || !can_be_written(w, t, f))
         return;
@@ -258,40 +274,15 @@ static void put_field(struct writer *w, const struct proto_type *t, const struct
         put_item(w, f, members[index], !f->has_presence && !f->oneof);
 }
 
-// A Timestamp may be given in ISO 8601, and a wrapper such as Int64Value by its value. Otherwise `d`.
-static const struct datum *spelled_out(struct writer *w, const struct proto_type *t, const struct datum *d)
-{
-    bool is_timestamp = d->kind == DATUM_STRING && slice_equal_str(t->name, "google.protobuf.Timestamp");
-    bool is_wrapped = t->meaning == MEANS_MEMBER && t->fields_count == 1 &&
-                      slice_equal_str(t->fields[0].name, "value") && d->kind != DATUM_OBJECT;
-    if (!is_timestamp && !is_wrapped)
-        return d;
-    struct datum *object = datum_add(w->b, NULL, SLICE_NULL);
-    time_ns time = 0;
-    datum_set_container(object, DATUM_OBJECT);
-    if (is_wrapped) {
-        struct datum *value = datum_add(w->b, object, SLICE_NULL);
-        *value = *d;
-        value->name = t->fields[0].name;
-        value->next = NULL;
-        return d->kind == DATUM_NULL ? d : object;
-    }
-    if (!time_text_iso(d->text, &time))
-        writer_refuse_kind(w, d, "a time such as \"2025-03-31T14:00:05+02:00\"");
-    time_ns nanos = (time % SECOND_NS + SECOND_NS) % SECOND_NS;
-    datum_set_integer(datum_add(w->b, object, SLICE_LIT("seconds")), DATUM_INTEGER,
-                      (int64_t)((time - nanos) / SECOND_NS));
-    datum_set_integer(datum_add(w->b, object, SLICE_LIT("nanos")), DATUM_INTEGER, (int64_t)nanos);
-    return object;
-}
-
 void proto_write(struct writer *w, const struct proto_type *t, const struct datum *d)
 {
-    d = spelled_out(w, t, d);
+    bool was_spelled_out = w->is_spelled_out;
+    d = was_spelled_out ? d : well_known_spell_out(w, t, d);
     if (d->kind != DATUM_OBJECT)
         writer_refuse_kind(w, d, "an object");
     if (!tree_enter(w->b))
         return;
+    w->is_spelled_out = was_spelled_out || well_known_holds_json(t);
     const struct datum **members = match_members(w, t, d);
     for (size_t i = 0; members && i < t->fields_count && !w->b->problem; i++) {
         struct path_step step;
@@ -299,6 +290,9 @@ void proto_write(struct writer *w, const struct proto_type *t, const struct datu
         put_field(w, t, members, i);
         writer_leave(w);
     }
+    if (members && !w->b->problem)
+        well_known_check(w, t, members);
+    w->is_spelled_out = was_spelled_out;
     tree_leave(w->b);
 }
 

@@ -221,6 +221,30 @@ static int ask_latest(struct loading *l, struct address *at, const struct datum 
     return 0;
 }
 
+// A rule with a mode that is unknown here may apply too.
+static bool applies_to_writing(const struct datum *rule)
+{
+    const struct datum *disabled = datum_member(rule, SLICE_LIT("disabled"));
+    bool is_disabled = disabled && disabled->kind == DATUM_BOOL && disabled->integer;
+    return !is_disabled && !slice_equal_str(datum_string_of(rule, "mode"), "READ");
+}
+
+// The first rule of a data contract that checks, changes or encrypts what is written. NULL: there is none.
+// Migration rules concern only readers.
+static const struct datum *find_write_rule(const struct datum *response)
+{
+    static const char *const phases[] = {"domainRules", "encodingRules"};
+    const struct datum *rule_set = datum_member(response, SLICE_LIT("ruleSet"));
+    for (size_t i = 0; i < sizeof phases / sizeof *phases; i++) {
+        const struct datum *rules = datum_member(rule_set, slice_str(phases[i]));
+        for (const struct datum *r = rules && rules->kind == DATUM_ARRAY ? rules->first : NULL; r;
+             r = r->next)
+            if (applies_to_writing(r))
+                return r;
+    }
+    return NULL;
+}
+
 static int load(struct loading *l, const struct schema_key *key, struct schema *out)
 {
     const struct datum *response = NULL;
@@ -228,6 +252,12 @@ static int load(struct loading *l, const struct schema_key *key, struct schema *
     int err = key->is_latest ? ask_latest(l, &at, &response, &out->id) : ask_by_id(l, &at, &response);
     if (err != 0)
         return err;
+    struct tree_builder b = {.arena = &out->arena, .bytes_left = SCHEMA_BYTES_MAX};
+    const struct datum *rule = find_write_rule(response);
+    if (rule) {
+        struct slice name = datum_string_of(rule, "name");
+        out->write_rule = name.len > 0 ? tree_copy(&b, name) : SLICE_LIT("");
+    }
     struct slice type = datum_string_of(response, "schemaType");
     if (slice_equal_str(type, "JSON")) {
         out->type = SCHEMA_JSON;
@@ -238,7 +268,6 @@ static int load(struct loading *l, const struct schema_key *key, struct schema *
         return unusable(l, "its type is not Avro, Protobuf or JSON");
     if ((err = add_schema(l, at, response)) != 0)
         return err;
-    struct tree_builder b = {.arena = &out->arena, .bytes_left = SCHEMA_BYTES_MAX};
     if (l->type == SCHEMA_AVRO)
         out->avro = avro_compile(&b, l->trees, l->count);
     else

@@ -38,7 +38,8 @@ struct schema {
     enum schema_type type;
     const struct avro_type *avro;
     const struct proto_type *file;
-    struct arena arena; // holds them
+    struct slice write_rule; // the name of a rule that serializers run before they write; null: none
+    struct arena arena;      // holds them
 };
 
 // Appends the response to a GET of `path`. ERR_NOTFOUND for status 404.

@@ -244,12 +244,13 @@ uint64_t writer_real(struct writer *w, const struct datum *d, bool single)
     return bits;
 }
 
-struct slice writer_base64(struct writer *w, const struct datum *d)
+struct slice writer_base64(struct writer *w, const struct datum *d, bool may_be_url_safe)
 {
     size_t len = 0;
     uint8_t *bytes =
         d->kind == DATUM_STRING ? tree_array(w->b, BASE64_DECODED_BYTES(d->text.len) + 1, 1) : NULL;
-    if (bytes && base64_decode(BASE64_STANDARD, d->text, bytes, &len))
+    if (bytes && (base64_decode(BASE64_STANDARD, d->text, bytes, &len) ||
+                  (may_be_url_safe && base64_decode(BASE64_URL, d->text, bytes, &len))))
         return slice_of(bytes, len);
     writer_refuse_kind(w, d, "bytes in base64");
     return SLICE_LIT("");

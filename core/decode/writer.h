@@ -23,6 +23,7 @@ struct writer {
     struct strbuf out;
     const struct path_step *at;
     unsigned problem_depth; // steps in the path of the refusal
+    bool is_spelled_out;    // within Protobuf's Struct, ListValue or Value: the JSON has their fields by now
 };
 
 static inline void writer_enter(struct writer *w, struct path_step *step, struct slice name, size_t index)
@@ -53,6 +54,6 @@ bool uuid_from_hex(struct slice text, uint8_t out[16]); // as datum_set_uuid sho
 // These take a number, also in quotes, and refuse what would not be stored exactly or at all.
 wide_integer writer_integer(struct writer *w, const struct datum *d, unsigned bits, bool is_signed);
 uint64_t writer_real(struct writer *w, const struct datum *d, bool single); // rounds; returns the bits
-struct slice writer_base64(struct writer *w, const struct datum *d);
+struct slice writer_base64(struct writer *w, const struct datum *d, bool may_be_url_safe);
 
 #endif

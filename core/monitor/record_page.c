@@ -2,6 +2,7 @@
 // Unpacks batches, sorts out transactions, searches records and describes them.
 #include "core/monitor/record_page.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/base/hmap.h"
@@ -191,13 +192,29 @@ static json_t *describe_part(struct scan *s, enum decoder_part part, struct slic
     return field;
 }
 
+static json_t *describe_header_value(struct scan *s, struct slice bytes, int64_t max)
+{
+    json_t *field = describe_bytes(s, bytes, max);
+    int64_t number;
+    if (!decoder_guess_integer(bytes, &number))
+        return field;
+    char text[sizeof "-9223372036854775808"];
+    (void)snprintf(text, sizeof text, "%lld", (long long)number);
+    json_t *decoded = describe_bytes(s, slice_str(text), sizeof text);
+    json_object_update_new(
+        decoded, json_pack("{s:s, s:b}", "format", data_format_name(FORMAT_INTEGER), "guessed", true));
+    json_object_set_new(field, "decoded", decoded);
+    s->shown_bytes += ITEM_BYTES;
+    return field;
+}
+
 static json_t *describe_headers(struct scan *s, struct slice rest)
 {
     json_t *headers = json_array();
     struct record_header h;
     for (int64_t left = s->query->preview; left > 0 && record_header_next(&rest, &h);) {
         json_array_append_new(headers, json_pack("{s:o, s:o}", "key", describe_bytes(s, h.key, left), "value",
-                                                 describe_bytes(s, h.value, left)));
+                                                 describe_header_value(s, h.value, left)));
         left -= (int64_t)(h.key.len + h.value.len) + HEADER_SHARE_BYTES;
         left = s->shown_bytes > 4 * PAGE_BYTES ? 0 : left;
         s->shown_bytes += ITEM_BYTES;
@@ -408,6 +425,7 @@ void record_page_make(struct record_page *page, const struct record_query *query
     struct scan s = {.page = page, .query = query, .memory = memory, .record_bytes_max = SMALL_RECORD_BYTES};
     s.decoder = (struct decoder){.registry = query->registry,
                                  .no_registry = "this node has no kraft.schema.registry.url",
+                                 .previews = true,
                                  .formats = {query->formats[DECODER_KEY], query->formats[DECODER_VALUE]},
                                  .bytes_max = SMALL_TREE_BYTES,
                                  .grow = allow_large_trees};

@@ -91,7 +91,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         field_filter_parse(take(&in, length.len ? *length.data : 0), NOW_MS, &arena, &msg);
     struct record record = {.value = in, .key = in};
     (void)take(&record.key, 5);
-    struct decoder d = {.waits = true, .bytes_max = 256 << 10};
+    struct decoder d = {.waits = true, .previews = true, .bytes_max = 256 << 10};
     MUST(registry_create(&system, SLICE_LIT("http://registry"), &(struct config_values){0}, "", &d.registry,
                          &msg) == 0);
     decoder_begin(&d, slice_str(kind == INTERNAL_TOPIC ? "__consumer_offsets" : "topic"), &record);

@@ -24,7 +24,8 @@ static const char usual_avro[] = JSON({"type": "record", "name": "R", "fields": 
 static const char usual_proto[] =
     "syntax = 'proto3'; message M { sint64 a = 1; oneof o { M b = 2; string s = 9; } map<int32, M> c = 3; bytes d = 4;"
     "google.protobuf.Timestamp e = 5; enum E { A = 0; B = -1; } repeated E f = 6; repeated double g = 7;"
-    "google.protobuf.UInt64Value h = 8; optional fixed32 i = 10; float j = 11; }";
+    "google.protobuf.UInt64Value h = 8; optional fixed32 i = 10; float j = 11; google.protobuf.Struct k = 12;"
+    "google.protobuf.Duration l = 13; google.protobuf.FieldMask m = 14; google.type.DateTime n = 15 [json_name = 'o']; }";
 // clang-format on
 
 static bool compile(struct slice text, struct arena *arena, struct schema *schema)

@@ -237,6 +237,7 @@ def decode(v):
                      export message M { google.type\n.Interval a = 1; int32 b = 2 [features = { field_presence: EXPLICIT }]; x.Y c = 3; }""",
               b"\1" * 17 + b"\3\x0a\1M\x0a\4\x0a\2\x08\1\x1a\0"),
              (2, b'{"subject":":.c:s","schema":"\\"bytes\\"","references":[{"subject":"r","version":1}]}', named + b"raw"),
+             (0, b"", b'{"schema":{"type":"array","items":{"name":"io.debezium.time.Date"}},"payload":[1,[2],{"a":"AQ=="}]}'),
              (3, b"", b"\0\3\0\0\0\0\1\0\1g\0\1t\0\0\0\0")]
     filters = (b'value.a > 1 && (value.d[*][0] contains "v" || !key.1) && offset != null', b'value["a"][*] <= -1.5e3 || headers.x == true || value.b',
                b'value.g > "2025-03-31T14:00:00.5+02:00" || value.g == 1.7e9 || value.f == -2.55 || value.e || value.e.k == "1.5s" || timestamp > "2h"')
@@ -253,6 +254,7 @@ def encode(v):
     cases = [(0, "", '{"a":-9223372036854775808,"b":{"b":"\\u00e9","g":"00112233-4455-6677-8899-aabbccddeeff"},"c":{"k":[0.1,"NaN",-0]},"d":-1.5e3,'
                      '"e":"2025-03-31T14:00:05.25+02:00","f":"B","h":"0001-01-01"}'),
              (1, "", '{"a":"5","b":{"s":""},"c":{"-1":{"i":0}},"d":"/w==","e":"1969-12-31T23:59:59.5Z","f":["B",7],"g":[1e308,Infinity],"h":1,"j":-0}'),
+             (1, "", '{"k":{"a":[null,1.5,{"fields":{}},"b"]},"l":"-1.000000001s","m":"aB,c","o":"2025-03-31T14:00:05.25+02:00"}'),
              (0, json.dumps({"type": "array", "items": [*twins, *logical, "boolean"]}), '[{"B":{"x":"AA=="}},"14:00","2025-03-31T14:00",1.125,true,{"A":{}}]'),
              (1, "message M { required uint32 my_id = 1; repeated group G = 2 { optional M m = 3; }"
                  "repeated bool p = 4 [packed = true]; map<bool, x.Y> q = 5; }",

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the bytes of a key, a value or a header: as text, as formatted JSON or as a hex dump.
-// A field is {size, truncated} with either `text` or `hex`, or null. A key or value may add `decoded`, which is a field of JSON, and a `note`.
+// A field is {size, truncated} with either `text` or `hex`, or null. It may add `decoded`, which is a field of JSON, and a `note`.
 
 const LINE_CHARACTERS = 300, DUMP_BYTES = 65536, MARKS_MAX = 200, JSON_DEPTH_MAX = 40, JSON_COLOURS_MAX = 20000;
 const FORMATS = {text: 'Text', hex: 'Hex', integer: 'Integer', float: 'Float', uuid: 'UUID', protobuf: 'Protobuf'}; // that a viewer can choose
-const FORMAT_NAMES = {...FORMATS, avro: 'Avro', json: 'JSON Schema', internal: 'Internal'};
+const FORMAT_NAMES = {...FORMATS, avro: 'Avro', json: 'JSON Schema', connect: 'Connect', internal: 'Internal'};
 
 const bytesOf = field => field.hex === undefined ? new TextEncoder().encode(field.text)
   : Uint8Array.from(field.hex.match(/../g) ?? [], digits => parseInt(digits, 16));

@@ -211,3 +211,18 @@ def test_logins_and_tls(cluster, tmp_path):
         assert read({'ssl.ca.location': authority.cert, 'ssl.certificate.location': client.cert, 'ssl.key.location': client.key}, login) == '1\n'
         registry.authorization = 'Bearer token'
         assert read(stores, {'bearer.auth.token': 'token'}) == '1\n'
+
+
+def test_previews_show_the_payload_of_connects_envelope(site):
+    columns = [{'type': 'bytes', 'name': 'org.apache.kafka.connect.data.Decimal', 'parameters': {'scale': '2'}, 'field': 'price'},
+               {'type': 'int32', 'name': 'io.debezium.time.Date', 'field': 'due'}]
+    envelope = json.dumps({'schema': {'type': 'struct', 'doc': 'long ' * 1000, 'fields': columns}, 'payload': {'price': 'big=', 'due': 20818}})
+    other, payload = '{"schema": "v1", "payload": 1}', '{"payload":{"price":282.00,"due":"2026-12-31"}}'
+    fill(site.node, 'connect', envelope.encode(), other.encode())
+    first, second = (record['value'] for record in site.viewer.decoded_page('connect')['records'])
+    assert (first['decoded']['format'], first['decoded']['text'], first['truncated']) == ('connect', payload, True)
+    assert second == {'size': len(other), 'text': other, 'truncated': False}
+    wanted = 'value.payload.price == 282 && value.payload.due == "2026-12-31" && value.schema.type == "struct" && value contains "big="'
+    assert len(site.viewer.decoded_page('connect', filter=wanted)['records']) == 1
+    assert consume(site.node, 'connect', '--decode', '--filter', wanted).stdout == envelope + '\n'
+    assert consume(site.node, 'connect', '--value-format', 'connect', '--filter', wanted).stdout == payload + '\n'

@@ -186,8 +186,8 @@ def random_fields(r, depth=1):
     return {name: value for name, value in {**fields, **({'parent': random_fields(r, 0)} if depth else {})}.items() if r.random() < 0.7}
 
 
-def protoc(folder, *arguments, data=None):
-    return subprocess.run(['protoc', '-I.', *arguments, *PROTO_FILES], cwd=folder, input=data, capture_output=True, check=True).stdout
+def protoc(folder, *arguments, data=None, files=PROTO_FILES):
+    return subprocess.run(['protoc', '-I.', *arguments, *files], cwd=folder, input=data, capture_output=True, check=True).stdout
 
 
 def message_classes(folder, *names):
@@ -239,14 +239,17 @@ BUILT_IN_MODULES = {
     'google.type': 'calendar_period color date datetime dayofweek decimal expr fraction interval latlng localized_text money month phone_number '
                    'postal_address quaternion timeofday',
     'confluent_kafka.schema_registry.confluent.types': 'decimal'}
+RANGED_TYPES = 'Timestamp', 'Duration', 'Date', 'DateTime', 'TimeOfDay', 'Money'
+IN_RANGE = {'year': 9999, 'month': 12, 'day': 0, 'hours': 24, 'minutes': 59, 'seconds': 60, 'nanos': 999999999}
 
 
-def samples_of(descriptor):
+def samples_of(descriptor, in_range):
     """Messages that each have one field set: to every value of an enum, and otherwise to one that tells its type from the others."""
     for field in descriptor.fields:
         by_type = {field.TYPE_STRING: 'text', field.TYPE_BYTES: b'\xff', field.TYPE_BOOL: True, field.TYPE_FLOAT: 0.5, field.TYPE_DOUBLE: 0.1,
                    field.TYPE_INT32: -2 ** 31, field.TYPE_UINT32: 2 ** 32 - 1, field.TYPE_INT64: -2 ** 63, field.TYPE_UINT64: 2 ** 64 - 1}
-        for value in field.enum_type.values_by_number if field.enum_type else [by_type.get(field.type)]:
+        usual = IN_RANGE.get(field.name) if in_range and descriptor.name in RANGED_TYPES else None
+        for value in field.enum_type.values_by_number if field.enum_type else [by_type.get(field.type) if usual is None else usual]:
             message = message_factory.GetMessageClass(descriptor)()
             member = getattr(message, field.name)
             if field.message_type and field.message_type.GetOptions().map_entry:
@@ -260,7 +263,7 @@ def samples_of(descriptor):
             yield message
 
 
-def built_in_types(site):
+def built_in_types(site, in_range=False):
     """A message with samples of them all, and its value for a schema that has no references."""
     files = [importlib.import_module(f'{package}.{name}_pb2').DESCRIPTOR for package, names in BUILT_IN_MODULES.items() for name in names.split()]
     types_of_files = [kind for file in files for kind in (*file.message_types_by_name.values(), *file.enum_types_by_name.values())]
@@ -268,7 +271,7 @@ def built_in_types(site):
     fields, values = holder.message_type.add(name='BuiltIn').field, {}
     for number, kind in enumerate(types_of_files, 1):
         fields.add(name=f'field_{number}', number=number, label='LABEL_REPEATED', type_name=f'.{kind.full_name}')
-        values[f'field_{number}'] = list(kind.values_by_number if hasattr(kind, 'values') else samples_of(kind))
+        values[f'field_{number}'] = list(kind.values_by_number if hasattr(kind, 'values') else samples_of(kind, in_range))
     try:  # two files of tests call this, and may share a process
         holder = descriptor_pool.Default().FindFileByName(holder.name)
     except KeyError:

@@ -16,8 +16,10 @@ import viewing
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 from schema_registry import Registry
-from test_decoding_serializers import MONEY, ORDER, PROTO_FILES, built_in_types, context, message_classes, named_by, random_fields, random_order, record
+from test_decoding_serializers import (MONEY, ORDER, PROTO_FILES, built_in_types, context, message_classes, named_by, protoc, random_fields, random_order,
+                                       record)
 from viewing import ORDER_SCHEMA, Viewer, avro_order, avro_text
 
 ORDER_JSON = '{"status": "paid", "total": 9007199254740993, "customer": "ada"}'
@@ -97,9 +99,72 @@ def test_protobuf_reads_back_equal(site, tmp_path, as_text):
 
 
 def test_built_in_types_read_back_equal(site):
-    message, value = built_in_types(site)
+    message, value = built_in_types(site, in_range=True)
     copy, = written_again(site, 'built-in', [value])
     assert ProtobufDeserializer(type(message))(copy, context('built-in')) == message
+
+
+EVENT = """syntax = "proto3"; import "google/protobuf/duration.proto"; import "google/protobuf/field_mask.proto"; import "google/protobuf/struct.proto";
+    message Event { string user_id = 1 [deprecated = true, json_name = "user-id"]; google.protobuf.Duration took = 2; google.protobuf.FieldMask mask = 3;
+        google.protobuf.Struct labels = 4; google.protobuf.Value any = 5; google.protobuf.ListValue list = 6; repeated google.protobuf.Value many = 7;
+        map<string, google.protobuf.Value> named = 8; oneof o { google.protobuf.NullValue nothing = 9; } bytes data = 10; }"""
+EVENTS = [{'user-id': 'x', 'data': '-_8'}, {'took': '-0.000000001s'}, {'took': '315576000000.999999999s'}, {'took': '0s'}, {'mask': 'userId,a.bC'},
+          {'labels': {}}, {'labels': {'fields': {'a': 'b'}}}, {'labels': {'a': [None, 1.5, True, {'string_value': 'x'}, {}, []]}}, {'labels': None},
+          {'any': None}, {'any': {}}, {'any': 0}, {'any': 'NaN'}, {'any': {'string_value': 1}}, {'list': []}, {'list': [[None]]},
+          {'many': [None, False]}, {'mask': ''}, {'named': {'a': None}}, {'nothing': None}]
+
+
+@pytest.mark.parametrize('as_text', [False, True], ids=['descriptor', 'text'])
+def test_protobufs_own_json_gets_the_bytes_of_its_library(site, tmp_path, as_text):
+    topic = f'dialect-{as_text}'
+    (tmp_path / 'event.proto').write_text(EVENT)
+    protoc(tmp_path, '--include_imports', '--descriptor_set_out=set', files=['event.proto'])
+    pool, files = descriptor_pool.DescriptorPool(), descriptor_pb2.FileDescriptorSet.FromString((tmp_path / 'set').read_bytes()).file
+    for file in files:
+        pool.Add(file)
+    event = message_factory.GetMessageClass(pool.FindMessageTypeByName('Event'))
+    site.registry.add(f'{topic}-value', {'schemaType': 'PROTOBUF', 'schema': EVENT if as_text else base64.b64encode(files[-1].SerializeToString()).decode()})
+    create(site, topic)
+    produce(site, topic, '\n'.join(map(json.dumps, EVENTS)))
+    values = [value for _, value, _ in stored(site, topic)]
+    assert [value[6:] for value in values] == [json_format.ParseDict(document, event()).SerializeToString() for document in EVENTS]
+    assert written_again(site, f'{topic}-again', values) == values
+
+
+def test_a_schema_with_a_rule_for_writing_is_refused(site):
+    def register(subject, phase, rule, **schema):
+        rules = [{'name': 'off', 'mode': 'WRITE', 'disabled': True}, {'name': 'guard', **rule}]
+        return site.registry.add(subject, {'schema': '"string"', 'ruleSet': {phase: rules}, **schema})['id']
+
+    create(site, 'rules')
+    refused = [register('rules-value', 'domainRules', {'type': 'ENCRYPT', 'mode': 'WRITEREAD'}), register('payload', 'encodingRules', {}),
+               register('condition', 'domainRules', {'mode': 'WRITE', 'disabled': False}, schemaType='JSON', schema='{}')]
+    for line, *options in (['"4111"'], ['{"value": "4111"}', '-f', 'json'], [f'{{"value": "4111", "value_schema_id": "{refused[1]}"}}', '-f', 'json'],
+                           ['"4111"', '--value-schema', 'condition'], ['x', '--value-schema', 'none', '--key-schema', 'payload', '--key', '"4111"']):
+        done = produce(site, 'rules', line, *options, check=False)
+        assert done.returncode == 1 and 'has the rule "guard" for writing' in done.stderr, options
+    for number in refused:
+        assert 'has the rule "guard"' in site.viewer.act('send_record', topic='rules', value={'json': '"4111"', 'schema': str(number)})['message']
+    assert stored(site, 'rules') == []
+    for subject, phase, mode in ('reading', 'domainRules', 'READ'), ('migration', 'migrationRules', 'UPDOWN'):
+        register(subject, phase, {'mode': mode})
+        produce(site, 'rules', '"4111"', '--value-schema', subject)
+    assert len(stored(site, 'rules')) == 2
+
+
+def test_integer_headers_are_shown_as_numbers_and_keep_their_bytes(site):
+    headers = [(b'offset', struct.pack('>q', 65)), (b'low', struct.pack('>q', -2 ** 63)), (b'partition', struct.pack('>i', -2)), (b'text', b'1234')]
+    create(site, 'dead', (None, b'a', headers))
+    line = consume(site, 'dead', '--decode', '--filter', 'headers.offset == 65 && headers.partition < 0 && headers.text == 1234 && headers.offset contains "A"')
+    assert [header['value'] for header in json.loads(line)['headers']] == [65, -2 ** 63, -2, '1234']
+    assert kraft.admin(site.node.address, 'consume', 'dead', '--from-beginning', '-e', '--decode', '-f', '%h').stdout.startswith('offset=65,')
+    assert 'value_bytes' not in consume(site, 'dead', *EDITABLE)
+    shown = site.viewer.decoded_page('dead')['records'][0]['headers']
+    assert [header['value'].get('decoded', {}).get('text') for header in shown] == ['65', str(-2 ** 63), '-2', None]
+    kraft.admin(site.node.address, 'produce', 'dead', '-f', 'json', input=line)
+    assert stored(site, 'dead') == [(None, b'a', headers)] * 2
+    done = kraft.admin(site.node.address, 'produce', 'dead', '-f', 'json', input=line.replace(':-2,', ':2147483648,'), check=False)
+    assert done.returncode == 1 and 'an integer that fits' in done.stderr
 
 
 def test_lines_are_written_by_the_latest_schema_until_one_does_not_fit(site):

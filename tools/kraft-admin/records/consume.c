@@ -450,14 +450,16 @@ static const struct args_option consume_options[] = {
     {"exit-eof", NULL, "exit at the end of all partitions; in a share group, when its lag is 0"},
     {"format", "FORMAT", "value (default), key-value, json or a template; one record per line"},
     {"decode", NULL,
-     "print binary keys and values as JSON where their format is recognized, and else as hex"},
+     "print binary keys and values as JSON where their format is recognized, and else as hex; also headers "
+     "that look like integers"},
     {"schema-registry", "URL",
      "decode, with the Avro, Protobuf and JSON schemas of this registry (default for --decode and --filter: "
      "the client property "
      "schema.registry.url; none ignores that)"},
     {"key-format", FORMAT_CHOICES,
      "decode, and read keys as this (default: auto); produce can write editable ones again"},
-    {"value-format", FORMAT_CHOICES, "the same for values"},
+    {"value-format", FORMAT_CHOICES,
+     "the same for values; connect prints the payload of Kafka Connect's JSON envelope"},
     {"filter", "CONDITION", "print only the records for which this holds; repeatable, and all must hold"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
     {"header-separator", "TEXT", "printed between headers (default: a comma)"},

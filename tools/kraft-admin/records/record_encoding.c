@@ -33,7 +33,7 @@ static int acquire(struct record_encoding *e, enum decoder_part part, struct sli
         registry_load_wanted(e->registry);
     if (err != 0) {
         encoder_prefix_schema(&key, msg);
-    } else if ((*out)->type == SCHEMA_JSON && !e->has_warned) {
+    } else if ((*out)->type == SCHEMA_JSON && slice_is_null((*out)->write_rule) && !e->has_warned) {
         e->has_warned = true;
         (void)admin_refused(e->a, "warning: " ENCODER_UNCHECKED);
     }
@@ -86,7 +86,10 @@ static int read_options(struct record_encoding *e, enum decoder_part part, bool 
     if (load_chosen(e, part, &a->err) != 0)
         return admin_refused(a, "%s; --%s chooses another", a->err.text, n->schema_option);
     struct encoding encoding = encoding_of(e, part);
-    return encoder_check_message(&encoding, &a->err) == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
+    if (encoder_check_message(&encoding, &a->err) == 0)
+        return ADMIN_OK;
+    return slice_is_null(p->schema->write_rule) ? admin_usage(a, "%s", a->err.text)
+                                                : admin_refused(a, "%s", a->err.text);
 }
 
 int record_encoding_open(struct record_encoding *e, struct admin *a, const char *topic, bool json)

@@ -198,6 +198,71 @@ static void protobuf_reads_back_or_names_the_path(void **state)
     check(SCHEMA_PROTOBUF, examples, COUNT_OF(examples));
 }
 
+#define HAS(type) "syntax='proto3'; message M { google." type " f=1; }"
+
+static void well_known_types_take_what_filters_see(void **state)
+{
+    static const struct example examples[] = {
+        {HAS("protobuf.Duration"), "{'f':'-1.5s'}", "{'f':{'seconds':-1,'nanos':-500000000}}"},
+        {HAS("protobuf.Duration"), "{'f':'2h30m'}", "{'f':{'seconds':9000,'nanos':0}}"},
+        {HAS("protobuf.FieldMask"), "{'f':['a_b']}", "{'f':{'paths':['a_b']}}"},
+        {HAS("protobuf.Struct"), "{'f':{'a':{}}}", "{'f':{'fields':{'a':{'struct_value':{'fields':{}}}}}}"},
+        {HAS("protobuf.Struct"), "{'f':{'fields':{'a':{'bool_value':true},'b':{}}}}", NULL},
+        {HAS("protobuf.Value"), "{'f':{'stringValue':'a'}}", "{'f':{'string_value':'a'}}"},
+        {HAS("protobuf.BytesValue"), "{'f':'-_8'}", "{'f':{'value':'+/8='}}"},
+        {HAS("type.Decimal"), "{'f':1.50}", "{'f':{'value':'1.50'}}"},
+        {HAS("type.Date"), "{'f':'1968-02-29'}", "{'f':{'year':1968,'month':2,'day':29}}"},
+        {HAS("type.Date"), "{'f':{'year':0,'month':2,'day':29}}", NULL},
+        {HAS("type.TimeOfDay"), "{'f':'14:00:05.25'}",
+         "{'f':{'hours':14,'minutes':0,'seconds':5,'nanos':250000000}}"},
+        {HAS("type.DateTime"), "{'f':'2025-03-31T23:30-02:00'}",
+         "{'f':{'year':2025,'month':3,'day':31,'hours':23,'minutes':30,'seconds':0,'nanos':0,"
+         "'utc_offset':{'seconds':-7200,'nanos':0}}}"}};
+    check(SCHEMA_PROTOBUF, examples, COUNT_OF(examples));
+}
+
+static void values_that_break_readers_are_refused(void **state)
+{
+    static const struct example examples[] = {
+        {HAS("protobuf.Timestamp"), "{'f':{'seconds':'1743429605000'}}",
+         "value.f.seconds: expected an integer from -62135596800 to 253402300799 in a "
+         "google.protobuf.Timestamp"},
+        {HAS("protobuf.Timestamp"), "{'f':{'nanos':-1}}",
+         "value.f.nanos: expected an integer from 0 to 999999999 in a google.protobuf.Timestamp"},
+        {HAS("protobuf.Timestamp"), "{'f':'2025-03-31T14:00:00.0000000001Z'}",
+         "value.f: the seconds may have only 9 decimals"},
+        {HAS("protobuf.Duration"), "{'f':{'seconds':-1,'nanos':1}}",
+         "value.f.nanos: expected an integer from -999999999 to 0 in a google.protobuf.Duration"},
+        {HAS("protobuf.Duration"), "{'f':'18446744073709551616s'}",
+         "value.f: a duration may last only 10,000 years"},
+        {HAS("protobuf.Duration"), "{'f':'1.5'}",
+         "value.f: expected a duration such as '1.5s', not the text '1.5'"},
+        {HAS("protobuf.FieldMask"), "{'f':'a_b'}",
+         "value.f: a FieldMask as text has 'userId' for user_id; or give an array of paths"},
+        {HAS("protobuf.Value"), "{'f':NaN}", "value.f: the number in a Value must be finite"},
+        {HAS("protobuf.ListValue"), "{'f':1}", "value.f: expected an array, not a number"},
+        {HAS("type.Date"), "{'f':{'year':2025,'month':2,'day':29}}",
+         "value.f: the calendar has no such date"},
+        {HAS("type.TimeOfDay"), "{'f':{'minutes':60}}",
+         "value.f.minutes: expected an integer from 0 to 59 in a google.type.TimeOfDay"},
+        {HAS("type.Money"), "{'f':{'units':1,'nanos':-1}}",
+         "value.f.nanos: expected an integer from 0 to 999999999 in a google.type.Money"}};
+    check(SCHEMA_PROTOBUF, examples, COUNT_OF(examples));
+}
+
+static void a_closed_enum_takes_only_its_numbers(void **state)
+{
+    static const struct example examples[] = {
+        {"message M { enum E {A=1;} repeated E e=1; }", "{'e':['A',1,'1']}", "{'e':['A','A','A']}"},
+        {"message M { enum E {A=1;} repeated E e=1; }", "{'e':[7]}", "value.e[0]: 7 is not one of 'A'"},
+        {"edition='2023'; message M { enum E {A=0;} E e=1; }", "{'e':7}", NULL},
+        {"edition='2023'; message M { enum E {option features.enum_type=CLOSED; A=0;} E e=1; }", "{'e':7}",
+         "value.e: 7 is not one of 'A'"},
+        {"edition='2023'; option features.enum_type=CLOSED; enum E {A=0;} message M { map<int32,E> e=1; }",
+         "{'e':{'1':7}}", "value.e.1: 7 is not one of 'A'"}};
+    check(SCHEMA_PROTOBUF, examples, COUNT_OF(examples));
+}
+
 static void the_features_of_an_edition_decide_the_bytes(void **state)
 {
     const char *file =
@@ -283,6 +348,9 @@ TEST_GROUP("encode")
                                        TEST(a_default_takes_the_first_branch_that_fits),
                                        TEST(branches_that_look_alike_must_be_named),
                                        TEST(protobuf_reads_back_or_names_the_path),
+                                       TEST(well_known_types_take_what_filters_see),
+                                       TEST(values_that_break_readers_are_refused),
+                                       TEST(a_closed_enum_takes_only_its_numbers),
                                        TEST(the_features_of_an_edition_decide_the_bytes),
                                        TEST(a_name_that_two_messages_have_is_refused),
                                        TEST(defaults_and_trials_are_bounded),

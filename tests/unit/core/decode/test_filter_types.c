@@ -252,6 +252,29 @@ static void times_in_json_are_text_or_counts(void **state)
     expect_remark("value.us > '2025-01-01'", false, "no time in ISO 8601");
 }
 
+#define CONNECT_DECIMAL                                                                                      \
+    "'type':'bytes','name':'org.apache.kafka.connect.data.Decimal','parameters':{'scale':'2'}"
+#define CONNECT_DATE "'type':'int32','name':'org.apache.kafka.connect.data.Date'"
+
+static void connects_envelope_gives_its_payload_types(void **state)
+{
+    given_text("{'schema':{'type':'struct','fields':[{" CONNECT_DECIMAL ",'field':'price'},"
+               "{'type':'int64','name':'io.debezium.time.MicroTime','field':'opens'},"
+               "{'type':'array','items':{" CONNECT_DATE "},'field':'days'},"
+               "{'type':'map','keys':{'type':'string'},'values':{" CONNECT_DECIMAL "},'field':'fees'},"
+               "{'type':'map','keys':{" CONNECT_DATE "},'values':{" CONNECT_DECIMAL "},'field':'rates'}]},"
+               "'payload':{'opens':50400000000,'price':'big=','unknown':'big=','days':[null,3],"
+               "'fees':{'a':'/w==','b':1.5,'c':'?'},'rates':[[3,'AQ==']]}}");
+    HOLD("value.payload.price == 282", "value.payload.opens == '14:00'", "value.payload.unknown == 'big='",
+         "value.payload.days[1] == '1970-01-04'", "value.payload.days[1] == 3",
+         "value.payload.fees.a == -0.01", "value.payload.fees.b == 1.5", "value.payload.fees.c == '?'",
+         "value.payload.rates[0][0] == '1970-01-04' && value.payload.rates[0][1] == 0.01");
+    given_text("{'payload':'big=','schema':{" CONNECT_DECIMAL "}}");
+    HOLD("value.payload > 281.99");
+    given_text("{'schema':{" CONNECT_DECIMAL "},'payload':'big=','more':1}");
+    HOLD("value.payload == 'big='");
+}
+
 static void decimals_are_exact(void **state)
 {
     given_text("{'long': 12345678901234567890123.01, 'small': -0.00120, 'zero': -0.0, 'huge': "
@@ -403,6 +426,7 @@ TEST_GROUP("filter_types")
                                        TEST(avro_times_compare_as_times),
                                        TEST(the_times_of_debezium_stay_numbers_too),
                                        TEST(times_in_json_are_text_or_counts),
+                                       TEST(connects_envelope_gives_its_payload_types),
                                        TEST(decimals_are_exact),
                                        TEST(protobuf_times_compare_as_times),
                                        TEST(wrappers_stand_for_their_values),
