@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """The programs of docs/exactly-once.md run as printed against PostgreSQL, and are killed before each of their steps."""
 import contextlib
-import glob
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-import psycopg
 import pytest
 
 import consumers
 import kraft
+import postgres
 import replicated
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
@@ -41,27 +38,9 @@ exec(compile(source, 'program', 'exec'), {})
 
 @pytest.fixture
 def db():
-    """A connection to a new server, which listens only on a socket in its own directory."""
-    initdb = shutil.which('initdb') or max(glob.glob('/usr/lib/postgresql/*/bin/initdb'))
-    with tempfile.TemporaryDirectory() as home:
-        account = {'cwd': home, 'user': 'nobody' if os.getuid() == 0 else None}
-        if account['user']:
-            shutil.chown(home, account['user'])
-        subprocess.run([initdb, '-D', home, '-U', 'test', '-A', 'trust', '--no-sync', '--no-locale'], check=True, **account)
-        words = [Path(initdb).with_name('postgres'), '-D', home, '-k', home, '-h', '', '-F', '-c', 'max_prepared_transactions=2']
-
-        def connect():
-            with contextlib.suppress(psycopg.OperationalError):
-                return psycopg.connect(host=home, user='test', dbname='postgres', autocommit=True)
-            return None
-
-        with subprocess.Popen(words, **account) as server:
-            try:
-                with kraft.wait_for('PostgreSQL', connect, 60) as connection:
-                    connection.execute(TABLES)
-                    yield connection
-            finally:
-                server.send_signal(signal.SIGQUIT)
+    with postgres.server(max_prepared_transactions=2) as connection:
+        connection.execute(TABLES)
+        yield connection
 
 
 def line_of(source, text):

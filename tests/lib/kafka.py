@@ -18,7 +18,7 @@ def fetch(project, lib, *options):
     os.makedirs(lib, exist_ok=True)
     with open(os.path.join(lib, 'lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # test files run in parallel
-        if not any(n.startswith('kafka-clients') for n in os.listdir(lib)):
+        if not any(n.endswith('.jar') for n in os.listdir(lib)):
             shutil.copy(os.path.join(project, 'pom.xml'), lib)
             subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={lib}', *options], cwd=lib, check=True)
     return f'{lib}/*'
