@@ -38,6 +38,7 @@ struct classic_group {
     int64_t subscription_bytes; // of all members
     int32_t joined_count;       // members with a held join
     struct shard_timer phase;   // ends the join phase, then the sync phase
+    struct shard_timer notice;  // logs whom a phase waits for
     int32_t delay_left_ms;      // by how much the initial delay may still be extended
     bool delaying;              // the initial delay is running
     bool joined_while_delaying; // the delay will be extended

@@ -4,6 +4,7 @@
 #include "core/group/classic.h"
 #include "core/group/embedded.h"
 #include "core/group/footprint.h"
+#include "core/group/unsettled.h"
 
 #define RECORD_VERSION 3 // the one Kafka writes
 
@@ -66,6 +67,7 @@ void classic_free(struct classic_group *c)
     hmap_fini(&c->pending);
     roster_fini(&c->roster);
     shard_timer_stop(c->group->shard, &c->phase);
+    shard_timer_stop(c->group->shard, &c->notice);
     classic_set_protocol_type(c, SLICE_NULL);
     text_free(&c->protocol);
     c->group->classic = NULL;
@@ -76,6 +78,7 @@ void classic_set_state(struct classic_group *c, enum classic_state state)
 {
     c->state = state;
     c->group->changed_at = c->group->shard->wall;
+    unsettled_watch_classic(c);
 }
 
 struct classic_member *classic_new_member(struct classic_group *c)

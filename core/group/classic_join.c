@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // JoinGroup in a classic group: new members, known members, and static members that restart.
 #include "core/group/footprint.h"
+#include "core/group/unsettled.h"
 
 #define ID_PREFIX_BYTES_MAX 1024 // keeps a member id within the protocol's string length
 #define SKIP_ASSIGNMENT_FROM 9   // JoinGroup version (KIP-814)
@@ -146,12 +147,14 @@ int16_t classic_join(struct classic_group *c, struct shard_call *call, const str
         classic_remove_pending(c, in->member_id);
         classic_try_complete_join(c);
         out->member_id = SLICE_LIT("");
-        return KE_GROUP_MAX_SIZE_REACHED;
+        return shard_refuse(call, KE_GROUP_MAX_SIZE_REACHED,
+                            arena_printf(call->arena, "The group is full: group.max.size is %d.",
+                                         group_settings_of(c->group)->classic_size_max));
     }
     bool same_type = c->state == CLASSIC_EMPTY ? in->protocol_type.len > 0
                                                : slice_equal(in->protocol_type, c->protocol_type);
     if (!same_type || !roster_accepts(&c->roster, in->protocols, in->protocols_count))
-        return KE_INCONSISTENT_GROUP_PROTOCOL;
+        return unsettled_refuse_protocols(&c->roster, c->protocol_type, call, in);
     struct join j = {c, call, in, out};
     return in->member_id.len == 0 ? join_without_id(&j) : join_with_id(&j);
 }

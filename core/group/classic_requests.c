@@ -11,13 +11,20 @@ int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_joi
     out->member_id = in->member_id;
     if (in->session_timeout_ms < settings->session_timeout_ms_min ||
         in->session_timeout_ms > settings->session_timeout_ms_max)
-        return KE_INVALID_SESSION_TIMEOUT;
+        return shard_refuse(call, KE_INVALID_SESSION_TIMEOUT,
+                            arena_printf(call->arena,
+                                         "Its session.timeout.ms is %d; the broker allows %d to %d.",
+                                         in->session_timeout_ms, settings->session_timeout_ms_min,
+                                         settings->session_timeout_ms_max));
     int16_t error = footprint_check_join(s, call, in);
     if (error != KE_NONE)
         return error;
     struct group *g = group_find(s, in->group_id);
     if (g && (g->share || (g->streams && !group_is_empty(g))))
-        return KE_INCONSISTENT_GROUP_PROTOCOL;
+        return shard_refuse(call, KE_INCONSISTENT_GROUP_PROTOCOL,
+                            arena_printf(call->arena,
+                                         "This id belongs to a %s group; choose another group.id.",
+                                         group_type_name(g)));
     if (g && g->consumer && !group_is_empty(g)) {
         out->member_id = SLICE_LIT("");
         return consumer_classic_join(g->consumer, call, in, out);

@@ -98,6 +98,7 @@ struct consumer_group {
     int64_t subscribers_hash;   // of these topics
     bool hash_is_stale;         // topics have come or gone since
     log_offset counted_version; // the shard's topics_version at which they were counted; -1: not counted
+    struct shard_timer notice;  // logs whom a rebalance waits for
     bool target_is_stale;       // taken over in mid-rebalance: the same step must bump the epoch
 };
 

@@ -6,6 +6,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
+#include "core/group/unsettled.h"
 
 static bool is_classic_member(const struct consumer_group *c, const struct kp_join_group_request *in)
 {
@@ -53,17 +54,19 @@ int16_t consumer_classic_join(struct consumer_group *c, struct shard_call *call,
         return KE_GROUP_MAX_SIZE_REACHED;
     if (!slice_equal(in->protocol_type, CONSUMER_PROTOCOL_TYPE) ||
         !roster_accepts(&c->roster, in->protocols, in->protocols_count))
-        return KE_INCONSISTENT_GROUP_PROTOCOL;
+        return unsettled_refuse_protocols(&c->roster, CONSUMER_PROTOCOL_TYPE, call, in);
     const struct group_settings *settings = group_settings_of(c->group);
     if (!settings->may_upgrade && !settings->may_downgrade && !is_classic_member(c, in))
-        return KE_INCONSISTENT_GROUP_PROTOCOL;
+        return shard_refuse(
+            call, KE_INCONSISTENT_GROUP_PROTOCOL,
+            "The group uses the consumer protocol, and group.consumer.migration.policy is disabled.");
     struct slice id = in->member_id.len > 0 ? in->member_id : consumer_make_member_id(c, call->arena);
     if (join_requires_member_id(call, in)) {
         out->member_id = id;
         return KE_MEMBER_ID_REQUIRED;
     }
     if (!embedded_read_subscription(s, in->protocols[0].metadata, &subscription))
-        return KE_INCONSISTENT_GROUP_PROTOCOL;
+        return shard_refuse(call, KE_INCONSISTENT_GROUP_PROTOCOL, "Its subscription cannot be read.");
     struct consumer_member *m = NULL;
     int16_t error = admit(c, in, id, &m);
     if (error != KE_NONE)

@@ -2,6 +2,7 @@
 // The members of a consumer group: adding, replacing, removing and timing them out.
 #include "core/base/mem.h"
 #include "core/group/footprint.h"
+#include "core/group/unsettled.h"
 
 #define FIRST_EPOCH 1 // of a new group and its empty target; 0 means "joining" to a member
 
@@ -21,6 +22,7 @@ void consumer_init(struct consumer_group *c, struct group *g, const struct group
 
 void consumer_fini(struct consumer_group *c)
 {
+    shard_timer_stop(c->group->shard, &c->notice);
     consumer_forget_topics(c);
     LIST_FOR_EACH_SAFE(it, &c->roster.members)
     {
@@ -63,6 +65,8 @@ void consumer_activate(struct consumer_group *c)
         consumer_renew_session(m);
         if (m->current.state == MEMBER_UNREVOKED && m->current.epoch != EPOCH_STATIC_LEAVE)
             consumer_start_rebalance_timer(m);
+        if (m->current.state != MEMBER_STABLE)
+            unsettled_watch_consumer(c);
     }
 }
 

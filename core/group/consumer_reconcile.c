@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reconciliation: moves one member toward its target without ever giving a partition two owners.
 #include "core/group/consumer.h"
+#include "core/group/unsettled.h"
 
 // ---- ownership
 
@@ -116,6 +117,8 @@ static bool install(struct consumer_member *m, const struct member_assignment *n
     if (!changed)
         return false;
     m->group->kind->write_assignment(m);
+    if (now->state != MEMBER_STABLE)
+        unsettled_watch_consumer(m->group);
     if (now->state == MEMBER_UNREVOKED)
         consumer_start_rebalance_timer(m);
     else

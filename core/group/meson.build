@@ -46,6 +46,7 @@ group_sources = files(
   'streams_target.c',
   'summary.c',
   'topology.c',
+  'unsettled.c',
 )
 group_deps = [shard_dep, share_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)

@@ -13,7 +13,9 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
 static void reply(struct request *rq, const struct coordinator_item *items)
 {
     struct exchange *x = rq->state;
+    const struct kp_heartbeat_request *in = x->in;
     struct kp_heartbeat_response *out = x->out;
+    group_api_log_refusal(rq, in->group_id, items);
     if (items->error != KE_COORDINATOR_LOAD_IN_PROGRESS) // sessions start afresh after the load
         out->error_code = items->error;
     out->throttle_time_ms = rq->throttle_ms;

@@ -15,6 +15,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
     struct exchange *x = rq->state;
     struct kp_join_group_response *out = x->out;
     struct kp_join_group_request *in = x->in;
+    group_api_log_refusal(rq, in->group_id, items);
     if (items->error != KE_NONE) {
         // A new id means nothing if the coordinator failed.
         bool failed = items->error == KE_NOT_COORDINATOR || items->error == KE_COORDINATOR_NOT_AVAILABLE;

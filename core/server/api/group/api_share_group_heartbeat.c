@@ -11,7 +11,9 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
 static void reply(struct request *rq, const struct coordinator_item *items)
 {
     struct exchange *x = rq->state;
+    const struct kp_share_group_heartbeat_request *in = x->in;
     struct kp_share_group_heartbeat_response *out = x->out;
+    group_api_log_refusal(rq, in->group_id, items);
     if (items->error != KE_NONE)
         group_api_reset(rq);
     out->error_code = items->error;

@@ -33,7 +33,9 @@ static void finish(struct request *rq, const char *creation_failure)
 static void reply(struct request *rq, const struct coordinator_item *items)
 {
     struct heartbeat *h = rq->state;
+    const struct kp_streams_group_heartbeat_request *in = h->x.in;
     struct kp_streams_group_heartbeat_response *out = h->x.out;
+    group_api_log_refusal(rq, in->group_id, items);
     if (items->error != KE_NONE)
         group_api_reset(rq);
     out->error_code = items->error;

@@ -2,6 +2,8 @@
 // Decoding, authorizing, submitting and answering group requests.
 #include "core/server/api/group/group_api.h"
 
+#include "core/security/audit.h"
+
 struct exchange *group_api_begin(struct request *rq)
 {
     const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_REQUEST);
@@ -59,4 +61,25 @@ void group_api_submit(struct request *rq, const struct coordinator_op *op, struc
     if (item->error == KE_NONE)
         item->error = error;
     coordinator_submit(request_broker(rq)->groups, rq, op, item, 1);
+}
+
+void group_api_log_refusal(struct request *rq, struct slice group_id, const struct coordinator_item *item)
+{
+    switch (item->error) {
+    case KE_NONE:
+    case KE_MEMBER_ID_REQUIRED:
+    case KE_REBALANCE_IN_PROGRESS:
+    case KE_ILLEGAL_GENERATION:
+    case KE_UNKNOWN_MEMBER_ID:          // its removal was logged
+    case KE_GROUP_AUTHORIZATION_FAILED: // the authorizer logs these two
+    case KE_TOPIC_AUTHORIZATION_FAILED:
+        return;
+    default:
+        if (kafka_error_is_retriable(item->error) || request_gone(rq))
+            return;
+    }
+    log_info(rq->loop->log, "group", "member refused",
+             "group=%s client=%s host=" SLICE_FMT " error=%s reason=%s", AUDIT_TEXT(group_id),
+             AUDIT_TEXT(rq->client_id), SLICE_ARG(rq->ctx->client_host), kafka_error_name(item->error),
+             item->message ? item->message : kafka_error_text(item->error));
 }

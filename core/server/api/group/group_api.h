@@ -31,6 +31,9 @@ void group_api_refuse_disabled(struct coordinator_item *items, int32_t count, co
 void group_api_submit(struct request *rq, const struct coordinator_op *op, struct slice id,
                       enum acl_operation operation, int16_t error);
 
+// Logs why a join or a heartbeat is refused, unless that is an ordinary step of the protocol.
+void group_api_log_refusal(struct request *rq, struct slice group_id, const struct coordinator_item *item);
+
 static inline int16_t group_api_check_id(struct slice id)
 {
     return id.len > 0 ? KE_NONE : KE_INVALID_GROUP_ID;
