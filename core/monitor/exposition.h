@@ -15,8 +15,8 @@ struct exposition {
     struct slice name;                  // of the current family
     const char *alias;                  // a second name under which the family is repeated; may be NULL
     size_t family_start, samples_start; // in `out`
-    int64_t refused_for_descriptors, partitions_left_out; // noted for later families
-    int64_t offsets_left_out, groups_left_out;            // the same
+    int64_t refused_for_descriptors, partitions_left_out;       // noted for later families
+    int64_t offsets_left_out, groups_left_out, quotas_left_out; // the same
 };
 
 // A name that ends in _total is a counter, and any other a gauge.
@@ -58,6 +58,7 @@ void exposition_timer(struct exposition *e, const char *name, const void *key, c
 
 // The parts of a scrape, each in its file.
 void metrics_requests(struct exposition *e);
+void metrics_quotas(struct exposition *e);
 void metrics_quorum(struct exposition *e);
 void metrics_replicas(struct exposition *e);
 void metrics_damage(struct exposition *e);

@@ -31,6 +31,7 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'metrics_node.c',
     'metrics_problems.c',
     'metrics_quorum.c',
+    'metrics_quotas.c',
     'metrics_replicas.c',
     'metrics_requests.c',
     'metrics_shares.c',

@@ -188,6 +188,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
     if (m->server) {
         write_restart_blockers(&e);
         metrics_requests(&e);
+        metrics_quotas(&e);
         metrics_quorum(&e);
         metrics_replicas(&e);
         write_key_sets(&e);
@@ -205,11 +206,13 @@ void metrics_render(struct monitor *m, struct strbuf *out)
         metrics_groups(&e);
         metrics_shares(&e);
     }
-    exposition_family(&e, "kraft_metrics_series_left_out",
-                      "Partitions, groups and committed offsets that the kraft.metrics settings exclude.");
+    exposition_family(
+        &e, "kraft_metrics_series_left_out",
+        "Partitions, groups, committed offsets and quota entities that are beyond their limits.");
     exposition_sample(&e, LABEL(&e, "kind", "partition"), e.partitions_left_out);
     exposition_sample(&e, LABEL(&e, "kind", "group_offset"), e.offsets_left_out);
     exposition_sample(&e, LABEL(&e, "kind", "group"), e.groups_left_out);
+    exposition_sample(&e, LABEL(&e, "kind", "quota"), e.quotas_left_out);
     exposition_end(&e);
     arena_fini(&e.arena);
 }

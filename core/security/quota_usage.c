@@ -15,6 +15,7 @@
 struct window {
     int64_t start_ms, last_ms; // when it began, and when it was last added to
     double sum;
+    int64_t throttles, throttle_ms; // number and sum of the pauses
 };
 
 struct quota_ledger {
@@ -29,17 +30,20 @@ struct quota_ledger {
 struct quota_usage {
     struct quota_ledger *ledger;
     enum quota_kind kind;
-    struct slice key; // stored after the ring
-    size_t bytes;     // of this allocation
+    struct slice key;             // stored after the ring
+    struct slice user, client_id; // the end of the key
+    size_t bytes;                 // of this allocation
     unsigned refs;
     struct list_node idle_link;
 
     struct mutex lock; // guards the rest
     double limit;
     double tokens;
-    int64_t now_ms;        // latest time seen; the clocks of different loops are slightly apart
-    int64_t used, current; // windows of the ring in use, and the one being filled
-    struct window ring[];  // ledger->windows + 1
+    int32_t pause_ms;        // the last throttle time
+    int64_t paused_until_ms; // and its end
+    int64_t now_ms;          // latest time seen; the clocks of different loops are slightly apart
+    int64_t used, current;   // windows of the ring in use, and the one being filled
+    struct window ring[];    // ledger->windows + 1
 };
 
 struct quota_ledger *quota_ledger_create(int32_t windows, int32_t window_seconds)
@@ -85,6 +89,8 @@ static struct quota_usage *usage_create(struct quota_ledger *ledger, const struc
     u->ledger = ledger;
     u->kind = quota->kind;
     u->key = slice_of(memcpy((char *)u + key_at, key.data, key.len), key.len);
+    u->client_id = slice_of(u->key.data + key.len - quota->client_id.len, quota->client_id.len);
+    u->user = slice_of(u->client_id.data - quota->user.len, quota->user.len);
     u->bytes = key_at + key.len;
     u->limit = quota->limit;
     u->tokens = amount_in(u, ledger->windows);
@@ -154,9 +160,17 @@ static struct window *current_window(struct quota_usage *u)
     if (u->used == 0 || u->now_ms - u->ring[u->current].start_ms >= u->ledger->window_ms) {
         u->current =
             u->used <= u->ledger->windows ? u->used++ : (u->current + 1) % ((int64_t)u->ledger->windows + 1);
-        u->ring[u->current] = (struct window){u->now_ms, u->now_ms, 0};
+        u->ring[u->current] = (struct window){.start_ms = u->now_ms, .last_ms = u->now_ms};
     }
     return &u->ring[u->current];
+}
+
+// The milliseconds that a rate is measured over. A short history counts as if empty windows came before it.
+static double measured_ms(const struct quota_ledger *ledger, int64_t history_ms)
+{
+    if (history_ms / ledger->window_ms < ledger->windows - 1)
+        history_ms = (ledger->windows - 1) * ledger->window_ms + history_ms % ledger->window_ms;
+    return history_ms > 0 ? (double)history_ms : 1;
 }
 
 // The pause after which the measured rate is back at the limit.
@@ -166,14 +180,12 @@ static int32_t throttle_time(struct quota_usage *u)
     double sum = 0;
     for (struct window *w = u->ring; w < u->ring + u->used; w++) {
         if (u->now_ms - w->last_ms >= windows * window_ms)
-            *w = (struct window){u->now_ms, u->now_ms, 0};
+            *w = (struct window){.start_ms = u->now_ms, .last_ms = u->now_ms};
         if (u->now_ms - w->start_ms > span_ms)
             span_ms = u->now_ms - w->start_ms;
         sum += w->sum;
     }
-    if (span_ms / window_ms < windows - 1) // a short history counts as if empty windows came before it
-        span_ms = (windows - 1) * window_ms + span_ms % window_ms;
-    double span = span_ms > 0 ? (double)span_ms : 1;
+    double span = measured_ms(u->ledger, span_ms);
     int32_t ms = quota_round_ms((sum / (span / 1000) - u->limit) / u->limit * span);
     bool capped = u->kind == QUOTA_REQUEST || u->kind == QUOTA_CONNECTION;
     return capped && ms > window_ms ? (int32_t)window_ms : ms;
@@ -208,4 +220,65 @@ double quota_usage_take_tokens(struct quota_usage *u, double amount, mono_us now
     double left = u->tokens = (refilled < full ? refilled : full) - amount;
     mutex_unlock(&u->lock);
     return left;
+}
+
+// ---- figures
+
+void quota_usage_note_throttle(struct quota_usage *u, int32_t ms, mono_us now)
+{
+    mutex_lock(&u->lock);
+    struct window *w = current_window(u);
+    w->last_ms = u->now_ms;
+    w->throttles++;
+    w->throttle_ms += ms;
+    u->pause_ms = ms;
+    u->paused_until_ms = (int64_t)(now / 1000) + ms;
+    mutex_unlock(&u->lock);
+}
+
+static struct quota_figures figures_of(struct quota_usage *u, int64_t now_ms)
+{
+    const struct quota_ledger *ledger = u->ledger;
+    struct window all = {.start_ms = now_ms};
+    struct quota_figures out = {0};
+    mutex_lock(&u->lock);
+    for (const struct window *w = u->ring; w < u->ring + u->used; w++) {
+        if (now_ms - w->last_ms >= ledger->windows * ledger->window_ms)
+            continue;
+        all.start_ms = w->start_ms < all.start_ms ? w->start_ms : all.start_ms;
+        all.sum += w->sum;
+        all.throttles += w->throttles;
+        all.throttle_ms += w->throttle_ms;
+    }
+    if (all.throttles > 0)
+        out.throttle_ms = (double)all.throttle_ms / (double)all.throttles;
+    else if (now_ms < u->paused_until_ms)
+        out.throttle_ms = u->pause_ms;
+    mutex_unlock(&u->lock);
+    out.rate = all.sum > 0 ? all.sum * 1000 / measured_ms(ledger, now_ms - all.start_ms) : 0;
+    return out;
+}
+
+struct quota_figures *quota_ledger_figures(struct quota_ledger *ledger, enum quota_kind kind, mono_us now,
+                                           struct arena *arena, size_t *count)
+{
+    *count = 0;
+    if (!ledger)
+        return NULL;
+    mutex_lock(&ledger->lock);
+    struct quota_figures *all = arena_alloc(arena, hmap_count(&ledger->by_key) * sizeof *all);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&ledger->by_key, &at)) != NULL;) {
+        struct quota_usage *u = slot->value;
+        if (u->kind != kind)
+            continue;
+        struct quota_figures f = figures_of(u, (int64_t)(now / 1000));
+        if (u->refs == 0 && f.rate == 0 && f.throttle_ms == 0)
+            continue;
+        f.user = arena_dup_slice(arena, u->user);
+        f.client_id = arena_dup_slice(arena, u->client_id);
+        all[(*count)++] = f;
+    }
+    mutex_unlock(&ledger->lock);
+    return all;
 }

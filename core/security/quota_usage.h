@@ -6,6 +6,7 @@
 #ifndef KRAFT_SECURITY_QUOTA_USAGE_H
 #define KRAFT_SECURITY_QUOTA_USAGE_H
 
+#include "core/base/arena.h"
 #include "core/base/types.h"
 #include "core/security/mutation_budget.h"
 #include "core/security/quota.h"
@@ -27,5 +28,17 @@ int32_t quota_usage_record(struct quota_usage *u, double amount, mono_us now);
 double quota_usage_burst(struct quota_usage *u);
 // Refills the token bucket, takes `amount` (negative: returns it) and returns the tokens left.
 double quota_usage_take_tokens(struct quota_usage *u, double amount, mono_us now);
+// Notes that a client is told to pause because of this quota.
+void quota_usage_note_throttle(struct quota_usage *u, int32_t ms, mono_us now);
+
+// A usage over the last windows.
+struct quota_figures {
+    struct slice user, client_id; // as in struct quota
+    double rate;                  // per second, in the unit of the limit; 0 for mutations
+    double throttle_ms;           // mean of the pauses, or the one that still lasts; 0: none
+};
+// The usages of one kind that a connection holds or that were used lately, in the arena. Accepts NULL.
+struct quota_figures *quota_ledger_figures(struct quota_ledger *ledger, enum quota_kind kind, mono_us now,
+                                           struct arena *arena, size_t *count);
 
 #endif

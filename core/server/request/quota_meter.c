@@ -26,8 +26,11 @@ static mono_us now_of(const struct request *rq)
     return node_now(rq->loop->loop);
 }
 
-static void throttle(struct request *rq, int32_t ms)
+// `ms` is what `usage` asks for; it may be 0.
+static void throttle(struct request *rq, struct quota_usage *usage, int32_t ms)
 {
+    if (ms > 0)
+        quota_usage_note_throttle(usage, ms, now_of(rq));
     if (ms > rq->throttle_ms)
         rq->throttle_ms = ms;
 }
@@ -81,7 +84,7 @@ static void run_timed(struct quota_meter *m, struct request *rq, request_handler
 {
     struct node *node = node_loop_node(rq->loop->loop);
     mono_us start = node_clock(node);
-    throttle(rq, quota_usage_record(m->usages[QUOTA_REQUEST], 0, start));
+    throttle(rq, m->usages[QUOTA_REQUEST], quota_usage_record(m->usages[QUOTA_REQUEST], 0, start));
     m->exempt = false;
     handle(rq);
     mono_us end = node_clock(node);
@@ -92,7 +95,8 @@ static void run_timed(struct quota_meter *m, struct request *rq, request_handler
 static void run_metered(struct quota_meter *m, struct request *rq, request_handler *handle)
 {
     if (rq->api_key == KP_API_PRODUCE && m->usages[QUOTA_PRODUCE])
-        throttle(rq, quota_usage_record(m->usages[QUOTA_PRODUCE], (double)rq->frame.len, now_of(rq)));
+        throttle(rq, m->usages[QUOTA_PRODUCE],
+                 quota_usage_record(m->usages[QUOTA_PRODUCE], (double)rq->frame.len, now_of(rq)));
     m->produce_throttle_ms = rq->throttle_ms;
     if (m->usages[QUOTA_REQUEST] && !is_exempt(rq))
         run_timed(m, rq, handle);
@@ -157,7 +161,7 @@ bool quota_meter_charge_fetch(struct request *rq, int64_t bytes)
     bool overdue = m->withheld || (double)bytes > quota_usage_burst(usage);
     bool on_credit = overdue && quota_usage_record(usage, 0, now) == 0;
     int32_t ms = quota_usage_record(usage, (double)bytes, now);
-    throttle(rq, ms);
+    throttle(rq, usage, ms);
     m->withheld = ms > 0 && !on_credit;
     if (m->withheld)
         (void)quota_usage_record(usage, -(double)bytes, now);
@@ -166,8 +170,9 @@ bool quota_meter_charge_fetch(struct request *rq, int64_t bytes)
 
 bool quota_meter_charge_sent(struct request *rq, int64_t bytes)
 {
-    int32_t ms = quota_usage_record(rq->conn->meter->usages[QUOTA_FETCH], (double)bytes, now_of(rq));
-    throttle(rq, ms);
+    struct quota_usage *usage = rq->conn->meter->usages[QUOTA_FETCH];
+    int32_t ms = quota_usage_record(usage, (double)bytes, now_of(rq));
+    throttle(rq, usage, ms);
     return ms == 0;
 }
 
@@ -188,7 +193,8 @@ static int strict_version(const struct request *rq)
     }
 }
 
-static struct mutation_budget take_tokens(const struct request *rq, int64_t amount)
+// `throttle_ms` is the pause that the client is told, or 0.
+static struct mutation_budget take_tokens(const struct request *rq, int64_t amount, int32_t throttle_ms)
 {
     struct quota quota =
         quota_resolve(request_image(rq), QUOTA_MUTATION, rq->ctx->principal_name, rq->client_id);
@@ -196,18 +202,20 @@ static struct mutation_budget take_tokens(const struct request *rq, int64_t amou
     struct mutation_budget budget = {.rate = quota.limit, .strict = rq->version >= strict_version(rq)};
     if (usage)
         budget.tokens = quota_usage_take_tokens(usage, (double)amount, now_of(rq));
+    if (usage && throttle_ms > 0)
+        quota_usage_note_throttle(usage, throttle_ms, now_of(rq));
     quota_usage_release(usage);
     return budget;
 }
 
 struct mutation_budget quota_meter_mutations(const struct request *rq, int64_t refund)
 {
-    return strict_version(rq) >= 0 ? take_tokens(rq, -refund) : (struct mutation_budget){0};
+    return strict_version(rq) >= 0 ? take_tokens(rq, -refund, 0) : (struct mutation_budget){0};
 }
 
 void quota_meter_charge_mutations(struct request *rq, const struct mutation_budget *budget)
 {
-    if (budget->spent > 0)
-        (void)take_tokens(rq, budget->spent);
+    if (budget->spent > 0 || budget->throttle_ms > 0)
+        (void)take_tokens(rq, budget->spent, budget->throttle_ms);
     rq->throttle_ms = budget->throttle_ms;
 }

@@ -186,7 +186,7 @@ def test_settings_choose_the_series(cluster):
     until('the group', lambda: rows(node, 'groups'))
     metrics = Metrics(node)
     assert metrics.values('kafka_log_log_size') == [0] * 3 and metrics.values('kafka_server_replicamanager_partitioncount') == [9]
-    assert metrics.values('kraft_metrics_series_left_out') == [6, 3, 0] and 'kafka_consumergroup_lag' not in metrics.series
+    assert metrics.values('kraft_metrics_series_left_out') == [6, 3, 0, 0] and 'kafka_consumergroup_lag' not in metrics.series
     assert metrics.values('kafka_server_brokertopicmetrics_messagesinpersec', topic='') == [3]
 
 

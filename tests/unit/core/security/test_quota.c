@@ -233,12 +233,38 @@ static void limits_and_throttle_times_are_those_of_kafka(void **state)
     print_message("%d vectors agree\n", cases);
 }
 
+static void figures_name_a_client_until_its_pause_is_over(void **state)
+{
+    struct fixture f = begin("producer_byte_rate", 11, 1);
+    struct arena arena;
+    size_t count = 0;
+    arena_init(&arena);
+    set(&f, DEFAULT, DEFAULT, 100);
+    struct quota quota = resolve(&f, "ann", "app");
+    struct quota_usage *u = quota_usage_acquire(f.ledger, &quota);
+    int32_t ms = quota_usage_record(u, 7000, 0);
+    assert_int_equal(ms, 60000);
+    quota_usage_note_throttle(u, ms, 0);
+    quota_usage_release(u);
+    const struct quota_figures *figures = quota_ledger_figures(f.ledger, QUOTA_PRODUCE, 0, &arena, &count);
+    assert_true(count == 1 && slice_equal_str(figures->user, "ann") &&
+                slice_equal_str(figures->client_id, "app"));
+    assert_true(figures->rate == 700 && figures->throttle_ms == 60000);
+    figures = quota_ledger_figures(f.ledger, QUOTA_PRODUCE, 59000000, &arena, &count);
+    assert_true(count == 1 && figures->rate == 0 && figures->throttle_ms == 60000);
+    (void)quota_ledger_figures(f.ledger, QUOTA_PRODUCE, 60000000, &arena, &count);
+    assert_int_equal(count, 0);
+    arena_fini(&arena);
+    end(&f);
+}
+
 TEST_GROUP("quota")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_level_overrides_the_weaker_ones),
         cmocka_unit_test(a_client_that_obeys_the_throttle_gets_its_rate),
         cmocka_unit_test(the_oldest_released_usages_are_dropped),
+        cmocka_unit_test(figures_name_a_client_until_its_pause_is_over),
         cmocka_unit_test(a_strict_budget_refuses_until_the_debt_is_paid),
         cmocka_unit_test(limits_and_throttle_times_are_those_of_kafka),
     };
