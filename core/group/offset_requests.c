@@ -217,6 +217,18 @@ static int64_t growth(const struct group *g, const struct commit *c)
     return bytes;
 }
 
+// Nothing but the client id tells a tool's reset from the commit of a consumer that is no member.
+static bool is_reset(const struct shard_call *call, const struct commit *c)
+{
+    const struct slice java = SLICE_LIT("adminclient-");
+    bool is_java_admin =
+        call->client_id.len > java.len && memcmp(call->client_id.data, java.data, java.len) == 0;
+    return c->in->generation_id_or_member_epoch < 0 &&
+           (slice_equal_str(call->client_id, "kraft-admin") ||
+            slice_equal_str(call->client_id, "kraft-console") || is_java_admin ||
+            kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET));
+}
+
 static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct commit c,
                               struct kp_offset_commit_response *out)
 {
@@ -238,6 +250,7 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
     if (c.transactional)
         journal_begin_transactional(&s->journal, c.producer_id, c.producer_epoch);
     bool has_mirrors = mirror_count(s->image) > 0;
+    time_ms consumed_at = is_reset(call, &c) ? g->consumed_at : s->wall;
     for (size_t i = 0; i < c.count; i++) {
         const commit_partition *p = c.accepted[i].partition;
         struct kp_offset_commit_value value = {
@@ -258,6 +271,7 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
         else
             offsets_write(g, topic_name(c.accepted[i].topic), p->partition_index, &value);
     }
+    g->consumed_at = consumed_at;
     return KE_NONE;
 }
 
@@ -307,8 +321,20 @@ static void tell_origin(const struct shard *s, struct shard_call *call, const st
     kp_tag_add_offset_origin(&out->unknown_tags, o->origin, call->arena);
 }
 
-static void fetch_all(struct group *g, struct shard_call *call, bool for_mirror, offset_result *out)
+// Tells nothing for a time that is not known.
+static void tell_age(const struct shard *s, struct shard_call *call, time_ms time,
+                     struct kp_unknown_tags *tags)
 {
+    if (time > 0)
+        kp_tag_add_commit_age(tags, s->wall > time ? s->wall - time : 0, call->arena);
+}
+
+static void fetch_all(struct group *g, struct shard_call *call, const offset_query *in, offset_result *out)
+{
+    bool for_mirror = kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR);
+    bool with_ages = !for_mirror && kp_tag_has(&in->unknown_tags, KP_TAG_COMMIT_AGE);
+    if (with_ages)
+        tell_age(g->shard, call, offsets_outside_commit_time(g), &out->unknown_tags);
     out->topics = ARENA_ARRAY(call->arena, out->topics, hmap_count(&g->offsets));
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
@@ -325,6 +351,8 @@ static void fetch_all(struct group *g, struct shard_call *call, bool for_mirror,
                 show_offset(call, stored->items[i].partition, &stored->items[i]);
         for (int32_t i = 0; for_mirror && i < stored->count; i++)
             tell_origin(g->shard, call, &stored->items[i], &to->partitions[i]);
+        for (int32_t i = 0; with_ages && i < stored->count; i++)
+            tell_age(g->shard, call, stored->items[i].committed_at, &to->partitions[i].unknown_tags);
     }
 }
 
@@ -365,7 +393,7 @@ int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offs
     }
     if (in->topics_count < 0) {
         if (g)
-            fetch_all(g, call, kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR), out);
+            fetch_all(g, call, in, out);
         return KE_NONE;
     }
     out->topics = ARENA_ARRAY(call->arena, out->topics, in->topics_count);

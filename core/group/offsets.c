@@ -108,6 +108,7 @@ static void store(struct group *g, struct committed_offset *o, const struct kp_o
     o->epoch = value->leader_epoch;
     o->offset = value->offset;
     o->committed_at = value->commit_timestamp;
+    g->consumed_at = o->committed_at > g->consumed_at ? o->committed_at : g->consumed_at;
     o->expires_at = value->expire_timestamp;
     o->topic_id = value->topic_id;
     o->origin = kp_tag_get_offset_origin(&value->unknown_tags);
@@ -117,6 +118,11 @@ static void store(struct group *g, struct committed_offset *o, const struct kp_o
     group_charge(g, (int64_t)before_drill.len - (int64_t)o->before_drill.len);
     if (before_drill.len > 0 || o->before_drill.len > 0)
         text_set(&o->before_drill, before_drill);
+}
+
+time_ms offsets_outside_commit_time(const struct group *g)
+{
+    return g->consumed_at > g->changed_at && group_is_empty(g) ? g->consumed_at : 0;
 }
 
 void offsets_replay(struct group *g, struct slice topic, partition_id partition,

@@ -44,6 +44,8 @@ void offsets_write(struct group *g, struct slice topic, partition_id partition,
                    const struct kp_offset_commit_value *value);
 void offsets_free(struct group *g);
 bool offsets_exist(const struct group *g); // committed or pending
+// When a consumer that assigns partitions itself last committed; 0 if members have had the group since.
+time_ms offsets_outside_commit_time(const struct group *g);
 
 // Offsets of a transaction are pending until its marker. As in compaction, the later record wins then,
 // whichever transaction ends first, and a tombstone also removes pending offsets.

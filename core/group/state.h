@@ -40,6 +40,7 @@ struct group {
     uint64_t offsets_position;       // journal position of the last change of offsets
     int64_t bytes;                   // charged to the shard; see footprint.h
     time_ms changed_at;              // last change of state or epoch; -1 unknown
+    time_ms consumed_at;             // last commit that is not known to be a tool's reset; 0 none
 };
 
 static inline struct group_shard *group_shard_of(struct shard *s)

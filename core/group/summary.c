@@ -114,6 +114,7 @@ static int32_t count_offsets(const struct group *g)
 static void list_offsets(const struct group *g, struct group_summary *s, group_row *row)
 {
     int32_t count = count_offsets(g);
+    row->outside_commit_time_ms = offsets_outside_commit_time(g);
     row->partial = count > s->offsets_left;
     if (row->partial) {
         s->out->offsets_left_out += count;
@@ -125,11 +126,14 @@ static void list_offsets(const struct group *g, struct group_summary *s, group_r
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
         const struct topic_offsets *t = slot->value;
         const struct image_topic *topic = image_topic_named(g->shard->image, t->name);
-        for (int32_t i = 0; topic && i < t->count; i++)
+        for (int32_t i = 0; topic && i < t->count; i++) {
+            if (t->items[i].committed_at > row->commit_time_ms)
+                row->commit_time_ms = t->items[i].committed_at;
             row->offsets[row->offsets_count++] =
                 (struct kp_describe_broker_stats_response_position){.topic_id = topic_id(topic),
                                                                     .partition_index = t->items[i].partition,
                                                                     .offset = t->items[i].offset};
+        }
     }
 }
 

@@ -7,7 +7,9 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
 #include "core/config/cutoff_limit.h"
@@ -17,7 +19,8 @@
 #define TIMESTAMP_LATEST (-1) // of ListOffsets
 #define TIMESTAMP_EARLIEST (-2)
 #define TIMESTAMP_EARLIEST_LOCAL (-4)
-#define AMOUNT_MAX 1e18 // sums of what brokers sent are doubles, and are cut to this as integers
+#define READERS_NAMED_MAX 5 // in a sentence
+#define AMOUNT_MAX 1e18     // sums of what brokers sent are doubles, and are cut to this as integers
 
 struct impact_partition impact_partition(partition_id index, int32_t replicas)
 {
@@ -45,6 +48,11 @@ int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t
     if (age->applies)
         return IMPACT_PLACES;
     return change->partitions_count > 0 ? IMPACT_CUT : 0;
+}
+
+bool impact_wants_readers(const struct impact_change *change)
+{
+    return change->kind == IMPACT_DELETE_TOPIC || change->kind == IMPACT_TRIM;
 }
 
 // ---- counting
@@ -456,10 +464,42 @@ static json_t *text_json(struct slice text)
     return json;
 }
 
+static int compare_ids(const void *left, const void *right)
+{
+    return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
+}
+
+// Adds a sentence about the readers, and returns their distinct ids in order.
+static json_t *name_readers(struct answer *a)
+{
+    const struct impact_readers *r = &a->change->readers;
+    json_t *names = json_array();
+    if (r->count == 0)
+        return names;
+    struct slice *ids = memcpy(mem_alloc(r->count * sizeof *ids), r->ids, r->count * sizeof *ids);
+    qsort(ids, r->count, sizeof *ids, compare_ids);
+    strbuf_add_str(&a->text, " It is fetched, or was in the last ten minutes, by ");
+    for (size_t i = 0; i < r->count; i++) {
+        if (i > 0 && slice_equal(ids[i], ids[i - 1]))
+            continue;
+        if (json_array_size(names) < READERS_NAMED_MAX) {
+            strbuf_add_str(&a->text, i > 0 ? ", " : "");
+            strbuf_add_slice(&a->text, ids[i].len > 0 ? ids[i] : SLICE_LIT("a client without an id"));
+        }
+        json_array_append_new(names, text_json(ids[i]));
+    }
+    if (json_array_size(names) > READERS_NAMED_MAX)
+        strbuf_printf(&a->text, " and %zu more", json_array_size(names) - READERS_NAMED_MAX);
+    strbuf_add_char(&a->text, '.');
+    mem_free(ids);
+    return names;
+}
+
 json_t *impact_assess(const struct impact_change *change)
 {
     struct answer a = {.change = change};
     assess(&a);
+    json_t *readers = a.text.len > 0 && impact_wants_readers(change) ? name_readers(&a) : NULL;
     json_t *json = NULL;
     if (a.text.len > 0)
         json =
@@ -469,6 +509,9 @@ json_t *impact_assess(const struct impact_change *change)
                       "logins", (json_int_t)a.logins, "partial", a.lost.partial || a.lost.unsized);
     if (a.stopped > 0)
         json_object_set_new(json, "stopped", json_integer(a.stopped));
+    if (readers)
+        json_object_update_new(
+            json, json_pack("{s:o, s:b}", "readers", readers, "readers_partial", !change->readers.complete));
     strbuf_fini(&a.text);
     return json;
 }

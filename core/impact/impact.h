@@ -62,6 +62,13 @@ struct impact_gap {
     bool compacted;
 };
 
+// The clients that fetch a topic, or did lately.
+struct impact_readers {
+    const struct slice *ids; // client ids in any order, also repeated
+    size_t count;
+    bool complete; // every broker with a replica has told them
+};
+
 struct impact_change {
     enum impact_kind kind;
     struct slice subject;          // the topic, group, user or file; null if there is no single one
@@ -73,6 +80,7 @@ struct impact_change {
     const char *mechanism;               // for IMPACT_LOGIN
     struct acl_removal acls;             // for IMPACT_ACLS
     struct impact_cutoffs cutoffs;       // for IMPACT_CUTOFF_LIMIT
+    struct impact_readers readers;       // if impact_wants_readers
     struct impact_partition *partitions; // those of the topic that the change covers
     int32_t partitions_count;
 };
@@ -84,9 +92,12 @@ struct impact_partition impact_partition(partition_id index, int32_t replicas);
 // timestamp of each. Unless that is 0, their bytes are needed too.
 int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t timestamps[IMPACT_PLACES]);
 
+bool impact_wants_readers(const struct impact_change *change);
+
 // NULL if the change destroys nothing. Otherwise a new object, with `subject`, the sentences in `text`, the
 // numbers `records`, `bytes`, `copies`, `offsets` and `logins`, and `partial` if facts were missing. If
-// partitions would begin to refuse writes, `stopped` is their number.
+// partitions would begin to refuse writes, `stopped` is their number. If readers are wanted, it has `readers`
+// and `readers_partial`.
 json_t *impact_assess(const struct impact_change *change);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The dry run of an action that can destroy something: it fetches the facts and answers with impact_assess.
 //
-//   configs, from each broker with a replica --> sizes --> offsets, one place after the other --> answered
+//   configs, from each broker with a replica --> sizes --> offsets, one place after the other --> readers
 //
 // The requests are made in the viewer's name. One that fails or is denied leaves its facts unknown.
 #include "core/metadata/min_isr.h"
@@ -16,6 +16,7 @@ struct assessment {
     struct config_edits edits;
     int64_t timestamps[IMPACT_PLACES];
     int places, asked;
+    size_t brokers; // that were asked for readers
 };
 
 bool action_check_right(struct action *a, enum acl_operation operation, enum acl_resource type,
@@ -43,14 +44,18 @@ static bool has_replica_on(const struct image_topic *t, const struct image_broke
     return false;
 }
 
-// Takes the request.
-static void ask_replicas(struct action *a, int api, int16_t version, json_t *request)
+// Takes the request. Returns the number of brokers that are asked.
+static size_t ask_replicas(struct action *a, int api, int16_t version, json_t *request)
 {
     const struct assessment *s = a->state;
+    size_t asked = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(a->image, b));)
-        if (has_replica_on(s->topic, b))
+        if (has_replica_on(s->topic, b)) {
             action_send_json(a, b->id, api, version, json_incref(request));
+            asked++;
+        }
     json_decref(request);
+    return asked;
 }
 
 // NULL: this element of a response is an error, or names no partition of the topic.
@@ -63,6 +68,39 @@ static struct impact_partition *partition_of(const struct assessment *s, const j
 }
 
 // ---- the steps, from the last to the first
+
+static struct slice text_of(const json_t *object, const char *key)
+{
+    return slice_str(json_string_value(json_object_get(object, key)));
+}
+
+static void take_readers(struct action *a)
+{
+    struct assessment *s = a->state;
+    struct strbuf ids = {0};
+    size_t told = 0;
+    for (size_t n = 0; n < json_array_size(a->responses); n++) {
+        const json_t *response = json_array_get(a->responses, n);
+        told += json_is_array(json_object_get(response, "readers")) &&
+                json_number_of(response, "errorCode") == KE_NONE &&
+                !json_is_true(json_object_get(response, "readersPartial"));
+        for (size_t i = 0; json_item(response, "readers", i); i++) {
+            struct slice id = text_of(json_item(response, "readers", i), "clientId");
+            strbuf_add(&ids, &id, sizeof id);
+        }
+    }
+    s->change.readers = (struct impact_readers){(const struct slice *)(void *)ids.data,
+                                                ids.len / sizeof(struct slice), told == s->brokers};
+    action_show_impact(a, &s->change);
+    strbuf_fini(&ids);
+}
+
+static void ask_for_readers(struct action *a)
+{
+    struct assessment *s = a->state;
+    s->brokers = ask_replicas(a, KP_API_DESCRIBE_CLIENTS, 0, json_pack("{s:s}", "topic", a->subject));
+    action_then(a, take_readers);
+}
 
 static void ask_for_offsets(struct action *a);
 
@@ -80,6 +118,8 @@ static void take_offsets(struct action *a)
     }
     if (++s->asked < s->places)
         ask_for_offsets(a);
+    else if (impact_wants_readers(&s->change))
+        ask_for_readers(a);
     else
         action_show_impact(a, &s->change);
 }
@@ -134,11 +174,6 @@ static void ask_for_sizes(struct action *a)
     ask_replicas(a, KP_API_DESCRIBE_LOG_DIRS, 2,
                  json_pack("{s:[{s:s, s:o}]}", "topics", "topic", a->subject, "partitions", indexes));
     action_then(a, take_sizes);
-}
-
-static struct slice text_of(const json_t *object, const char *key)
-{
-    return slice_str(json_string_value(json_object_get(object, key)));
 }
 
 static void compare_configs(struct assessment *s, const json_t *result)

@@ -88,6 +88,15 @@ static void write_members(struct exposition *e, const stats_response *own, bool 
                               g->size);
 }
 
+static void write_commit_times(struct exposition *e, const stats_response *own)
+{
+    exposition_family(e, "kraft_consumer_group_last_commit_timestamp_seconds",
+                      "When the group last committed an offset.");
+    for (const group_stats *g = own->groups; g < own->groups + own->groups_count; g++)
+        if (g->commit_time_ms > 0)
+            exposition_sample(e, exposition_label(e, NO_LABELS, "group", g->name), g->commit_time_ms / 1000);
+}
+
 void metrics_groups(struct exposition *e)
 {
     static const char *const states[] = {"stable", "empty", "preparingrebalance", "completingrebalance",
@@ -110,6 +119,7 @@ void metrics_groups(struct exposition *e)
     exposition_sample(e, LABEL(e, "protocol", "streams"), count_groups(own, "streams"));
     write_members(e, own, false);
     write_members(e, own, true);
+    write_commit_times(e, own);
     for (size_t i = 0; i < COUNT_OF(families); i++)
         write_offsets(e, &families[i], r);
 }

@@ -74,6 +74,7 @@ static const struct route {
     {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
     {"/api/v1/acls", CONSOLE, .handle = acls_serve},
     {"/api/v1/clients", CONSOLE_API, .handle = clients_serve},
+    {"/api/v1/readers", CONSOLE_API, .handle = readers_serve},
     {"/api/v1/broker-configs", CONSOLE, .handle = broker_configs_serve},
     {"/api/v1/history", CONSOLE_API, .handle = history_serve},
     {"/api/v1/actions", CONSOLE, .handle = action_serve},

@@ -21,6 +21,22 @@ static void each_group(struct table *t, void (*add)(struct table *t, const struc
             add(t, &r->groups[i]);
 }
 
+static int64_t age_of(const struct table *t, time_ms time)
+{
+    if (time <= 0)
+        return UNKNOWN;
+    return t->view->round->time > time ? t->view->round->time - time : 0;
+}
+
+// The offsets that were deleted before the group had read them.
+static int64_t count_expired(const struct table *t, const struct offset_lag *o)
+{
+    const replica_stats *r = view_partition(t->view, o->topic, o->index);
+    if (!r || o->committed < 0)
+        return UNKNOWN;
+    return r->log_start > o->committed ? r->log_start - o->committed : 0;
+}
+
 static void add_group(struct table *t, const struct group_lag *g)
 {
     int64_t topics = 0, lag = g->has_gaps ? UNKNOWN : 0, lag_ms = UNKNOWN, reported = UNKNOWN,
@@ -50,7 +66,9 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(reported),
                          cell_number(lag_ms),
                          cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted),
-                         cell_numbers(trend, topics > 0 ? points : 0)};
+                         cell_numbers(trend, topics > 0 ? points : 0),
+                         cell_number(age_of(t, g->stats->commit_time_ms)),
+                         cell_number(age_of(t, g->stats->outside_commit_time_ms))};
     t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
@@ -61,11 +79,11 @@ static void fill_groups(struct table *t)
     each_group(t, add_group);
 }
 
-const struct table_type table_groups = {fill_groups,
-                                        {"group", "state", "protocol", "members", "topics", "coordinator",
-                                         "lag", "lag_ms", "lag_reported", "lag_ms_reported",
-                                         "uncommitted_partitions", "lag_trend"},
-                                        SOURCE_GROUPS};
+const struct table_type table_groups = {
+    fill_groups,
+    {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms", "lag_reported",
+     "lag_ms_reported", "uncommitted_partitions", "lag_trend", "commit_age_ms", "outside_commit_age_ms"},
+    SOURCE_GROUPS};
 
 // Such as "orders 0, 1; payments 3".
 static struct slice assignment_text(struct table *t, const member_stats *m, int64_t *partitions)
@@ -138,11 +156,17 @@ static void add_offsets(struct table *t, const struct group_lag *g)
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
         m = m ? m : &nobody;
-        struct cell row[] = {cell_slice(g->stats->name), cell_slice(topic_name(o->topic)),
-                             cell_number(o->index),      cell_number(o->committed),
-                             cell_number(o->end),        cell_number(o->lag),
-                             cell_number(o->lag_ms),     cell_slice(m->client_id),
-                             cell_slice(m->client_host), cell_slice(m->name)};
+        struct cell row[] = {cell_slice(g->stats->name),
+                             cell_slice(topic_name(o->topic)),
+                             cell_number(o->index),
+                             cell_number(o->committed),
+                             cell_number(o->end),
+                             cell_number(o->lag),
+                             cell_number(o->lag_ms),
+                             cell_slice(m->client_id),
+                             cell_slice(m->client_host),
+                             cell_slice(m->name),
+                             cell_number(count_expired(t, o))};
         if (passes(t->topic, topic_name(o->topic)) &&
             (o->committed >= 0 || is_uncommitted(o) || m != &nobody))
             TABLE_ADD(t, 0, row);
@@ -157,5 +181,5 @@ static void fill_offsets(struct table *t)
 
 const struct table_type table_offsets = {fill_offsets,
                                          {"group", "topic", "partition", "committed", "end_offset", "lag",
-                                          "lag_ms", "client_id", "host", "member_id"},
+                                          "lag_ms", "client_id", "host", "member_id", "expired"},
                                          SOURCE_GROUPS};

@@ -70,8 +70,26 @@ void client_tally_add(struct client_tally *t, const client_row *row)
     add(&sum->records, row->records);
     add(&sum->rate_in, row->rate_in);
     add(&sum->rate_out, row->rate_out);
+    add(&sum->throttle_ms, row->throttle_ms);
+    sum->throttled |= row->throttled;
     sum->age_ms = row->age_ms > sum->age_ms ? row->age_ms : sum->age_ms;
     sum->idle_ms = row->idle_ms < sum->idle_ms ? row->idle_ms : sum->idle_ms;
+}
+
+void client_tally_add_report(struct client_tally *t, const client_report *report, enum client_role role,
+                             struct slice topic)
+{
+    bool reads = role == CLIENT_READER;
+    const client_row *rows = reads ? report->readers : report->clients;
+    t->partial |= reads ? report->readers_partial && !slice_is_null(topic) : report->partial;
+    for (int32_t i = 0; i < (reads ? report->readers_count : report->clients_count); i++)
+        if (slice_equal(rows[i].topic, topic))
+            client_tally_add(t, &rows[i]);
+}
+
+const char *client_role_name(enum client_role role)
+{
+    return role == CLIENT_READER ? "reader" : "writer";
 }
 
 client_report client_tally_finish(struct client_tally *t)

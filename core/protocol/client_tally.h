@@ -10,6 +10,10 @@
 typedef struct kp_describe_clients_response client_report;
 typedef struct kp_describe_clients_response_client client_row;
 
+// What a client does with a topic. The rows of whole connections are listed with the writers.
+enum client_role { CLIENT_WRITER, CLIENT_READER, CLIENT_ROLES };
+const char *client_role_name(enum client_role role);
+
 struct client_tally {
     struct arena *arena; // takes the rows and their texts
     size_t rows_max;
@@ -20,6 +24,10 @@ struct client_tally {
 
 void client_tally_init(struct client_tally *t, struct arena *arena, size_t rows_max);
 void client_tally_add(struct client_tally *t, const client_row *row); // copies what it keeps
-client_report client_tally_finish(struct client_tally *t);            // frees all that is not in the arena
+// Adds the rows of one topic, or for null those of whole connections.
+void client_tally_add_report(struct client_tally *t, const client_report *report, enum client_role role,
+                             struct slice topic);
+// Returns the rows as `clients`, and frees all that is not in the arena.
+client_report client_tally_finish(struct client_tally *t);
 
 #endif

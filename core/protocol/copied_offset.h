@@ -18,6 +18,8 @@ void kp_tag_add_offset_origin(struct kp_unknown_tags *tags, struct offset_origin
 struct offset_origin kp_tag_get_offset_origin(const struct kp_unknown_tags *tags);
 
 // Per partition of that OffsetFetch response: milliseconds since the commit. The reader's default is 0.
+// A tool asks for it with the same tag as a flag of the group, or before version 8 of the request. In that
+// place, the response has the age of the last commit of a consumer that is no member, if there is one.
 #define KP_TAG_COMMIT_AGE 10032
 void kp_tag_add_commit_age(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena);
 int64_t kp_tag_get_commit_age(const struct kp_unknown_tags *tags);

@@ -203,6 +203,7 @@ void kp_tag_add_releases(struct kp_unknown_tags *tags, const struct kp_node_rele
 struct slice kp_tag_find_release(struct slice value, node_id id);
 
 // ListOffsets request, per partition: a search by time ignores records below this offset; 0 if absent.
+// If only transaction markers are left from there, the answer is the log's end without a timestamp.
 #define KP_TAG_SEARCH_FROM_OFFSET 10000
 void kp_tag_add_search_from_offset(struct kp_unknown_tags *tags, log_offset from, struct arena *arena);
 log_offset kp_tag_get_search_from_offset(const struct kp_unknown_tags *tags);

@@ -173,10 +173,15 @@ const topicButtons = topic => INTERNAL_TOPICS.includes(topic) ? [] : [
 
 // ---- groups
 
+const IN_USE_MS = 36e5; // since a commit, as in kraft-admin
+
 async function describeGroup(group) {
   const row = await rowOf('groups', {group}), share = row.protocol === 'share';
   const {rows, total} = await get(share ? 'shares' : 'offsets', {group, limit: LIST_ROWS_MAX});
   const active = row.members ? [notice('warning', `The group has ${plural(row.members, 'member')}. Stop ${row.members > 1 ? 'them' : 'it'} first.`)] : [];
+  if ((row.outside_commit_age_ms ?? Infinity) < IN_USE_MS) {
+    active.push(notice('warning', `A consumer that is no member committed ${duration(row.outside_commit_age_ms)} ago. If it still runs, its next commit undoes this.`));
+  }
   return {share, active, total, positions: rows};
 }
 

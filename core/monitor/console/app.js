@@ -63,7 +63,7 @@ const SUBJECTS = {
       counted(row.replicas, 'replica'), fact(row.size, bytes, 'stored'), span('', 'restart: ', restart(row.restart, row))],
   },
   topic: {
-    tabs: {overview: ['partitions', 'writers', 'groups', 'offsets', 'shares'], records: [], config: ['configs']}, buttons: topicButtons,
+    tabs: {overview: ['partitions', 'writers', 'readers', 'groups', 'offsets', 'shares'], records: [], config: ['configs']}, buttons: topicButtons,
     plots: [...TRAFFIC_PLOTS, ['Largest lag', 'lag', count]],
     facts: row => [state(row.state), counted(row.partitions, 'partition'), counted(row.replication_factor, 'replica'), counted(row.records, 'record'),
       fact(row.size, bytes, 'stored'), ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
@@ -73,6 +73,7 @@ const SUBJECTS = {
     tabs: {overview: ['offsets', 'shares', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
     facts: row => [state(row.state), span('', `${row.protocol} protocol`), counted(row.members, 'member'), counted(row.topics, 'topic'),
       span('', 'lag ', el('b', {}, atLeast(row.lag, row.lag_reported, count))), ...row.lag_ms === null ? [] : [fact(row.lag_ms, duration, 'behind')],
+      ...row.commit_age_ms === null ? [] : [span('', 'last commit ', el('b', {}, recently(row.commit_age_ms)))],
       span('', 'coordinator ', brokerLink(row.coordinator))],
   },
 };

@@ -91,10 +91,14 @@ const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
 const MIRROR_LAG = [['Lag', 'lag_records', count], LAG[1]];
 const CONFIG = [['Key', 'name', (name, row) => titled(name, row.description ?? '')], ['Value', 'value', configValue],
   ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
-const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [])],
+const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [],
+  ...row.throttled ? [el('span', {class: 'state warning aside', title: `Paused for ${duration(row.throttle_ms)} in all`}, 'throttled')] : [])],
   ['User', 'user', text], ['Host', 'host', text], ['Software', 'software', text]];
+const PRESENCE = ['State', 'connections', open => span(`state ${open ? 'good' : 'idle'}`, open ? 'connected' : 'has left')];
 const UNLISTED_CLIENTS = 'Clients may be missing: a broker has not reported them, or has too many to list.';
 const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
+
+const expired = records => records ? el('span', {class: 'state warning', title: 'Deleted before the group read them'}, count(records)) : span('soft', '–');
 
 const RELEASE = ['Release', 'release', String, false];
 
@@ -128,7 +132,7 @@ const TABLES = {
   groups: {
     title: 'Groups', empty: 'There are no groups.', searchable: true, partial: unlisted('Groups'),
     columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
-      ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'lag_trend', trend]],
+      ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Last commit', 'commit_age_ms', recently, false], ['Trend', 'lag_trend', trend]],
   },
   members: {
     title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
@@ -139,7 +143,7 @@ const TABLES = {
   offsets: {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
-      ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
+      ['Expired', 'expired', expired, false], ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
   },
   shares: {
     title: 'Share partitions', empty: 'No share group reads a topic.', searchable: true, partial: unlisted('Partitions'), optional: true,
@@ -165,8 +169,12 @@ const TABLES = {
   writers: {
     title: 'Writers', path: 'clients', empty: 'No connected or recent client has written to this topic.', partial: UNLISTED_CLIENTS,
     command: ({topic = 'NAME'}) => `clients list --topic ${shellWord(topic)}`,
-    columns: [...CLIENT, ['State', 'connections', open => span(`state ${open ? 'good' : 'idle'}`, open ? 'connected' : 'has left')], TRAFFIC[0],
-      ['Total in', 'total_in', bytes], ['Records', 'records', count], ['Last write', 'idle_ms', recently]],
+    columns: [...CLIENT, PRESENCE, TRAFFIC[0], ['Total in', 'total_in', bytes], ['Records', 'records', count], ['Last write', 'idle_ms', recently]],
+  },
+  readers: {
+    title: 'Readers', empty: 'No connected or recent client has fetched this topic.', partial: UNLISTED_CLIENTS, optional: true,
+    command: ({topic = 'NAME'}) => `clients list --topic ${shellWord(topic)}`,
+    columns: [...CLIENT, PRESENCE, TRAFFIC[1], ['Total out', 'total_out', bytes], ['Last fetch', 'idle_ms', recently]],
   },
   transactions: {
     title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',

@@ -6,7 +6,7 @@
 #include "core/protocol/client_tally.h"
 #include "core/server/broker/broker.h"
 
-#define CENSUS_ROWS_MAX 5000
+#define CENSUS_ROWS_MAX 5000 // of each role
 
 struct client_census {
     struct broker *broker;
@@ -15,7 +15,7 @@ struct client_census {
     void (*done)(struct client_census *c); // on a data loop, in a later turn
     client_report report;                  // set for `done`
 
-    struct client_tally tally;
+    struct client_tally tallies[CLIENT_ROLES];
     struct node_task visit;
     unsigned visited; // loops
 };

@@ -6,15 +6,16 @@
 #define KRAFT_SERVER_CLIENT_USAGE_H
 
 #include "core/base/hmap.h"
+#include "core/protocol/client_tally.h"
 #include "core/server/request/request.h"
 
 #define USAGE_NAME_BYTES_MAX 128       // of a client id, and of its software; the rest is cut
-#define USAGE_TOPICS_MAX 1024          // that are counted for one connection
+#define USAGE_TOPICS_MAX 8192          // that are counted for one connection, in each role
 #define USAGE_LOOP_TOPICS_MAX 32768    // and for all connections of a loop
-#define USAGE_DEPARTED_MAX 64          // writers that a loop remembers after their connections have closed
-#define USAGE_DEPARTED_US 600000000ull // for so long
-
-struct client_tally;
+#define USAGE_DEPARTED_MAX 128         // closed connections that a loop remembers for their topics
+#define USAGE_DEPARTED_US 600000000ull // for so long; as for a topic that is no longer fetched
+#define USAGE_SESSION_US 5000000       // between two looks at the topics of a fetch session
+#define USAGE_THROTTLED_US 10000000    // after its pause, a connection still counts as throttled for so long
 
 struct usage_meter {
     int64_t bytes;
@@ -23,18 +24,26 @@ struct usage_meter {
 
 struct topic_usage {
     struct uuid topic;
-    struct usage_meter in;
-    int64_t records;
+    struct usage_meter batches;
+    int64_t records; // written
     mono_us used;
+};
+
+// The topics that a connection writes to, or those that it fetches.
+struct topic_usages {
+    struct topic_usage *recent; // the last one used; may be NULL
+    struct hmap by_id;          // of topic_usage
+    bool partial;               // a limit was reached
 };
 
 struct client_usage {
     struct usage_meter in, out;
-    char *client_id;            // of the first request; NULL before it
-    struct topic_usage *recent; // the topic of the last write; may be NULL
-    struct hmap topics;         // id -> topic_usage
-    bool lacks_topics;          // a limit was reached
-    char *software;             // NULL: not told
+    char *client_id; // of the first request; NULL before it
+    struct topic_usages topics[CLIENT_ROLES];
+    mono_us session_due;     // when the topics of its fetch session are next noted
+    int64_t throttle_ms;     // sum of the pauses that quotas have imposed
+    mono_us throttled_until; // end of the last one
+    char *software;          // NULL: not told
     mono_us opened, marked;
     struct list_node link; // in the loop's `connected` or `departed`
 };
@@ -44,6 +53,8 @@ void client_usage_close(struct request_conn *c); // while c->ctx is still valid
 void client_usage_set_id(struct client_usage *u, struct slice client_id);
 void client_usage_set_software(struct client_usage *u, struct slice name, struct slice version);
 void client_usage_add_write(struct request_conn *c, struct uuid topic, int64_t bytes, int32_t records);
+void client_usage_add_read(struct request_conn *c, struct uuid topic, int64_t bytes);
+void client_usage_add_throttle(struct request_conn *c, int32_t ms);
 void client_usage_forget_all(struct request_loop *l); // open connections start afresh
 
 struct usage_query {
@@ -52,6 +63,7 @@ struct usage_query {
     struct slice topic;        // null: all rows
 };
 // For a data loop.
-void client_usage_tally(struct request_loop *l, const struct usage_query *query, struct client_tally *tally);
+void client_usage_tally(struct request_loop *l, const struct usage_query *query,
+                        struct client_tally tallies[CLIENT_ROLES]);
 
 #endif

@@ -159,6 +159,7 @@ static void throttle_over(struct node_timer *t)
 static void start_throttle(struct request_conn *c, int32_t ms)
 {
     if (ms > 0 && c->conn != NULL && !node_timer_running(&c->throttle)) {
+        client_usage_add_throttle(c, ms);
         c->throttle.fire = throttle_over;
         node_conn_pause(c->conn);
         node_timer_start(node_conn_loop(c->conn), &c->throttle, (uint64_t)ms);

@@ -145,7 +145,8 @@ struct request_loop {
 
     struct {
         struct list connected, departed; // of client_usage
-        size_t departed_count, topics_count;
+        size_t departed_count;
+        size_t topics_count[2]; // by enum client_role
     } clients;
 
     unsigned image_borrowers; // requests whose `acls` is `*image`; they get references when that is replaced

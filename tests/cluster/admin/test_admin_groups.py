@@ -9,9 +9,12 @@ import time
 import pytest
 
 import consumers
+import group_wire
 import kraft
 import messages
+import monitoring
 import replicated
+import txn_wire
 import wire
 
 HOUR = 3600000
@@ -111,6 +114,58 @@ def test_lag_in_records_and_in_time(group, background):
     kraft.wait_for('the first round', watch.lines)
     kraft.admin(group.address, 'topics', 'trim', '--topic', group.name, '--partition=0', '--before=8')
     kraft.wait_for('the age of the first record left', lambda: json.loads(watch.lines()[-1])['lag_ms'] // HOUR == 2)
+
+
+def test_only_a_marker_is_no_lag_in_time_but_a_record_without_a_time_is_unknown(node, group):
+    producer = txn_wire.Producer([node], group.name)
+    assert producer.send(group.name, 'last') == producer.end() == wire.NONE
+    with wire.Client(node.port) as client:
+        kraft.wait_for('the marker', lambda: client.end_offset(group.name) == 12)
+        assert client.produce(group.name, wire.batch([b'timeless'], time=-1), 1) == (0, 10)
+    group.run('reset-offsets', '--topic', f'{group.name}:0', '--to-offset', '11')
+    group.run('reset-offsets', '--topic', f'{group.name}:1', '--to-offset', '10')
+    found = consumers.describe(group.address, group.name)
+    assert [(p['lag'], p['lag_ms'], p['next_timestamp']) for p in found['partitions']] == [(1, 0, None), (1, None, None)]
+
+
+def test_records_that_expired_unread_are_counted_and_the_advice_works(group):
+    group.reset('--to-offset', '3')
+    for partition, start in (0, 3), (1, 8):
+        kraft.admin(group.address, 'topics', 'trim', '--topic', group.name, f'--partition={partition}', f'--before={start}')
+    found = consumers.describe(group.address, group.name)
+    assert (found['expired'], [p['expired'] for p in found['partitions']]) == (5, [0, 5])
+    assert [g['expired'] for g in json.loads(group.run('list', '--lag', '--output=json').stdout)] == [5]
+    advice, = group.run('describe').stderr.splitlines()
+    assert '5 records expired unread' in advice
+    group.run('reset-offsets', *advice.split('reset-offsets with ')[1].split())
+    assert group.offsets() == [3, 8] and not group.run('describe').stderr
+
+
+def test_changes_warn_of_a_consumer_that_commits_without_joining(node, group):
+    other = Group(node)
+    group.run('reset-offsets', '--topic', other.name, '--to-latest')
+    assert not group.reset('--to-latest').stderr and not group.run('delete', '--dry-run').stderr
+    group.run('delete-offsets', '--topic', other.name)
+    before = time.time()
+    monitoring.commit([node], group.name, group.name, 4, 2)
+    found = consumers.describe(group.address, group.name)
+    assert all(0 <= row['commit_age_ms'] <= (time.time() - before) * 1000 + 1 for row in (found, *found['partitions']))
+    assert not group.reset('--to-current', '--export').stderr
+    assert not group.run('reset-offsets', '--topic', other.name, '--to-latest').stderr
+    selection = '--topic', group.name
+    for line in (['reset-offsets', *selection, '--to-earliest'], ['reset-offsets', *selection, '--to-latest', '--dry-run'],
+                 ['delete-offsets', *selection], ['delete', '--dry-run'], ['delete']):
+        assert group.run(*line).stderr.count('may be in use') == 1, line
+
+
+def test_the_log_names_a_refused_member(node, group):
+    group_wire.coordinator([node], group.name)
+    with group_wire.Member(node.port, group.name) as classic, group_wire.Member(node.port, group.name, 'm') as modern:
+        classic.send_join(session_ms=1)
+        assert classic.receive().i16() != wire.NONE and modern.beat(regex='(')[0] != wire.NONE
+    for reason in 'INVALID_SESSION_TIMEOUT reason=Its session.timeout.ms is 1;', 'INVALID_REGULAR_EXPRESSION reason=The regular':
+        line = f'member refused group={group.name} client=wire host={kraft.HOST} error={reason}'
+        kraft.wait_for(line, lambda line=line: line in node.log_tail(100))
 
 
 @pytest.mark.parametrize('protocol', ['classic', 'consumer'])

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """ShareFetch and ShareAcknowledge on real brokers: rights, several data loops, and partitions that move."""
 import concurrent.futures
+import json
 import random
 import threading
 
@@ -48,6 +49,8 @@ def test_a_member_needs_read_on_the_group_and_on_the_topic(cluster):
         assert session.fetch()[partition].error == TOPIC_DENIED
         node.allow('worker', 'read', '--topic', 'jobs')
         assert session.acquire() == {partition: [(0, 0, 1)]}
+        clients = json.loads(kraft.admin(node.server.address, 'clients', 'list', '--topic', 'jobs', '--output', 'json').stdout)
+        assert [(row['user'], row['total_out']) for row in clients if row['role'] == 'reader'] == [('worker', len(wire.batch()))]
         stranger.epoch, session.epoch = session.epoch, session.epoch + 1
         assert stranger.acknowledge({partition: [(0, 0, RELEASE)]})[partition].ack_error == TOPIC_DENIED
         assert session.acknowledge({partition: [(0, 0, ACCEPT)]})[partition].ack_error == wire.NONE

@@ -20,6 +20,7 @@ def test_topics_and_their_writers(site):
         page.run('topics create', 'produce')
         page.until('consume', figures=['0 tea 3\n1 tea 4\n2 milk null'])
     site.write('orders', 100, '--client-id shop')
+    site.admin('consume orders --from-beginning --exit-eof --client-id report')
     with site.page('monitoring') as page:
         page.until('clients list')
     with site.page('previews') as page:

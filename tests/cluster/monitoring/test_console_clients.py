@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients, writers, latency, history and blocking transactions, as the console and kraft-admin report them."""
+"""Clients, writers, readers, throttles, latency, history and blocking transactions, as the console and kraft-admin report them."""
 import json
 import struct
 import time
@@ -36,7 +36,7 @@ class Named(wire.Client):
 @pytest.fixture(scope='module')
 def brokers():
     with kraft.Cluster() as cluster:
-        brokers = monitoring.trio(cluster, settings={**viewing.RECORDS_ON, 'kraft.http.transaction.warning.ms': 1000})
+        brokers = monitoring.trio(cluster, settings={**viewing.ACTIONS_ON, 'kraft.http.transaction.warning.ms': 1000})
         for topic in ('orders', 'other', 'past'):
             brokers.create_topic(topic, [[2], [3]])
         yield brokers
@@ -99,6 +99,64 @@ def test_a_client_is_one_row_across_brokers_and_its_writes_are_counted(brokers):
     assert not viewer.ask('clients', search='idle')['rows']
     table = kraft.admin(brokers.bootstrap, 'clients', 'list', 'orders').stdout
     assert table.count('\n') == 2 and '\r' not in table and 'test 1.2' in table
+
+
+def test_readers_without_a_group_are_listed_and_named_in_previews(brokers):
+    viewer = Viewer(brokers[1])
+    brokers.create_topic('read', [[2, 3], [3, 2]])
+    brokers.produce('read', BATCH)
+    with Named(brokers[2].port, AWKWARD) as reader, Named(brokers[3].port, 'waiting') as waiting:
+        reader.fetch('read', 0)
+        _, session, _ = waiting.fetch('read', 0, 1, epoch=0)
+        assert waiting.fetch('read', 0, session=session, epoch=1, topics=[]) == (0, session, [])
+        with Named(brokers[3].port, 'heir') as heir:  # its fetch neither names the topic nor gets an answer about it
+            assert heir.fetch('read', 0, session=session, epoch=2, topics=[]) == (0, session, [])
+        found = [(row['client_id'], row['role'], row['total_out'], row['records']) for row in listed(brokers, '--topic', 'read')]
+        assert found == [(AWKWARD, 'reader', len(BATCH), None), ('heir', 'reader', 0, None), ('waiting', 'reader', 0, None), ('wire', 'writer', 0, 10)]
+    until('the departure', lambda: [(row['connections'], row['total_out']) for row in viewer.ask('readers', topic='read')['rows']]
+          == [(0, len(BATCH)), (0, 0), (0, 0)])
+    assert [row['client_id'] for row in viewer.ask('clients', topic='read')['rows']] == ['wire']
+    impact, = json.loads(kraft.admin(brokers.bootstrap, 'topics', 'delete', 'read', '--dry-run', '-o', 'json').stdout)[0]['destroys']
+    assert (impact['readers'], impact['readers_partial']) == ([AWKWARD, 'heir', 'waiting'], False)
+    assert viewer.do('delete_topic', topic='read', dry_run=True)['destroys'] == [impact]
+    trim = kraft.admin(brokers.bootstrap, 'topics', 'trim', 'read', '-p', '0', '--before', '1', '--dry-run').stdout
+    assert trim.endswith(', waiting.\n') and '\r' not in trim
+
+
+def test_a_throttled_client_is_named_by_each_kind_of_quota(cluster):
+    node = monitoring.single(cluster, {'quota.window.size.seconds': 1000, 'kraft.network.loops': 1, **viewing.RECORDS_ON})
+    limits = 'producer_byte_rate=1', 'consumer_byte_rate=1', 'request_percentage=50', 'controller_mutation_rate=0.001'
+    for topic in 't', 'old':
+        kraft.admin(node.address, 'topics', 'create', topic)
+    kraft.admin(node.address, 'quotas', 'set', '--default-client', *(f'--quota={limit}' for limit in limits))
+    until('the quotas', lambda: kraft.admin(node.address, 'quotas', 'list').stdout.count('<default>') == len(limits))
+    with Named(node.port, AWKWARD) as writer, Named(node.port, 'reader') as reader, Named(node.port, 'deleter') as deleter, Named(node.port, 'calm') as calm:
+        writer.produce('t', wire.batch([b'x' * 20000]))
+        reader.fetch('t', 0)
+        deleter.call(wire.DELETE_TOPICS, 3, wire.array([wire.string('old')]) + bytes(4))
+        calm.produce('t', BATCH)
+        paused = {row['client_id'] for row in json.loads(kraft.admin(node.address, 'clients', 'list', '-o', 'json').stdout) if row['throttled']}
+        assert paused == {AWKWARD, 'reader', 'deleter'}
+        until('the console', lambda: {row['client_id'] for row in Viewer(node).ask('clients')['rows'] if row['throttle_ms']} == paused)
+        metrics = monitoring.Metrics(node)
+    for kind, name in ('produce', AWKWARD), ('fetch', 'reader'), ('controllermutation', 'deleter'):
+        assert metrics.values(f'kafka_server_{kind}_throttle_time', user='', client_id=name)[0] > 0, kind
+    assert [metrics.values(f'kafka_server_{kind}_throttle_time', client_id='calm') for kind in ('produce', 'request')] == [[0], [0]]
+    assert 1.8 < metrics.values('kafka_server_produce_byte_rate', client_id=AWKWARD)[0] < 2.2
+    assert metrics.values('kafka_server_fetch_byte_rate', client_id='reader')[0] > 1 and metrics.values('kafka_server_request_request_time', client_id='calm')
+
+
+def test_a_group_has_the_age_of_its_commit_and_what_has_expired(brokers):
+    brokers.create_topic('short', [[2]])
+    brokers.produce('short', BATCH)
+    before = int(time.time())
+    monitoring.commit(brokers.nodes, 'late', 'short', 2)
+    kraft.admin(brokers.bootstrap, 'topics', 'trim', 'short', '-p', '0', '--before', '9')
+    until('the expiry', lambda: [row['expired'] for row in monitoring.rows(brokers[1], 'offsets', group='late')] == [7])
+    row, = monitoring.rows(brokers[1], 'groups', group='late')
+    assert 0 <= row['commit_age_ms'] == row['outside_commit_age_ms'] <= (time.time() - before) * 1000
+    committed, = until('the metric', lambda: monitoring.Metrics(*brokers.nodes).values('kraft_consumer_group_last_commit_timestamp_seconds', group='late'))
+    assert before <= committed <= time.time()
 
 
 def test_a_broker_has_its_own_rows(brokers):

@@ -13,6 +13,13 @@ static int refuse_with_members(struct group_client *g)
     return admin_refused(g->a, "group %s has members; stop its consumers first", g->id);
 }
 
+// At a terminal, the preview has warned already.
+static int warn_of_deletion(struct group_client *g, const json_t *changed)
+{
+    bool previewed = admin_may_ask(g->a) && !args_flag(&g->a->args, "dry-run");
+    return previewed ? ADMIN_OK : groups_warn_if_in_use(g, changed);
+}
+
 static int preview_deletion(struct group_client *g, json_t *rows)
 {
     json_t *group, *offsets;
@@ -22,6 +29,8 @@ static int preview_deletion(struct group_client *g, json_t *rows)
     if (status == ADMIN_OK && field_at(group, "members", 0))
         return refuse_with_members(g);
     if (status || (status = g->share ? share_group_offsets(g, &offsets) : group_committed(g, &offsets)))
+        return status;
+    if (!g->share && (status = warn_of_deletion(g, NULL)))
         return status;
     int count = (int)json_object_size(offsets);
     json_t *row = json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets", count);
@@ -34,8 +43,11 @@ static int preview_deletion(struct group_client *g, json_t *rows)
 static int delete_group(struct group_client *g, json_t *rows)
 {
     json_t *r;
-    int status = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
-                            json_pack("{s:[s]}", "groupsNames", g->id), &r);
+    int status = warn_of_deletion(g, NULL);
+    if (status)
+        return status;
+    status = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
+                        json_pack("{s:[s]}", "groupsNames", g->id), &r);
     if (group_error(r) == KE_NON_EMPTY_GROUP)
         return refuse_with_members(g);
     if (status == ADMIN_OK && (status = group_check(g, r)) == ADMIN_OK)
@@ -84,6 +96,8 @@ static int groups_delete_offsets(struct group_client *g)
     int status = group_select(g, &table);
     if (status || (status = share_group_describe(g, &r)) ||
         (status = g->share ? share_group_offsets(g, &committed) : group_committed(g, &committed)))
+        return status;
+    if (!g->share && (status = warn_of_deletion(g, table)))
         return status;
     if (!dry_run)
         status = g->share ? share_group_delete_offsets(g, table) : delete_committed_offsets(g, table);

@@ -19,9 +19,13 @@ int group_lookup(struct group_client *g, json_t **out);
 
 // ---- groups_lag.c
 // Adds the lag to a group, and gives the rows that it is made of. "lag_partial" marks a sum that lacks some
-// partitions, and "uncommitted" lists those with records and without a commit.
+// partitions, and "uncommitted" lists those with records and without a commit. Both also get "commit_age_ms"
+// and "expired".
 int groups_add_lag(struct group_client *g, json_t *group, json_t **rows);
 void groups_forget_lag(json_t *group);
+// Warns if a consumer that assigns partitions itself has lately committed in the table's partitions, or in
+// any for NULL. The coordinator cannot refuse a change for its sake, as it does for members.
+int groups_warn_if_in_use(struct group_client *g, const json_t *changed);
 void groups_add_owners(json_t *table, const json_t *group); // a row for each assigned partition
 
 // ---- groups_share.c

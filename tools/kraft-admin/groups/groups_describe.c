@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "core/base/strbuf.h"
+#include "core/base/unit_text.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/consumer_protocol_assignment.h"
 #include "tools/cli/terminal.h"
@@ -131,6 +132,7 @@ static const struct view offsets_view = {.line = HEADLINE,
                                                      {"END", "{end_offset|-}"},
                                                      {"LAG", "{lag|-}"},
                                                      {"TIME LAG", "{lag_time|-}"},
+                                                     {"LAST COMMIT", "{commit_age|-}"},
                                                      {"HOST", "{host|-}"},
                                                      {"MEMBER", "{member_id|-}"}}};
 static const struct view share_view = {.line = HEADLINE,
@@ -187,6 +189,15 @@ static void explain_stalls(struct admin *a, const json_t *rows)
                 "Stop it, and run groups reset-offsets with --topic=%s:%lld --to-offset %lld",
                 topic, field_number(row, "partition"), field_number(row, "committed_offset"), topic,
                 field_number(row, "partition"), field_number(row, "end_offset"));
+        else if (field_number(row, "expired") > 0)
+            (void)admin_refused(
+                a,
+                "%s-%lld: offset %lld is before the log's start, and %s expired unread, so "
+                "the group skips to its auto.offset.reset or fails with OFFSET_OUT_OF_RANGE. To read "
+                "what is left, stop it and run groups reset-offsets with --topic=%s:%lld --to-earliest",
+                topic, field_number(row, "partition"), field_number(row, "committed_offset"),
+                units_count(field_number(row, "expired"), "record").text, topic,
+                field_number(row, "partition"));
         else if (*error)
             (void)admin_refused(a,
                                 "%s-%lld: dead letters cannot be written (%s), %lld waiting; the log of the "
@@ -366,7 +377,9 @@ int groups_list(struct group_client *g)
                                           {"PROTOCOL", "{protocol_type|-}"},
                                           {"COORDINATOR", "{coordinator}"},
                                           {"LAG", "{lag_partial?at least :}{lag|-}"},
-                                          {"TIME LAG", "{lag_time|-}"}}};
+                                          {"TIME LAG", "{lag_time|-}"},
+                                          {"LAST COMMIT", "{commit_age|-}"},
+                                          {"EXPIRED", "{expired|-}"}}};
     (void)admin_print(a, groups, &view);
     return status ? status : lag_status;
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Computes a group's lag in records and in time, and whether that covers every partition that it should read.
+// Computes a group's lag in records and in time, how much of it has expired, and how old its commits are.
 #include <strings.h>
 
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/topics/topics.h"
+
+#define IN_USE_MS 3600000 // since a commit; a job may commit only at its checkpoints
 
 void groups_add_owners(json_t *table, const json_t *group)
 {
@@ -37,10 +39,19 @@ static void set_lag(json_t *object, int64_t records, int64_t ms)
     json_object_set_new(object, "lag_time", ms < 0 ? json_null() : duration_text(ms));
 }
 
+// -1 stands for unknown.
+static void set_commits(json_t *object, int64_t age_ms, int64_t expired)
+{
+    json_object_set_new(object, "commit_age_ms", age_ms < 0 ? json_null() : json_integer(age_ms));
+    json_object_set_new(object, "commit_age", age_ms < 0 ? json_null() : duration_text(age_ms));
+    json_object_set_new(object, "expired", expired < 0 ? json_null() : json_integer(expired));
+}
+
 void groups_forget_lag(json_t *group)
 {
     set_lag(group, -1, -1);
     json_object_set_new(group, "lag_partial", json_false());
+    set_commits(group, -1, -1);
 }
 
 static int64_t distance(int64_t from, int64_t to)
@@ -76,6 +87,10 @@ static void sum_lag(json_t *group, json_t *rows)
     int64_t now = group_wall_ms(), total = -1, worst_ms = -1;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
         int64_t lag = lag_of(row), ms = lag > 0 ? distance(field_number(row, "next_timestamp"), now) : lag;
+        if (json_is_false(json_object_get(row, "next_timestamp"))) { // only transaction markers are left
+            json_object_del(row, "next_timestamp");
+            ms = 0;
+        }
         json_object_update_missing(row, unknown);
         set_lag(row, lag, ms);
         json_object_set_new(row, "beyond_end", json_boolean(is_beyond_end(row)));
@@ -85,6 +100,54 @@ static void sum_lag(json_t *group, json_t *rows)
     }
     set_lag(group, total, worst_ms);
     json_decref(unknown);
+}
+
+// A group has the age of its newest commit, and the sum of what has expired.
+static void sum_commits(json_t *group, json_t *rows)
+{
+    int64_t newest_ms = -1;
+    int64_t total = -1;
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
+        int64_t age_ms = field_number(row, "commit_age_ms");
+        int64_t expired = lag_of(row) == 0 ? 0 : field_number(row, "expired");
+        set_commits(row, age_ms, expired);
+        if (age_ms >= 0 && (newest_ms < 0 || age_ms < newest_ms))
+            newest_ms = age_ms;
+        if (expired >= 0)
+            total = total < 0 ? expired : total + expired;
+    }
+    set_commits(group, newest_ms, total);
+}
+
+// Returns whether the log starts after the commit in any partition.
+static bool count_expired(json_t *behind, const json_t *commits)
+{
+    bool any = false;
+    for (void *it = json_object_iter(behind); it; it = json_object_iter_next(behind, it)) {
+        json_t *row = json_object_iter_value(it);
+        int64_t committed =
+            field_number(json_object_get(commits, json_object_iter_key(it)), "committed_offset");
+        int64_t expired = distance(committed, field_number(row, "start_offset"));
+        json_object_set_new(row, "expired", json_integer(expired));
+        any |= expired > 0;
+    }
+    return any;
+}
+
+// Adds "expired": the offsets that were deleted before the group had read them. An application may delete
+// what it has just committed, as Kafka Streams does, so only commits that are read after the starts prove
+// that.
+static int add_expired(struct group_client *g, json_t *behind)
+{
+    int status = group_list_offsets(
+        g, behind, &(struct offsets_query){.into = "start_offset", .timestamp = OFFSET_EARLIEST});
+    json_t *commits = NULL;
+    if (status != ADMIN_OK || !count_expired(behind, behind))
+        return status;
+    status = group_committed(g, &commits);
+    (void)count_expired(behind, commits);
+    return status;
 }
 
 // Lists the partitions of the group's topics that hold records but have no commit. Where its consumers will
@@ -140,9 +203,10 @@ int groups_add_lag(struct group_client *g, json_t *group, json_t **rows)
     bool lacks_members =
         !json_object_get(group, "members") && strcmp(field_text(group, "state"), "Empty") != 0;
     int status = lacks_members && !share ? group_lookup(g, &described) : ADMIN_OK;
+    int64_t outside_ms;
     g->share = share;
     if (status == ADMIN_OK)
-        status = share ? share_group_offsets(g, &table) : group_committed(g, &table);
+        status = share ? share_group_offsets(g, &table) : group_committed_ages(g, &table, &outside_ms);
     if (status == ADMIN_OK && !share)
         groups_add_owners(table, described);
     if (status == ADMIN_OK)
@@ -154,7 +218,36 @@ int groups_add_lag(struct group_client *g, json_t *group, json_t **rows)
     if (status == ADMIN_OK)
         status = group_list_offsets(
             g, behind, &(struct offsets_query){.into = "next_timestamp", .from = "committed_offset"});
+    if (status == ADMIN_OK && !share) // a share group goes on at the log's start
+        status = add_expired(g, behind);
     *rows = group_sorted(g, table, "topic");
+    sum_commits(group, *rows);
     sum_lag(group, *rows);
     return status == ADMIN_OK ? judge_sum(g, group, table) : status;
+}
+
+int groups_warn_if_in_use(struct group_client *g, const json_t *changed)
+{
+    json_t *table;
+    int64_t outside_ms;
+    g->a->muted = true; // a refusal is left to the change itself, which names the right that it needs
+    int status = group_committed_ages(g, &table, &outside_ms);
+    g->a->muted = false;
+    if (status != ADMIN_OK && g->coordinator < 0) {
+        (void)admin_refused(g->a, "%s", g->a->said.text);
+        return status;
+    }
+    bool recent = false;
+    for (void *it = json_object_iter(table); it; it = json_object_iter_next(table, it)) {
+        int64_t age_ms = field_number(json_object_iter_value(it), "commit_age_ms");
+        if (!changed || json_object_get(changed, json_object_iter_key(it)))
+            recent |= age_ms >= 0 && age_ms < IN_USE_MS;
+    }
+    if (recent && outside_ms >= 0 && outside_ms < IN_USE_MS)
+        (void)admin_refused(
+            g->a,
+            "warning: group %s may be in use: a consumer that is no member committed %s ago. If it "
+            "still runs, its next commit undoes this; stop it first",
+            g->id, json_string_value(group_hold(g, duration_text(outside_ms))));
+    return ADMIN_OK;
 }

@@ -362,6 +362,9 @@ int groups_reset_offsets(struct group_client *g)
     int status = read_options(&r);
     if (status || (status = plan(&r)) || (status = inspect_group(&r, dry_run)))
         return status;
+    if (!g->share && !r.is_new && !args_flag(&g->a->args, "export") &&
+        (status = groups_warn_if_in_use(g, r.plan)))
+        return status;
     if (!dry_run && g->share) {
         status = share_group_reset(g, r.plan);
     } else if (!dry_run) {

@@ -80,6 +80,8 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
         conn->opts.timeout_ms = a->client->opts.timeout_ms;
     }
     *response = rc ? NULL : group_hold(g, kp_message_to_json(answered, r, version));
+    if (rc == 0 && node >= 0 && g->take_tags)
+        g->take_tags(r, *response);
     arena_fini(&arena);
     json_decref(request);
     return rc;

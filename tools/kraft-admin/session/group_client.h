@@ -21,8 +21,9 @@ struct group_client {
     node_id coordinator;                      // -1 until it is found
     int extra_wait_ms;                        // how long the coordinator may hold the next requests
     const volatile sig_atomic_t *retry_until; // if set, --timeout ends retries only once this is true
-    void (*add_tags)(void *request, struct arena *arena); // if set, to each request for a named node
-    json_t *held;                                         // array of all that was handed out
+    void (*add_tags)(void *request, struct arena *arena);  // if set, to each request for a named node
+    void (*take_tags)(const void *response, json_t *json); // if set, from each response of one
+    json_t *held;                                          // array of all that was handed out
 };
 
 // ---- group_client.c
@@ -67,6 +68,9 @@ json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *lea
 int group_select(struct group_client *g, json_t **out);
 int group_committed(struct group_client *g, json_t **out);        // a table with "committed_offset"
 int group_committed_epochs(struct group_client *g, json_t **out); // and with "committed_epoch"
+// The table of group_committed, with "commit_age_ms" where the coordinator tells it. *outside_ms is the age
+// of the last commit of a consumer that is no member, or -1.
+int group_committed_ages(struct group_client *g, json_t **out, int64_t *outside_ms);
 // The `topics` of an OffsetDelete request, or of an OffsetCommit request for the rows' "new_offset" and
 // "new_epoch".
 json_t *group_topics(struct group_client *g, json_t *table);
@@ -78,8 +82,10 @@ struct offsets_query {
     const char *epoch_into; // if set, the field that receives its leader epoch
     int64_t timestamp;      // of ListOffsets
     bool committed;         // isolation level read_committed
-    bool required;    // retry, then fail; otherwise the field is left alone where a leader does not answer
-    const char *from; // if set, `into` receives the timestamp of the first record from this field's offset on
+    bool required; // retry, then fail; otherwise the field is left alone where a leader does not answer
+    // If set, `into` receives the timestamp of the first record from this field's offset on. Where the leader
+    // says that none is left, it becomes false.
+    const char *from;
 };
 int group_list_offsets(struct group_client *g, json_t *table, const struct offsets_query *query);
 

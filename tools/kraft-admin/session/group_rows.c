@@ -2,9 +2,11 @@
 // Tables of partitions, filled with a group's offsets and those of the logs.
 #include <stdlib.h>
 
+#include "core/protocol/copied_offset.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
-#include "core/protocol/kraft_tags.h"
+#include "core/protocol/gen/offset_fetch_request.h"
+#include "core/protocol/gen/offset_fetch_response.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/names.h"
 
@@ -119,25 +121,60 @@ int group_check_rows(struct group_client *g, json_t *response, json_t *table)
     return status;
 }
 
-static int fetch_offsets(struct group_client *g, bool with_epochs, json_t **out)
+static int fetch_offsets(struct group_client *g, json_t **response, json_t **out)
 {
-    json_t *r;
     int status = group_call(g, KP_API_OFFSET_FETCH, OFFSET_FETCH_VERSION,
-                            json_pack("{s:s, s:n}", "groupId", g->id, "topics"), &r);
-    *out = table_of(g, r, "committedOffset", "committed_offset");
-    if (with_epochs)
-        json_object_update_recursive(*out, table_of(g, r, "committedLeaderEpoch", "committed_epoch"));
-    return status ? status : group_check(g, r);
+                            json_pack("{s:s, s:n}", "groupId", g->id, "topics"), response);
+    *out = table_of(g, *response, "committedOffset", "committed_offset");
+    return status ? status : group_check(g, *response);
 }
 
 int group_committed(struct group_client *g, json_t **out)
 {
-    return fetch_offsets(g, false, out);
+    json_t *r;
+    return fetch_offsets(g, &r, out);
 }
 
 int group_committed_epochs(struct group_client *g, json_t **out)
 {
-    return fetch_offsets(g, true, out);
+    json_t *r;
+    int status = fetch_offsets(g, &r, out);
+    json_object_update_recursive(*out, table_of(g, r, "committedLeaderEpoch", "committed_epoch"));
+    return status;
+}
+
+static void ask_for_ages(void *request, struct arena *arena)
+{
+    kp_tag_add_flag(&((struct kp_offset_fetch_request *)request)->unknown_tags, KP_TAG_COMMIT_AGE, arena);
+}
+
+static void take_age(const struct kp_unknown_tags *tags, json_t *json)
+{
+    bool told = kp_tag_has(tags, KP_TAG_COMMIT_AGE);
+    json_object_set_new(json, "commitAgeMs", told ? json_integer(kp_tag_get_commit_age(tags)) : json_null());
+}
+
+static void take_ages(const void *response, json_t *json)
+{
+    const struct kp_offset_fetch_response *r = response;
+    take_age(&r->unknown_tags, json);
+    for (int32_t i = 0; i < r->topics_count; i++)
+        for (int32_t k = 0; k < r->topics[i].partitions_count; k++)
+            take_age(&r->topics[i].partitions[k].unknown_tags,
+                     field_at(field_at(json, "topics", (size_t)i), "partitions", (size_t)k));
+}
+
+int group_committed_ages(struct group_client *g, json_t **out, int64_t *outside_ms)
+{
+    json_t *r;
+    g->add_tags = ask_for_ages;
+    g->take_tags = take_ages;
+    int status = fetch_offsets(g, &r, out);
+    g->add_tags = NULL;
+    g->take_tags = NULL;
+    json_object_update_recursive(*out, table_of(g, r, "commitAgeMs", "commit_age_ms"));
+    *outside_ms = field_number(r, "commitAgeMs");
+    return status;
 }
 
 int group_partitions(struct group_client *g, json_t *table, json_t **out)
@@ -244,7 +281,8 @@ static size_t ask_leader(struct group_client *g, node_id leader, json_t *table,
             else if (!query->from)
                 json_object_set_new(row, query->into, json_integer(p->offset));
             else if (p->offset >= field_number(row, query->from)) // else the broker may not know the tag
-                json_object_set_new(row, query->into, json_integer(p->timestamp));
+                json_object_set_new(row, query->into,
+                                    p->timestamp < 0 ? json_false() : json_integer(p->timestamp));
             if (query->epoch_into && p->error_code == KE_NONE)
                 json_object_set_new(row, query->epoch_into, json_integer(p->leader_epoch));
         }

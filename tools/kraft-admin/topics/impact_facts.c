@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks brokers for the offsets, sizes and configs of topics, with requests that Apache Kafka serves too.
+// Asks brokers for the offsets, sizes, readers and configs of topics. Apache Kafka tells all but the readers.
 #include "tools/kraft-admin/topics/impact_facts.h"
 
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
+#include "core/protocol/gen/describe_clients_request.h"
+#include "core/protocol/gen/describe_clients_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
@@ -128,6 +130,28 @@ static listed_topic without_silent_leaders(const struct survey *s, const listed_
     return copy;
 }
 
+// It comes last, because a broker that lacks the API counts as silent afterwards.
+static struct impact_readers fetch_readers(struct survey *s, const listed_topic *t)
+{
+    const struct kp_describe_clients_request q = {.topic = t->name};
+    struct strbuf ids = {0};
+    bool complete = s->metadata.brokers_count > 0;
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+        struct kp_describe_clients_response r;
+        if (!has_replica_on(t, s->metadata.brokers[b].node_id))
+            continue;
+        bool told =
+            ask(s, b, KP_API_DESCRIBE_CLIENTS, &q, &r) && r.error_code == KE_NONE && r.readers_count >= 0;
+        complete &= told && !r.readers_partial;
+        for (int32_t i = 0; told && i < r.readers_count; i++)
+            strbuf_add(&ids, &r.readers[i].client_id, sizeof(struct slice));
+    }
+    struct impact_readers found = {arena_dup(&s->a->arena, strbuf_text(&ids), ids.len),
+                                   ids.len / sizeof(struct slice), complete};
+    strbuf_fini(&ids);
+    return found;
+}
+
 // The change has the partitions of `t`, in the same order.
 static void fetch_and_report(struct survey *s, const listed_topic *t, struct impact_change *c, json_t *row)
 {
@@ -144,6 +168,8 @@ static void fetch_and_report(struct survey *s, const listed_topic *t, struct imp
                     c->partitions[i].offsets[place] = found[i].offset;
         }
     }
+    if (impact_wants_readers(c))
+        c->readers = fetch_readers(s, t);
     impact_report_add(s->a, c, row);
 }
 

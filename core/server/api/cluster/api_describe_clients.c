@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// DescribeClients (Kraft only): who is connected to this broker, and who writes to which topic.
+// DescribeClients (Kraft only): who is connected to this broker, and who writes to or fetches which topic.
 #include "core/base/mem.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "core/protocol/gen/errors.h"

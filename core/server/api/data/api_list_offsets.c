@@ -13,6 +13,7 @@
 #include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_search.h"
 #include "core/server/broker/preload.h"
+#include "core/server/broker/replica_sample.h"
 #include "core/server/remote/remote_cache.h"
 
 #define NOT_AVAILABLE_FROM 5 // version that knows OFFSET_NOT_AVAILABLE
@@ -25,6 +26,7 @@ struct search {
     struct partition *partition; // one reference
     struct partition_search state;
     partition_answer *answer; // its place
+    log_offset from;          // of KP_TAG_SEARCH_FROM_OFFSET; -1 without it
 };
 
 // A partition that the request names.
@@ -86,6 +88,15 @@ static void answer_end(const struct list_op *op, struct partition *p, int64_t ti
     a->leader_epoch = s.found.epoch;
 }
 
+// A search also finds nothing among records without timestamps. Returns the end if there are no records, else
+// -1.
+static log_offset end_if_nothing_is_left(const struct list_op *op, const struct search *s)
+{
+    int64_t age_ms = -1;
+    log_offset end = replica_sample_backlog(request_broker(op->rq), s->partition, s->from, &age_ms);
+    return age_ms == 0 ? end : -1;
+}
+
 // Leaves those in op->searches that wait for a download.
 static void search_all(struct node_job *j)
 {
@@ -100,6 +111,8 @@ static void search_all(struct node_job *j)
         s->answer->error_code =
             s->state.error == KE_OFFSET_NOT_AVAILABLE ? not_available(op) : s->state.error;
         s->answer->offset = s->state.found.offset;
+        if (s->state.error == KE_NONE && s->state.found.offset < 0 && s->from >= 0 && s->state.timestamp == 0)
+            s->answer->offset = end_if_nothing_is_left(op, s);
         s->answer->timestamp = s->state.found.timestamp;
         s->answer->leader_epoch = s->state.found.epoch;
         partition_unref(s->partition);
@@ -170,7 +183,8 @@ static void take(struct list_op *op, struct slice topic,
                                           .leader_only = op->leader_only,
                                           .consumer = op->consumer,
                                           .committed = op->isolation == 1};
-        op->searches[op->searches_count++] = (struct search){p, search, a};
+        op->searches[op->searches_count++] = (struct search){
+            p, search, a, kp_tag_has(&in->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET) ? from : -1};
         return;
     }
     answer_end(op, p, in->timestamp, in->current_leader_epoch, a);

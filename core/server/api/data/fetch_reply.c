@@ -11,6 +11,7 @@
 #include "core/server/request/quota_meter.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
+#include "core/server/request/request_conn.h"
 #include "core/server/request/request_stats.h"
 #include "storage/remote/cache_file.h"
 
@@ -126,6 +127,10 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
             partition_usage_count_read(s->item->partition, (int64_t)r->range.len);
         }
     }
+    if (!reader_is_replica(op->reader) && s->item->partition != NULL && rq->conn != NULL) {
+        client_usage_add_read(rq->conn, partition_topic_id(s->item->partition),
+                              fetch_slot_has_records(s) ? (int64_t)r->range.len : 0);
+    }
     if (r->epoch_limit > 0 && op->reader == READER_FOLLOWER && rq->version >= TAGS_FROM) {
         kp_tag_add_epoch_limit(&a->unknown_tags, r->epoch_limit, &rq->arena);
     }
@@ -195,6 +200,24 @@ static bool is_mostly_unknown(const struct fetch_op *op)
     return unknown > UNKNOWN_PARTITIONS_MAX && 2 * unknown > hmap_count(&op->session->by_key);
 }
 
+// Incremental requests and answers leave out the topics in which nothing happens, so now and then all of the
+// session's are noted as read.
+static void note_session_topics(const struct fetch_op *op, struct request_conn *c)
+{
+    mono_us now = node_now(c->loop->loop);
+    if (now < c->usage.session_due) {
+        return;
+    }
+    c->usage.session_due = now + USAGE_SESSION_US;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&op->session->by_key, &at)) != NULL;) {
+        const struct fetch_item *item = slot->value;
+        if (item->partition != NULL) {
+            client_usage_add_read(c, partition_topic_id(item->partition), 0);
+        }
+    }
+}
+
 void fetch_reply(struct fetch_op *op)
 {
     struct request *rq = op->rq;
@@ -202,6 +225,9 @@ void fetch_reply(struct fetch_op *op)
     struct leader_hints hints = {NULL, 0, 0};
     if (op->metered) {
         charge_quota(op);
+    }
+    if ((op->incremental || op->withheld) && !reader_is_replica(op->reader) && rq->conn != NULL) {
+        note_session_topics(op, rq->conn);
     }
     kp_fetch_response_init(&out);
     out.throttle_time_ms = rq->throttle_ms;

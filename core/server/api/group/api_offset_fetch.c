@@ -35,6 +35,7 @@ static void answer_single(struct arena *arena, struct kp_offset_fetch_response *
 {
     const offset_result *g = out->groups;
     out->error_code = g->error_code;
+    out->unknown_tags = g->unknown_tags;
     out->topics = arena_alloc(arena, (size_t)g->topics_count * sizeof *out->topics);
     for (int32_t i = 0; i < g->topics_count; i++) {
         single_topic *t = add_topic(arena, out, g->topics[i].name, g->topics[i].partitions_count);
@@ -45,7 +46,8 @@ static void answer_single(struct arena *arena, struct kp_offset_fetch_response *
                                                   .committed_offset = p->committed_offset,
                                                   .committed_leader_epoch = p->committed_leader_epoch,
                                                   .metadata = p->metadata,
-                                                  .error_code = p->error_code};
+                                                  .error_code = p->error_code,
+                                                  .unknown_tags = p->unknown_tags};
         }
     }
 }
@@ -87,7 +89,10 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 static void batch_single(struct arena *arena, struct kp_offset_fetch_request *in)
 {
     offset_query *g = arena_alloc(arena, sizeof *g);
-    *g = (offset_query){.group_id = in->group_id, .member_epoch = -1, .topics_count = in->topics_count};
+    *g = (offset_query){.group_id = in->group_id,
+                        .member_epoch = -1,
+                        .topics_count = in->topics_count,
+                        .unknown_tags = in->unknown_tags};
     if (in->topics_count > 0)
         g->topics = arena_zalloc(arena, (size_t)in->topics_count * sizeof *g->topics);
     for (int32_t i = 0; i < in->topics_count; i++) {

@@ -3,6 +3,7 @@
 #include "core/server/api/share/share_op.h"
 #include "core/server/broker/data_plane.h"
 #include "core/server/request/quota_meter.h"
+#include "core/server/request/request_conn.h"
 
 #define PRESSED_BYTES_MAX (1 << 20) // of a response while memory is short, as in Fetch
 #define ERROR_REPEAT_US 100000      // an error that the member knows ends a fetch only after this long
@@ -185,9 +186,13 @@ void share_op_end_fetch(struct share_op *op)
         if (item->queued)
             share_partition_leave_queue(&item->waiter);
         item->queued = false;
+        if (item->active && op->rq->conn)
+            client_usage_add_read(op->rq->conn, item->key.topic_id, 0);
     }
     for (int32_t i = 0; i < op->result.answers_count; i++) {
         const struct share_answer *a = op->result.answers[i];
+        if (a->records && op->rq->conn)
+            client_usage_add_read(op->rq->conn, a->key.topic_id, (int64_t)a->records->len);
         if (a->records) { // it goes last, so that a busy partition does not starve the others
             list_remove(&a->item->link);
             list_add_tail(&op->session->items, &a->item->link);

@@ -11,6 +11,7 @@ groups = [
   'share_assignor',
   'share_settings',
   'streams',
+  'unsettled',
 ]
 sources = ['fixture.c', 'share_fixture.c']
 foreach group : groups

@@ -161,6 +161,18 @@ static void missing_facts_never_look_harmless(void **state)
            "is deleted with");
 }
 
+static void a_deletion_names_its_first_readers_once(void **state)
+{
+    (void)state;
+    const struct slice ids[] = {SLICE_LIT("f"), SLICE_LIT("b"), SLICE_LIT(""),  SLICE_LIT("b"),
+                                SLICE_LIT("e"), SLICE_LIT("a"), SLICE_LIT("d"), SLICE_LIT("c")};
+    expect((struct impact_change){.kind = IMPACT_DELETE_TOPIC, .readers = {ids, 8}}, sample,
+           "by a client without an id, a, b, c, d and 2 more.");
+    expect((struct impact_change){.kind = IMPACT_TRIM, .readers = {ids, 2}}, sample, "ten minutes, by b, f.");
+    expect((struct impact_change){.kind = IMPACT_TRIM, .readers = {ids, 2}},
+           (struct impact_partition){.offsets = {5, 5, 5, -1}}, NULL);
+}
+
 static void only_fewer_replicas_destroy_copies(void **state)
 {
     (void)state;
@@ -248,6 +260,7 @@ TEST_GROUP("impact")
         cmocka_unit_test(the_strictest_broker_counts),
         cmocka_unit_test(young_records_are_named_and_an_empty_topic_loses_nothing),
         cmocka_unit_test(missing_facts_never_look_harmless),
+        cmocka_unit_test(a_deletion_names_its_first_readers_once),
         cmocka_unit_test(only_fewer_replicas_destroy_copies),
         cmocka_unit_test(a_minimum_above_the_isr_stops_writes),
         cmocka_unit_test(an_unclean_election_destroys_only_where_a_partition_waits),
