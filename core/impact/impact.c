@@ -315,6 +315,23 @@ static void assess_trim(struct answer *a)
         say(a, "Topic", "loses %s", lose(a, trimmed).text);
 }
 
+// The offsets of a transaction can have the records of other producers between them.
+static void assess_abort(struct answer *a)
+{
+    struct tally span = count(a->change, ALL_RECORDS);
+    if (is_empty(span))
+        return;
+    if (slice_equal_str(a->change->subject, TOPIC_CONSUMER_OFFSETS)) {
+        say(a, "Topic",
+            "loses the offsets that the transaction has sent, so their groups keep the earlier ones");
+        return;
+    }
+    if (span.partial)
+        span.records = 0; // a part of an upper bound bounds nothing
+    say(a, "Topic", "loses %s%s of the transaction: read_committed consumers never get %s",
+        span.partial ? "" : "up to ", lose(a, span).text, span.records == 1 ? "it" : "them");
+}
+
 static void assess_gap(struct answer *a)
 {
     static const struct {
@@ -400,6 +417,14 @@ static void assess(struct answer *a)
         break;
     case IMPACT_TRIM:
         assess_trim(a);
+        break;
+    case IMPACT_ABORT:
+        assess_abort(a);
+        break;
+    case IMPACT_FENCE:
+        say(a, "The producer of",
+            "can no longer commit. A job that has checkpointed these records, as Flink does, will not write "
+            "them again");
         break;
     case IMPACT_GIVE_UP:
         assess_gap(a);

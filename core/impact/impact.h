@@ -18,6 +18,8 @@ enum impact_kind {
     IMPACT_CONFIGS, // of a topic, or the defaults behind them
     IMPACT_DELETE_TOPIC,
     IMPACT_TRIM,
+    IMPACT_ABORT,    // a transaction is aborted in a topic; IMPACT_START is its first offset in a partition
+    IMPACT_FENCE,    // the producer of an open transaction loses its transactional id
     IMPACT_GIVE_UP,  // a damaged range becomes a gap
     IMPACT_REPLICAS, // partitions get another number of replicas
     IMPACT_OFFSETS,  // a group's offsets are deleted
@@ -71,7 +73,7 @@ struct impact_readers {
 
 struct impact_change {
     enum impact_kind kind;
-    struct slice subject;          // the topic, group, user or file; null if there is no single one
+    struct slice subject; // the topic, group, transactional id, user or file; null if there is no single one
     struct cleanup_change cleanup; // for IMPACT_CONFIGS
     struct impact_gap gap;         // for IMPACT_GIVE_UP
     // The new number of replicas; the number of offsets, ACLs, quotas or tokens; the bytes that are set

@@ -71,6 +71,7 @@ def test_transactions(site):
     with site.page('transactions') as page:
         page.until('txn blockers')
         page.until('txn describe')
+        page.run('txn abort payments-1 --dry-run')
         page.run('txn abort')
         page.until('txn blockers')
 

@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/describe_transactions_request.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define INIT_PRODUCER_ID_VERSION 4
@@ -112,6 +113,7 @@ static int abort_open(struct group_client *g)
 {
     static const struct view view = {
         .line = "fenced the producer of {transactional_id}; what it had not committed is aborted"};
+    static const struct view preview = {.line = "would abort the open transaction of {transactional_id}"};
     json_t *txn = NULL, *r;
     int status = lookup_named(g, &txn);
     if (status)
@@ -119,6 +121,11 @@ static int abort_open(struct group_client *g)
     if (strcmp(field_text(txn, "state"), "Ongoing") != 0)
         return admin_refused(g->a, "%s has no undecided transaction (state %s); nothing was changed", g->id,
                              field_text(txn, "state"));
+    if (args_flag(&g->a->args, "dry-run")) {
+        txn_preview_abort(g, txn);
+        json_t *shown = json_pack("{s:O}", "transactional_id", json_object_get(txn, "transactional_id"));
+        return admin_print(g->a, impact_report_attach(g->a, shown), &preview);
+    }
     // The next producer sets its own timeout, and no broker's limit refuses this one.
     status = group_call(g, KP_API_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION,
                         json_pack("{s:s, s:i}", "transactionalId", g->id, "transactionTimeoutMs", 1), &r);
@@ -229,6 +236,8 @@ static const struct args_option abort_options[] = {
     {"transactional-id", "ID", "abort this id's open transaction and fence its producer"},
     {"topic", "NAME[:P,P]", "where to abort a hanging transaction; repeatable"},
     {"producer-id", "N", "the producer of the hanging transaction, from txn blockers"},
+    {"dry-run", NULL, "show what would be lost, and abort nothing"},
+    ADMIN_YES_OPTION,
     {0},
 };
 
@@ -263,8 +272,9 @@ const struct admin_verb txn_verbs[] = {
       .positional = "[TRANSACTIONAL-ID]",
       .purpose = "abort an open or hanging transaction",
       .options = abort_options,
-      .example = "kraft-admin txn abort payments-1\nkraft-admin txn abort --topic "
-                 "orders:3 --producer-id 4012"},
+      .example = "kraft-admin txn abort payments-1 --dry-run\nkraft-admin txn abort --topic "
+                 "orders:3 --producer-id 4012",
+      .flags = ADMIN_DELETES},
      run_abort},
     {.run = NULL},
 };

@@ -13,5 +13,7 @@ void txn_set_age(json_t *row, int64_t since); // sets "open_ms" and "open_for"; 
 
 int txn_blockers(struct group_client *g);
 int txn_abort_hanging(struct group_client *g);
+// Adds to the impact report what the abort of this open transaction, from txn_lookup, destroys.
+void txn_preview_abort(struct group_client *g, const json_t *txn);
 
 #endif

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin txn blockers, and the abort of those that hang.
+// kraft-admin txn blockers, what an abort destroys, and the abort of those that hang.
 //
 // Leaders name the open transactions, and coordinators say which of them they will end. The leader is asked
 // again about the rest, because a transaction may simply have ended in between.
 #include "core/base/quantity.h"
+#include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/groups/txn.h"
 
@@ -179,8 +180,66 @@ int txn_blockers(struct group_client *g)
     return status;
 }
 
+// The offsets that a row of `txn blockers` spans.
+static struct impact_partition span_of(const json_t *row)
+{
+    struct impact_partition span = impact_partition((partition_id)field_number(row, "partition"), 0);
+    span.offsets[IMPACT_START] = field_number(row, "first_offset");
+    span.offsets[IMPACT_END] = field_number(row, "high_watermark");
+    return span;
+}
+
+// The span stays unknown unless its leader answers.
+static struct impact_partition find_span(struct group_client *g, json_t *partition, json_int_t producer)
+{
+    json_t *open = group_hold(g, json_array()), *row;
+    struct impact_partition span = impact_partition(0, 0);
+    if (field_number(partition, "high_watermark") < 0 || add_open(g, partition, open) != ADMIN_OK)
+        return span;
+    for (size_t i = 0; (row = json_array_get(open, i)); i++)
+        if (field_number(row, "producer_id") == producer)
+            return span_of(row);
+    span.offsets[IMPACT_START] = span.offsets[IMPACT_END] = 0; // it has written nothing there yet
+    return span;
+}
+
+// The partitions of the transaction with their leaders and high watermarks, as far as they can be had.
+static json_t *find_ends(struct group_client *g, const json_t *txn)
+{
+    json_t *table = group_hold(g, json_object()), *leaders, *topic, *index;
+    for (size_t i = 0; (topic = field_at(txn, "topics", i)); i++)
+        for (size_t k = 0; (index = field_at(topic, "partitions", k)); k++)
+            (void)group_row(table, field_text(topic, "topic"), json_integer_value(index));
+    if (json_object_size(table) > 0 && group_partitions(g, table, &leaders) == ADMIN_OK) {
+        json_object_update_existing(table, leaders);
+        (void)group_list_offsets(
+            g, table, &(struct offsets_query){.into = "high_watermark", .timestamp = OFFSET_LATEST});
+    }
+    return table;
+}
+
+void txn_preview_abort(struct group_client *g, const json_t *txn)
+{
+    bool muted = g->a->muted;
+    g->a->muted = true;
+    json_t *table = find_ends(g, txn), *topic, *index;
+    for (size_t i = 0; (topic = field_at(txn, "topics", i)); i++) {
+        const char *name = field_text(topic, "topic");
+        size_t count = json_array_size(json_object_get(topic, "partitions"));
+        struct impact_change change = {.kind = IMPACT_ABORT, .subject = slice_str(name)};
+        change.partitions = arena_alloc(&g->a->arena, count * sizeof *change.partitions);
+        for (size_t k = 0; (index = field_at(topic, "partitions", k)); k++)
+            change.partitions[change.partitions_count++] = find_span(
+                g, group_find_row(table, name, json_integer_value(index)), field_number(txn, "producer_id"));
+        impact_report_add(g->a, &change, NULL);
+    }
+    g->a->muted = muted;
+    struct slice id = slice_str(field_text(txn, "transactional_id"));
+    impact_report_add(g->a, &(struct impact_change){.kind = IMPACT_FENCE, .subject = id}, NULL);
+}
+
 // A marker behind the coordinator's back could abort one part of a transaction that then commits.
-static int write_abort(struct group_client *g, const json_t *row)
+static int write_abort(struct group_client *g, json_t *row)
 {
     const char *state = field_text(row, "state");
     if (strcmp(state, HANGING) != 0)
@@ -188,6 +247,15 @@ static int write_abort(struct group_client *g, const json_t *row)
                              partition_name(g, row), field_text(row, "transactional_id"), state,
                              strcmp(state, "Ongoing") == 0 ? "abort it with --transactional-id"
                                                            : "its coordinator is ending it");
+    if (args_flag(&g->a->args, "dry-run")) {
+        struct impact_partition span = span_of(row);
+        struct impact_change change = {.kind = IMPACT_ABORT,
+                                       .subject = slice_str(field_text(row, "topic")),
+                                       .partitions = &span,
+                                       .partitions_count = 1};
+        impact_report_add(g->a, &change, row);
+        return ADMIN_OK;
+    }
     json_t *r;
     json_t *q = json_pack("{s:[{s:I, s:I, s:b, s:I, s:o}]}", "markers", "producerId",
                           field_number(row, "producer_id"), "producerEpoch",
@@ -200,6 +268,8 @@ int txn_abort_hanging(struct group_client *g)
 {
     static const struct view view = {.line = "aborted the transaction of producer {producer_id} in "
                                              "{topic}-{partition} from offset {first_offset}"};
+    static const struct view preview = {.line = "would abort the transaction of producer {producer_id} in "
+                                                "{topic}-{partition} from offset {first_offset}"};
     int64_t producer;
     if (!args_number(&g->a->args, "producer-id", 0, INT64_MAX, -1, &producer))
         return admin_usage(g->a, "%s", g->a->args.error);
@@ -218,6 +288,6 @@ int txn_abort_hanging(struct group_client *g)
     }
     if (status == ADMIN_OK && json_array_size(aborted) == 0)
         status = admin_refused(g->a, "producer %lld has no open transaction there", (long long)producer);
-    (void)admin_print(g->a, aborted, &view);
+    (void)admin_print(g->a, aborted, args_flag(&g->a->args, "dry-run") ? &preview : &view);
     return status;
 }
