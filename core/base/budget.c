@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sizes the shares of the memory budget.
+// Sizes the shares of the memory budget, and says how full they are.
 #include "core/base/budget.h"
 
 #define MACHINE_BYTES_DEFAULT (1ULL << 30) // where the machine's size is not known
@@ -7,6 +7,8 @@
 #define TOTAL_BYTES_MIN (16ULL << 20)      // the least that can be configured
 #define TOTAL_BYTES_MAX (1ULL << 50)       // keeps sums far from overflowing
 #define REQUESTS_BYTES_MIN (128ULL << 20)  // a low frame limit still allows a fetch of 100,000 partitions
+#define SHORT_PERCENT 60   // above the half at which leftovers go, and below the first refusal
+#define REFUSING_MS 300000 // spans the pauses of a client that restarts again and again
 
 static const struct {
     const char *name;
@@ -51,4 +53,44 @@ void budget_init(struct budget *b, const struct budget_opts *opts)
 const char *budget_use_name(enum budget_use use)
 {
     return uses[use].name;
+}
+
+int64_t budget_spare(const struct budget_share *s, enum leftover_kind kind)
+{
+    int64_t spare = s->leftovers[kind].bytes - s->limit / 16;
+    return spare > 0 ? spare : 0;
+}
+
+int64_t budget_needed(const struct budget_share *s)
+{
+    return s->used - budget_spare(s, LEFTOVER_SPENT) - budget_spare(s, LEFTOVER_BRIEF);
+}
+
+void budget_refuse_client(struct budget_share *s)
+{
+    if (!s)
+        return;
+    budget_count_refusal(s);
+    s->last_refusal.used = s->used;
+    s->last_refusal.seen_ms = 0;
+    s->last_refusal.happened = true;
+}
+
+static bool is_refusing(struct budget_share *s, int64_t now_ms)
+{
+    if (!s->last_refusal.happened)
+        return false;
+    int64_t seen_ms = 0;
+    if (atomic_compare_exchange_strong(&s->last_refusal.seen_ms, &seen_ms, now_ms))
+        seen_ms = now_ms;
+    return now_ms - seen_ms < REFUSING_MS && s->used > s->last_refusal.used / 4 * 3;
+}
+
+enum budget_state budget_state(struct budget_share *s, int64_t now_ms)
+{
+    if (!s)
+        return BUDGET_AMPLE;
+    if (is_refusing(s, now_ms))
+        return BUDGET_REFUSING;
+    return budget_needed(s) > s->limit / 100 * SHORT_PERCENT ? BUDGET_SHORT : BUDGET_AMPLE;
 }

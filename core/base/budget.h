@@ -21,6 +21,14 @@ enum budget_use {
 
 #define BUDGET_CREATORS 256 // users whose names hash alike count as one
 
+// State that its client has probably left behind. A coordinator forgets the first kind before the second.
+enum leftover_kind {
+    LEFTOVER_SPENT, // used once at most
+    LEFTOVER_BRIEF, // used repeatedly, but only for a short time
+    LEFTOVER_KINDS,
+    LEFTOVER_NONE = LEFTOVER_KINDS
+};
+
 // Any thread. The functions below take NULL for a share without a limit.
 struct budget_share {
     _Atomic int64_t used;     // bytes
@@ -29,6 +37,17 @@ struct budget_share {
     char padding[40];         // keeps the shares' counters in different cache lines
     _Atomic int64_t
         created[BUDGET_CREATORS]; // bytes of the ids that each user has created; see shard_may_grow
+    struct {
+        _Atomic int64_t bytes;  // part of `used`
+        _Atomic int64_t shards; // that have any
+    } leftovers[LEFTOVER_KINDS];
+    _Atomic int64_t forgotten;         // count of leftovers
+    _Atomic int64_t forgotten_idle_ms; // for how long the last one had been unused
+    struct {
+        _Atomic int64_t used;    // bytes at that moment
+        _Atomic int64_t seen_ms; // when budget_state first saw it; 0: not yet
+        atomic_bool happened;
+    } last_refusal; // of a client
 };
 
 struct budget {
@@ -44,6 +63,21 @@ struct budget_opts {
 void budget_init(struct budget *b, const struct budget_opts *opts);
 const char *budget_use_name(enum budget_use use);
 
+// Bytes of these leftovers that may be forgotten. A sixteenth of the share stays, for the newest ones.
+int64_t budget_spare(const struct budget_share *s, enum leftover_kind kind);
+int64_t budget_needed(const struct budget_share *s); // bytes used, without the spare ones
+
+// Counts a refusal that a client gets as an error or a closed connection.
+void budget_refuse_client(struct budget_share *s);
+
+enum budget_state {
+    BUDGET_AMPLE,
+    BUDGET_SHORT,    // over 60 % is needed
+    BUDGET_REFUSING, // it has refused a client in the last five minutes, and little was freed since
+};
+// `now_ms` is monotonic. A refusal counts from the first call after it, so call it regularly.
+enum budget_state budget_state(struct budget_share *s, int64_t now_ms);
+
 static inline void budget_add(struct budget_share *s, int64_t bytes)
 {
     if (s && bytes != 0)
@@ -55,6 +89,7 @@ static inline bool budget_has_room(const struct budget_share *s, int64_t bytes)
     return !s || atomic_load_explicit(&s->used, memory_order_relaxed) + bytes <= s->limit;
 }
 
+// Counts a refusal that is no sign of an outage, such as a cache entry that gave way.
 static inline void budget_count_refusal(struct budget_share *s)
 {
     if (s)

@@ -229,6 +229,15 @@ static bool is_reset(const struct shard_call *call, const struct commit *c)
             kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET));
 }
 
+// Only a young group marks its offsets, so one whose offsets lack the mark is never forgotten early.
+static struct kp_unknown_tags first_use_tags(const struct group *g, struct arena *arena)
+{
+    struct kp_unknown_tags tags = {0};
+    if (leftover_kind_of(&g->leftover, g->shard->wall) != LEFTOVER_NONE)
+        kp_tag_add_first_use(&tags, g->leftover.first_used_at, offsets_exist(g), arena);
+    return tags;
+}
+
 static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct commit c,
                               struct kp_offset_commit_response *out)
 {
@@ -251,6 +260,7 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
         journal_begin_transactional(&s->journal, c.producer_id, c.producer_epoch);
     bool has_mirrors = mirror_count(s->image) > 0;
     time_ms consumed_at = is_reset(call, &c) ? g->consumed_at : s->wall;
+    struct kp_unknown_tags tags = first_use_tags(g, call->arena);
     for (size_t i = 0; i < c.count; i++) {
         const commit_partition *p = c.accepted[i].partition;
         struct kp_offset_commit_value value = {
@@ -260,6 +270,7 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
             .commit_timestamp = s->wall,
             .expire_timestamp = expires_at,
             .topic_id = topic_id(c.accepted[i].topic),
+            .unknown_tags = tags,
         };
         if (has_mirrors)
             kp_tag_add_offset_origin(&value.unknown_tags, origin_of(g, &c.accepted[i]), call->arena);

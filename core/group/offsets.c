@@ -4,6 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/group/footprint.h"
+#include "core/protocol/kraft_tags.h"
 
 #define RECORD_VERSION 4
 #define RECORD_VERSION_WITH_EXPIRY 1 // the only one that has the field
@@ -105,6 +106,10 @@ static void free_topics(struct hmap *topics)
 static void store(struct group *g, struct committed_offset *o, const struct kp_offset_commit_value *value)
 {
     o->order = ++group_shard_of(g->shard)->offsets_stored;
+    if (!kp_tag_get_first_use(&value->unknown_tags, &g->leftover.first_used_at, &g->leftover.reused))
+        g->leftover.first_used_at = 0;
+    if (value->commit_timestamp > g->last_stored_at)
+        g->last_stored_at = value->commit_timestamp;
     o->epoch = value->leader_epoch;
     o->offset = value->offset;
     o->committed_at = value->commit_timestamp;
@@ -256,6 +261,7 @@ void offsets_end_transaction(struct shard *s, int64_t producer_id, bool commit)
         if (commit)
             commit_pending(p);
         p->group->offsets_position = s->journal.position;
+        leftover_changed(s, &p->group->leftover);
         free_pending(p);
     }
 }

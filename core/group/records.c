@@ -110,6 +110,7 @@ void group_write(struct group *g, struct record_key key, const void *value, int1
         k.named = (struct kp_consumer_group_member_metadata_key){.group_id = g->id, .member_id = key.name};
     else
         k.group = (struct kp_group_metadata_key){.group = g->id};
+    leftover_changed(g->shard, &g->leftover);
     journal_add(&g->shard->journal, g->shard->wall,
                 &(struct journal_record){format->key, format->value, &k, value, version});
 }
@@ -156,6 +157,7 @@ int group_replay_pending(struct shard *s, int64_t producer_id, const struct reco
     else
         consumer_replay(g, (enum group_record)type, name, value);
     note_context(g, (enum group_record)type, record);
+    leftover_changed(s, &g->leftover);
     if (!g->classic && !group_reconciled(g) && !g->share && !offsets_exist(g))
         group_free(g);
     return 0;

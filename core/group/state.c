@@ -28,6 +28,7 @@ struct group *group_find_or_add(struct shard *s, struct slice id)
     g = mem_alloc(sizeof *g);
     *g = (struct group){
         .shard = s, .offsets_position = group_shard_of(s)->deletion_position, .changed_at = -1};
+    g->leftover.first_used_at = s->wall; // 0 while loading
     text_set(&g->id, id);
     hmap_init_for_peers(&g->offsets, HMAP_SLICE);
     list_init(&g->pending);
@@ -45,6 +46,7 @@ void group_free(struct group *g)
     offsets_free(g);
     group_charge(g, -(FOOTPRINT_GROUP_BYTES + (int64_t)g->id.len));
     MUST(g->bytes == 0);
+    leftover_remove(g->shard, &g->leftover);
     hmap_remove(&group_shard_of(g->shard)->groups, g->id);
     text_free(&g->id);
     mem_free(g);
@@ -111,14 +113,40 @@ static void each_group(struct shard *s, void (*visit)(struct group *g))
     }
 }
 
+static bool is_deserted(const struct group *g)
+{
+    bool expects_member = g->classic && hmap_count(&g->classic->pending) > 0;
+    return group_is_empty(g) && !expects_member;
+}
+
 static void expire_group(struct group *g)
 {
     if (g->share)
         return; // stays until it is deleted
     offsets_expire(g);
-    bool expects_member = g->classic && hmap_count(&g->classic->pending) > 0;
-    if (!offsets_exist(g) && group_is_empty(g) && !expects_member)
+    if (!offsets_exist(g) && is_deserted(g))
         group_erase(g);
+}
+
+// A group without offsets has nothing to lose, however long it has lived.
+static struct leftover_verdict judge_leftover(struct shard *s, struct leftover *l)
+{
+    const struct group *g = LIST_ENTRY(l, struct group, leftover);
+    time_ms last_used_at = g->changed_at > g->last_stored_at ? g->changed_at : g->last_stored_at;
+    enum leftover_kind kind = offsets_exist(g) ? leftover_kind_of(l, last_used_at) : LEFTOVER_SPENT;
+    if (kind != LEFTOVER_NONE && (g->share || !is_deserted(g) || g->pending_count > 0 ||
+                                  (mirror_count(s->image) > 0 && drill_offsets_need_any(g))))
+        kind = LEFTOVER_NONE;
+    return (struct leftover_verdict){kind, g->bytes, last_used_at};
+}
+
+static void forget_leftover(struct shard *s, struct leftover *l)
+{
+    struct group *g = LIST_ENTRY(l, struct group, leftover);
+    if (offsets_exist(g))
+        log_info(s->log, "group", "short-lived group forgotten to make room", "group=" SLICE_FMT,
+                 SLICE_ARG(g->id));
+    group_erase(g);
 }
 
 static void check_retention(struct shard *s, struct shard_timer *t)
@@ -242,4 +270,6 @@ const struct shard_type group_shard_type = {
     .replay_marker = offsets_end_transaction,
     .activate = activate,
     .image_changed = image_changed,
+    .judge_leftover = judge_leftover,
+    .forget_leftover = forget_leftover,
 };

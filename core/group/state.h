@@ -38,6 +38,8 @@ struct group {
     struct list pending;             // struct pending_offsets, one per open transaction
     int32_t pending_count;           // of them
     uint64_t offsets_position;       // journal position of the last change of offsets
+    struct leftover leftover;        // its first use is stored with the offsets
+    time_ms last_stored_at;          // of the newest offset, committed or pending; 0 none
     int64_t bytes;                   // charged to the shard; see footprint.h
     time_ms changed_at;              // last change of state or epoch; -1 unknown
     time_ms consumed_at;             // last commit that is not known to be a tool's reset; 0 none

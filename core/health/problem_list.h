@@ -79,6 +79,12 @@ PROBLEM(LOG_DIR_MISSING, "log_dir_missing", CRITICAL, "disks",
 PROBLEM(OUT_OF_DESCRIPTORS, "out_of_descriptors", CRITICAL, "brokers",
     "broker {node} has no file descriptors left for its logs", "{count} brokers have no file descriptors left for their logs",
     "raise its limit of open files (LimitNOFILE, ulimit -n), or that of the machine (fs.file-max)")
+PROBLEM(MEMORY_FULL, "memory_full", CRITICAL, "brokers",
+    "a share of the memory budget of node {node} is full, and clients are refused",
+    "{count} shares of memory budgets are full, and clients are refused",
+    "stop the client that fills it, or restart the node with more memory or a higher kraft.memory.budget.bytes. "
+    "'kraft-admin groups list' and 'kraft-admin txn list' show what is kept; delete unused groups, or lower "
+    "offsets.retention.minutes or transactional.id.expiration.ms. For requests, the node's log names the client")
 PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
     "a disk of broker {node} is full", "{count} disks are full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")
@@ -276,6 +282,11 @@ PROBLEM(LOG_DIR_REPLACED, "log_dir_replaced", WARNING, "disks",
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")
+PROBLEM(MEMORY_LOW, "memory_low", WARNING, "brokers",
+    "a share of the memory budget of node {node} is filling up", "{count} shares of memory budgets are filling up",
+    "before clients are refused, restart the node with more memory or a higher kraft.memory.budget.bytes, or add a "
+    "broker. 'kraft-admin groups list' and 'kraft-admin txn list' show what is kept; delete unused groups, or "
+    "lower offsets.retention.minutes or transactional.id.expiration.ms")
 PROBLEM(STANDBY_DISK_FULL, "standby_disk_full", WARNING, "quorum",
     "the disk of standby controller {node} is full, so it cannot take over",
     "the disks of {count} standby controllers are full, so they cannot take over",

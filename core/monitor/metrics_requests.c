@@ -2,6 +2,7 @@
 // Metrics about requests, connections and loops, summed over the loops.
 #include "core/monitor/exposition.h"
 #include "core/server/broker/fetch_session.h"
+#include "core/server/coordinator/coordinator.h"
 
 #define REQUEST_METRICS "kafka_network_requestmetrics_"
 
@@ -229,6 +230,23 @@ static void write_budget(struct exposition *e)
         exposition_sample(e, LABEL(e, "use", budget_use_name(use)), shares[use].refusals);
 }
 
+static void write_coordinators(struct exposition *e)
+{
+    const struct budget_share *shares = e->monitor->server->budget.shares;
+    exposition_family(e, "kraft_memory_forgotten_total",
+                      "Short-lived groups and transactional ids that were forgotten early, to make room.");
+    for (enum budget_use use = BUDGET_GROUPS; use <= BUDGET_TRANSACTIONS; use++)
+        exposition_sample(e, LABEL(e, "use", budget_use_name(use)), shares[use].forgotten);
+    exposition_family(e, "kraft_memory_forgotten_idle_seconds",
+                      "For how long the last of them had been unused.");
+    for (enum budget_use use = BUDGET_GROUPS; use <= BUDGET_TRANSACTIONS; use++)
+        if (shares[use].forgotten > 0)
+            exposition_sample(e, LABEL(e, "use", budget_use_name(use)), shares[use].forgotten_idle_ms / 1000);
+    exposition_single(e, "kraft_transaction_timeouts_total",
+                      coordinator_timeouts(e->monitor->broker->transactions),
+                      "Transactions that this coordinator aborted at their timeout.");
+}
+
 void metrics_requests(struct exposition *e)
 {
     write_budget(e);
@@ -244,6 +262,8 @@ void metrics_requests(struct exposition *e)
     exposition_family(e, "kafka_server_socketservermetrics_connections",
                       "Open connections by client software.");
     write_listeners(e, true);
-    if (e->monitor->broker)
+    if (e->monitor->broker) {
         write_data_loops(e);
+        write_coordinators(e);
+    }
 }

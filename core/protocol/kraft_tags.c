@@ -42,6 +42,28 @@ void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *a
     kp_tag_add(tags, tag, SLICE_LIT(""), arena);
 }
 
+// KP_TAG_FIRST_USE. A shorter value counts as absent.
+//   0  int64  milliseconds since 1970; 0 if not known
+//   8  int8   1 if it has been used again
+#define FIRST_USE_BYTES 9
+
+void kp_tag_add_first_use(struct kp_unknown_tags *tags, time_ms at, bool reused, struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_FIRST_USE, FIRST_USE_BYTES, arena);
+    bytes_store_be64(value, (uint64_t)at);
+    value[8] = reused;
+}
+
+bool kp_tag_get_first_use(const struct kp_unknown_tags *tags, time_ms *at, bool *reused)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_FIRST_USE);
+    if (value.len < FIRST_USE_BYTES)
+        return false;
+    *at = (time_ms)bytes_load_be64(value.data);
+    *reused = value.data[8] != 0;
+    return true;
+}
+
 // KP_TAG_WALL_CLOCK. A value of another length counts as absent.
 //   0  int64  milliseconds since 1970
 #define WALL_CLOCK_BYTES 8

@@ -209,28 +209,29 @@ void server_controller_start(struct server *s)
     copy_text(q.endpoint.host, sizeof q.endpoint.host, s->controller_endpoint.host);
     q.endpoint.port = s->controller_endpoint.port;
     q.has_broker = c->is_broker;
-    struct controller_node_opts o = {.node = s->node,
-                                     .loop = s->controller_loop,
-                                     .log = s->log,
-                                     .quorum = &q,
-                                     .to_brokers = &s->to_brokers,
-                                     .reach = s->reach,
-                                     .controller = &s->controller_opts,
-                                     .config = c,
-                                     .idle_noop_ms = c->metadata_idle_ms,
-                                     .balance_interval_ms =
-                                         c->auto_rebalance ? c->rebalance_check_seconds * 1000 : 0,
-                                     .unclean_interval_ms = UNCLEAN_INTERVAL_MS,
-                                     .tls = c->is_broker ? NULL : s->opts.tls,
-                                     .start_check = c->is_broker ? NULL : s->opts.start_check,
-                                     .on_image = on_image,
-                                     .quick_fencing_ms = c->quick_fencing_ms,
-                                     .on_leader = on_leader,
-                                     .on_cut_off = server_note_cut_off,
-                                     .on_clone = server_identity_give_up,
-                                     .on_voters = server_voters_from_quorum,
-                                     .stopped = on_stopped,
-                                     .data = s};
+    struct controller_node_opts o = {
+        .node = s->node,
+        .loop = s->controller_loop,
+        .log = s->log,
+        .quorum = &q,
+        .to_brokers = &s->to_brokers,
+        .reach = s->reach,
+        .controller = &s->controller_opts,
+        .config = c,
+        .idle_noop_ms = c->metadata_idle_ms,
+        .balance_interval_ms = c->auto_rebalance ? c->rebalance_check_seconds * 1000 : 0,
+        .unclean_interval_ms = UNCLEAN_INTERVAL_MS,
+        .tls = c->is_broker ? NULL : s->opts.tls,
+        .start_check = c->is_broker ? NULL : s->opts.start_check,
+        .requests_budget = c->is_broker ? NULL : &s->budget.shares[BUDGET_REQUESTS],
+        .on_image = on_image,
+        .quick_fencing_ms = c->quick_fencing_ms,
+        .on_leader = on_leader,
+        .on_cut_off = server_note_cut_off,
+        .on_clone = server_identity_give_up,
+        .on_voters = server_voters_from_quorum,
+        .stopped = on_stopped,
+        .data = s};
     int err = controller_node_create(&o, &s->controller, &msg);
     mem_free(dir);
     mem_free(voters);

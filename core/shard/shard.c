@@ -18,6 +18,7 @@ void shard_init(struct shard *s)
     list_init(&s->resumed);
     list_init(&s->actions);
     list_init(&s->jobs);
+    leftovers_init(s);
     arena_init(&s->scratch);
 }
 
@@ -31,6 +32,7 @@ void shard_fini(struct shard *s)
         struct shard_action *action = LIST_ENTRY(n, struct shard_action, link);
         action->finish(NULL, action);
     }
+    leftovers_fini(s);
     journal_fini(&s->journal);
     arena_fini(&s->scratch);
     mem_free(s->timers);
@@ -71,7 +73,8 @@ static _Atomic int64_t *created_by_caller(const struct shard *s)
 }
 
 // The last third of the share is kept from users that have created very many ids, the last quarter for
-// ordinary clients, and the last eighth for ids that exist.
+// ordinary clients, and the last eighth for ids that exist. Leftovers count as room, since a newly loaded
+// shard takes a while to forget its own.
 bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes)
 {
     if (!s->budget || bytes <= 0)
@@ -82,7 +85,7 @@ bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes)
     _Atomic int64_t *created = id_bytes == 0 && s->caller ? created_by_caller(s) : NULL;
     if (created && *created > limit / 8)
         reserve = limit / 3;
-    if (budget_has_room(s->budget, bytes + reserve)) {
+    if (budget_needed(s->budget) + bytes + reserve <= limit) {
         if (created && !is_large)
             *created += bytes;
         return true;
@@ -90,7 +93,7 @@ bool shard_may_grow(struct shard *s, int64_t id_bytes, int64_t bytes)
     // Stored ids stay usable even if loading them has exceeded the share.
     if (id_bytes > 0 && s->bytes + bytes <= s->loaded_bytes + s->loaded_bytes / 4 + limit / 256)
         return true;
-    budget_count_refusal(s->budget);
+    budget_refuse_client(s->budget);
     log_warn(s->log, "coordinator", "memory for groups or transactional ids is used up, request refused",
              "bytes=%lld limit_bytes=%lld setting=kraft.memory.budget.bytes", (long long)bytes,
              (long long)limit);

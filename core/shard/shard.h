@@ -13,6 +13,7 @@
 #include "core/base/logline.h"
 #include "core/security/context.h"
 #include "core/shard/journal.h"
+#include "core/shard/leftovers.h"
 
 struct config_values;
 struct image;
@@ -83,6 +84,8 @@ struct shard {
     struct list jobs;            // jobs to start
     struct shard_timer **timers; // binary heap by `due`
     uint32_t timers_count, timers_cap;
+    uint32_t timeouts; // transactions that have timed out; the driver resets it
+    struct leftovers leftovers;
     struct {
         uint64_t position;    // the log up to here may be dropped; 0: nothing new
         uint64_t replaced_at; // once this position is committed
@@ -106,6 +109,9 @@ struct shard_type {
     void (*replay_marker)(struct shard *s, int64_t producer_id, bool commit);
     void (*activate)(struct shard *s);                                       // the first step after loading
     void (*image_changed)(struct shard *s, const struct image_delta *delta); // optional
+    // Optional, for leftovers.h: whether an entry is a leftover, and the step that deletes it.
+    struct leftover_verdict (*judge_leftover)(struct shard *s, struct leftover *l);
+    void (*forget_leftover)(struct shard *s, struct leftover *l);
 };
 
 // The journal position that stands for everything the shard loaded from its log.

@@ -43,12 +43,14 @@ bool txn_fence(struct shard *s, struct shard_call *call, struct txn *t)
 void txn_time_out(struct shard *s, struct shard_timer *timer)
 {
     struct txn *t = LIST_ENTRY(timer, struct txn, timer);
-    if (txn_fence(s, NULL, t))
-        log_info(s->log, "txn", "transaction timed out and is aborted",
-                 "transactional_id=" SLICE_FMT " producer=%" PRId64 " timeout_ms=%d", SLICE_ARG(txn_id(t)),
-                 t->producer_id, t->timeout_ms);
-    else
+    if (!txn_fence(s, NULL, t)) {
         shard_timer_start(s, timer, ID_WAIT_MS, txn_time_out);
+        return;
+    }
+    s->timeouts++;
+    log_info(s->log, "txn", "transaction timed out and is aborted",
+             "transactional_id=" SLICE_FMT " producer=%" PRId64 " timeout_ms=%d", SLICE_ARG(txn_id(t)),
+             t->producer_id, t->timeout_ms);
 }
 
 void txn_abort_discarded(struct shard *s, struct shard_timer *timer)

@@ -13,6 +13,8 @@
 #include "core/protocol/kraft_tags.h"
 
 #define EXPIRY_GRACE_MS 3600000 // as long as Kafka waits between two looks for expired ids
+#define ABANDONED_MS 3600000    // without a use, after which the producer of a reused id has probably ended
+#define REUSED_EPOCH 2          // one producer with one transaction stays below it
 
 struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id)
 {
@@ -26,7 +28,8 @@ struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id)
 struct txn *txn_create(struct shard *s, struct slice id)
 {
     struct txn *t = mem_alloc(sizeof *t + id.len);
-    *t = (struct txn){.next_id = TXN_NONE,
+    *t = (struct txn){.leftover.first_used_at = s->wall,
+                      .next_id = TXN_NONE,
                       .position = SHARD_POSITION_LOADED,
                       .epoch = TXN_NONE,
                       .last_epoch = TXN_NONE,
@@ -57,6 +60,7 @@ static void txn_free(struct shard *s, struct txn *t)
 {
     s->bytes -= t->bytes;
     shard_timer_stop(s, &t->timer);
+    leftover_remove(s, &t->leftover);
     hmap_remove(&txn_shard_of(s)->txns, txn_id(t));
     txn_set_clear(&t->partitions);
     mem_free(t);
@@ -116,12 +120,51 @@ static int64_t ms_until_expiry(struct shard *s, const struct txn *t)
     return ms > least_ms ? ms : least_ms;
 }
 
+// Nothing shows whether a producer still runs, so a reused id has to be idle for a while.
+static int64_t ms_until_abandoned(const struct shard *s, const struct txn *t)
+{
+    bool is_brief = leftover_kind_of(&t->leftover, t->updated_at) == LEFTOVER_BRIEF;
+    return is_brief ? remaining_ms(s, t->updated_at, ABANDONED_MS) : 0;
+}
+
+static void schedule(struct shard *s, struct txn *t);
+
+static void abandon(struct shard *s, struct shard_timer *timer)
+{
+    struct txn *t = LIST_ENTRY(timer, struct txn, timer);
+    leftover_changed(s, &t->leftover);
+    schedule(s, t);
+}
+
+static struct leftover_verdict judge_leftover(struct shard *s, struct leftover *l)
+{
+    const struct txn *t = LIST_ENTRY(l, struct txn, leftover);
+    bool is_idle = t->state != TXN_ONGOING && !txn_is_ending(t) && ms_until_abandoned(s, t) == 0;
+    return (struct leftover_verdict){is_idle ? leftover_kind_of(l, t->updated_at) : LEFTOVER_NONE, t->bytes,
+                                     t->updated_at};
+}
+
+static void forget_leftover(struct shard *s, struct leftover *l)
+{
+    expire(s, &LIST_ENTRY(l, struct txn, leftover)->timer);
+}
+
+// Call it with the new epoch, before the state changes.
+static void note_use(struct shard *s, struct txn *t, enum txn_state next)
+{
+    bool has_served = t->state == TXN_COMPLETE_COMMIT || t->state == TXN_COMPLETE_ABORT;
+    t->leftover.reused |= t->epoch >= REUSED_EPOCH || (has_served && next <= TXN_ONGOING);
+    leftover_changed(s, &t->leftover);
+}
+
 static void schedule(struct shard *s, struct txn *t)
 {
     if (txn_is_ending(t))
         txn_start_markers(s, t);
     else if (t->state == TXN_ONGOING)
         shard_timer_start(s, &t->timer, remaining_ms(s, t->started_at, t->timeout_ms), txn_time_out);
+    else if (ms_until_abandoned(s, t) > 0 && txn_shard_of(s)->expiration_ms > 2 * ABANDONED_MS)
+        shard_timer_start(s, &t->timer, ms_until_abandoned(s, t), abandon);
     else
         shard_timer_start(s, &t->timer, ms_until_expiry(s, t), expire);
 }
@@ -160,6 +203,7 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
 {
     MUST(may_enter(t, state));
     bool continues = state == TXN_ONGOING && t->state == TXN_ONGOING;
+    note_use(s, t, state);
     t->state = (uint8_t)state;
     if (state == TXN_ONGOING)
         t->last_epoch = TXN_NONE; // the producer has shown that it knows its epoch
@@ -182,6 +226,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         .client_transaction_version = t->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         .next_producer_epoch = TXN_NONE,
     };
+    if (leftover_kind_of(&t->leftover, t->updated_at) != LEFTOVER_SPENT && txn_level(s) >= TXN_LEVEL_TAGS)
+        kp_tag_add_first_use(&value.unknown_tags, t->leftover.first_used_at, t->leftover.reused, &s->scratch);
     if (state == TXN_EMPTY && t->last_epoch != TXN_NONE && txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_flag(&value.unknown_tags, KP_TAG_SAME_PRODUCER, &s->scratch);
     t->position = write_record(s, txn_id(t), &value);
@@ -227,7 +273,16 @@ int64_t txn_take_id(struct shard *s, struct shard_call *call)
 
 // ---- loading
 
-static void restore(struct txn *t, const struct kp_transaction_log_value *value)
+// Records without the tag have only their epoch and their order to show that an id is reused.
+static void restore_use(struct shard *s, struct txn *t, const struct kp_transaction_log_value *value)
+{
+    struct leftover *l = &t->leftover;
+    note_use(s, t, (enum txn_state)value->transaction_status);
+    if (!kp_tag_get_first_use(&value->unknown_tags, &l->first_used_at, &l->reused))
+        l->first_used_at = l->reused ? 0 : t->updated_at;
+}
+
+static void restore(struct shard *s, struct txn *t, const struct kp_transaction_log_value *value)
 {
     t->producer_id = value->producer_id;
     t->previous_id = value->previous_producer_id;
@@ -236,6 +291,7 @@ static void restore(struct txn *t, const struct kp_transaction_log_value *value)
     t->updated_at = value->transaction_last_update_timestamp_ms;
     t->timeout_ms = value->transaction_timeout_ms;
     t->epoch = value->producer_epoch;
+    restore_use(s, t, value);
     t->state = (uint8_t)value->transaction_status;
     t->bumps_epoch = value->client_transaction_version >= TXN_LEVEL_BUMPS;
     t->last_epoch = TXN_NONE;
@@ -266,7 +322,7 @@ static int replay(struct shard *s, const struct record *record, struct errmsg *m
         return err_set(msg, ERR_CORRUPT, "unknown transaction state %d", value->transaction_status);
     struct txn *t = hmap_get(&txn_shard_of(s)->txns, key->transactional_id);
     if (value && value->transaction_status != TXN_DEAD)
-        restore(t ? t : txn_create(s, key->transactional_id), value);
+        restore(s, t ? t : txn_create(s, key->transactional_id), value);
     else if (t)
         txn_free(s, t);
     return 0;
@@ -361,4 +417,6 @@ const struct shard_type txn_shard_type = {
     .replay = replay,
     .activate = activate,
     .image_changed = image_changed,
+    .judge_leftover = judge_leftover,
+    .forget_leftover = forget_leftover,
 };

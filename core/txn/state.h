@@ -33,6 +33,7 @@ struct txn_shard {
 struct txn {
     struct shard_timer timer;  // Ongoing: the timeout. Prepare: the end of `defers`, or a retry. Else: expiry
     struct txn_set partitions; // in Prepare: those that may still lack the marker
+    struct leftover leftover;
     int64_t producer_id;
     int64_t previous_id; // producer id before the last change of state, or the one of `last_epoch`
     int64_t next_id;     // in Prepare: replaces an id whose epochs are used up; else TXN_NONE

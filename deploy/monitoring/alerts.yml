@@ -211,23 +211,6 @@ groups:
           description: The data loops have been over 70% busy for 5 minutes.
           runbook: Check the spread with `kraft-admin rebalance --plan`. If it is even, have producers send larger batches or add a broker.
 
-      - alert: KraftMemoryFilling
-        expr: kraft_memory_used_bytes{use=~"groups|transactions|producers"} > 0.6 * kraft_memory_limit_bytes
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: 'The memory for {{ $labels.use }} on {{ $labels.instance }} is running short'
-          description: Groups, transactional ids or producers have used over 60% of their share of memory for 15 minutes.
-          runbook: Delete unused groups with `kraft-admin groups delete`, or find the application that keeps creating groups, transactional ids or producers. If the use is real, give the node more memory or raise `kraft.memory.budget.bytes`.
-
-      - alert: KraftMemoryRefusals
-        expr: increase(kraft_memory_refusals_total[15m]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: '{{ $labels.instance }} is refusing clients for lack of memory for {{ $labels.use }}'
-          description: A node refused or dropped something for lack of memory in the last 15 minutes.
-          runbook: The `use` label names the share. For `requests`, the log names the client. Fix the client, or give the node more memory or raise `kraft.memory.budget.bytes`.
-
       - alert: KraftProduceSlow
         expr: histogram_quantile(0.95, rate(kraft_request_duration_seconds_bucket{api="Produce"}[5m])) > 0.1
         for: 5m

@@ -10,7 +10,7 @@
 struct producer_slot {
     struct producer_entry e; // first: the public part
     unsigned index;          // in `list`
-    struct list_node open;   // in the list of open transactions
+    struct list_node link;   // in `open`, in `spent` or in no list
     time_ms silent_since;    // the first sweep after its last batch; ACTIVE until then
 };
 
@@ -32,6 +32,7 @@ struct verification {
 #define IDLE_MS 600000          // five times the default delivery.timeout.ms
 #define ACTIVE INT64_MAX        // see silent_since
 #define SWEEP_MS 10000          // between the sweeps that refusals cause
+#define SPENT_PER_NEW 2         // forgotten for a new producer, so that their number falls
 #define OLDEST_SAMPLES 32       // producers compared to find an old one
 #define VERIFICATIONS_KEPT 8192 // the newest ones, once there are twice as many
 
@@ -46,6 +47,7 @@ struct producer_states {
     struct producer_slot **list; // the same in an array; order changes when one is removed
     unsigned count, cap;         // used, room
     struct list open;            // slots with an open transaction, by first offset
+    struct list spent;           // slots whose only transaction here has ended, oldest first
     struct hmap verifications;   // producer id -> struct verification
     producer_guard last_guard;
     struct decided_txn *decided; // in order of their markers
@@ -61,6 +63,7 @@ struct producer_states *producer_states_new(void)
     hmap_init_for_peers(&p->by_id, HMAP_U64);
     hmap_init_for_peers(&p->verifications, HMAP_U64);
     list_init(&p->open);
+    list_init(&p->spent);
     return p;
 }
 
@@ -102,6 +105,7 @@ void producer_states_clear(struct producer_states *p)
     budget_add(p->budget, -(int64_t)p->count * PRODUCER_BYTES);
     drop_verifications(p, INT64_MAX, PRODUCER_GUARD_NONE);
     list_init(&p->open);
+    list_init(&p->spent);
     p->count = p->decided_count = 0;
 }
 
@@ -152,7 +156,7 @@ static void forget(struct producer_states *p, struct producer_slot *s)
     struct producer_slot *last = p->list[--p->count];
     p->list[s->index] = last;
     last->index = s->index;
-    list_remove(&s->open);
+    list_remove(&s->link);
     (void)hmap_remove_u64(&p->by_id, (uint64_t)s->e.producer_id);
     budget_add(p->budget, -PRODUCER_BYTES);
     mem_free(s);
@@ -166,6 +170,27 @@ static log_offset last_offset_of(const struct producer_slot *s)
 static bool is_crowded(const struct producer_states *p)
 {
     return p->count >= PRODUCERS_MAX || (p->count >= PRODUCERS_FEW && is_short_of_memory(p));
+}
+
+// Whether producers that are done should go. That begins well before any is refused.
+static bool needs_room(const struct producer_states *p)
+{
+    return p->count >= PRODUCERS_MAX / 2 ||
+           (p->count >= PRODUCERS_FEW && p->budget && !budget_has_room(p->budget, p->budget->limit / 2));
+}
+
+// A transaction ends after its batches are answered, so no retry of them is to come.
+static void forget_spent(struct producer_states *p)
+{
+    for (int i = 0; i < SPENT_PER_NEW && needs_room(p) && !list_is_empty(&p->spent); i++)
+        forget(p, LIST_ENTRY(list_first(&p->spent), struct producer_slot, link));
+}
+
+static void mark_spent(struct producer_states *p, struct producer_entry *e)
+{
+    struct list_node *link = &LIST_ENTRY(e, struct producer_slot, e)->link;
+    list_remove(link);
+    list_add_tail(&p->spent, link);
 }
 
 // Followers and replay cannot refuse. Far beyond what a leader admits, an old producer gives way to a new
@@ -186,6 +211,7 @@ static struct producer_slot *find_victim(const struct producer_states *p)
 
 static struct producer_entry *add_producer(struct producer_states *p, const struct producer_batch *b)
 {
+    forget_spent(p);
     struct producer_slot *victim = find_victim(p);
     if (victim) {
         budget_count_refusal(p->budget);
@@ -198,7 +224,7 @@ static struct producer_entry *add_producer(struct producer_states *p, const stru
 static bool has_room(const struct producer_states *p, const struct producer_batch *b)
 {
     return !is_crowded(p) || (p->count < PRODUCERS_MANY && budget_has_room(p->budget, PRODUCER_BYTES)) ||
-           b->producer_id < 0 || producer_states_find(p, b->producer_id);
+           !list_is_empty(&p->spent) || b->producer_id < 0 || producer_states_find(p, b->producer_id);
 }
 
 unsigned producer_states_count(const struct producer_states *p)
@@ -216,7 +242,7 @@ const struct producer_entry *producer_states_at(const struct producer_states *p,
 unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms)
 {
     unsigned gone = 0;
-    bool crowded = is_crowded(p);
+    bool crowded = needs_room(p);
     p->swept = now;
     drop_verifications(p, now - (crowded && expiration_ms > IDLE_MS ? IDLE_MS : expiration_ms),
                        PRODUCER_GUARD_NONE);
@@ -303,11 +329,11 @@ static void set_epoch(struct producer_entry *e, int16_t epoch)
 
 static void open_transaction(struct producer_states *p, struct producer_entry *e, log_offset first)
 {
-    struct list_node *link = &LIST_ENTRY(e, struct producer_slot, e)->open;
-    list_remove(link); // a snapshot may name a producer twice
+    struct list_node *link = &LIST_ENTRY(e, struct producer_slot, e)->link;
+    list_remove(link); // it may be spent, and a snapshot may name a producer twice
     struct list_node *before = p->open.head.prev;
     while (before != &p->open.head &&
-           LIST_ENTRY(before, struct producer_slot, open)->e.txn_first_offset > first)
+           LIST_ENTRY(before, struct producer_slot, link)->e.txn_first_offset > first)
         before = before->prev;
     list_insert_between(link, before, before->next);
     e->txn_first_offset = first;
@@ -332,6 +358,8 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
     };
     e->last_timestamp = b->max_timestamp;
     LIST_ENTRY(e, struct producer_slot, e)->silent_since = ACTIVE;
+    if (e->txn_first_offset < 0)
+        list_remove(&LIST_ENTRY(e, struct producer_slot, e)->link); // it is not spent
     if (b->transactional && e->txn_first_offset < 0)
         open_transaction(p, e, b->base_offset);
     if (b->transactional)
@@ -352,6 +380,9 @@ void producer_states_restore(struct producer_states *p, int64_t producer_id, int
     e->coordinator_epoch = coordinator_epoch;
     if (txn_first_offset >= 0)
         open_transaction(p, e, txn_first_offset);
+    else if (e->txn_first_offset < 0 && coordinator_epoch >= 0 && coordinator_epoch != MARKER_FORK_EPOCH &&
+             epoch <= 1)
+        mark_spent(p, e); // a snapshot does not count transactions, but a higher epoch shows several
 }
 
 void producer_states_recall(struct producer_states *p, const struct producer_entry *saved)
@@ -381,6 +412,11 @@ void producer_states_replace(struct producer_states *p, struct producer_states *
         if (old->txn_first_offset >= 0)
             open_transaction(p, e, old->txn_first_offset);
     }
+    LIST_FOR_EACH(it, &from->spent)
+    {
+        const struct producer_entry *old = &LIST_ENTRY(it, struct producer_slot, link)->e;
+        mark_spent(p, obtain(p, old->producer_id, old->producer_epoch));
+    }
     mem_free(p->decided);
     p->decided = from->decided;
     p->decided_count = from->decided_count;
@@ -404,7 +440,7 @@ static void forget_at_fork(struct producer_states *p, struct producer_entry *e)
 
 static void decide(struct producer_states *p, struct producer_entry *e, log_offset marker)
 {
-    list_remove(&LIST_ENTRY(e, struct producer_slot, e)->open);
+    list_remove(&LIST_ENTRY(e, struct producer_slot, e)->link);
     if (p->decided_count == p->decided_cap) {
         p->decided_cap = p->decided_cap ? p->decided_cap * 2 : 4;
         p->decided = mem_realloc(p->decided, p->decided_cap * sizeof(*p->decided));
@@ -421,6 +457,7 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
         return false;
     struct producer_entry *e = obtain(p, b->producer_id, b->producer_epoch);
     set_epoch(e, b->producer_epoch);
+    bool is_first = e->coordinator_epoch < 0;
     e->coordinator_epoch = coordinator_epoch;
     e->last_timestamp = b->max_timestamp;
     LIST_ENTRY(e, struct producer_slot, e)->silent_since = ACTIVE;
@@ -433,6 +470,8 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
         decide(p, e, b->last_offset);
     if (coordinator_epoch == MARKER_FORK_EPOCH)
         forget_at_fork(p, e);
+    else if (is_first)
+        mark_spent(p, e);
     return *txn_first >= 0;
 }
 
@@ -442,7 +481,7 @@ void producer_states_forget_transaction(struct producer_states *p, int64_t produ
     struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)producer_id);
     if (s) {
         s->e.txn_first_offset = -1;
-        list_remove(&s->open);
+        list_remove(&s->link);
     }
 }
 
@@ -450,7 +489,7 @@ static log_offset first_open_but(const struct producer_states *p, int64_t except
 {
     LIST_FOR_EACH(it, &p->open)
     {
-        const struct producer_entry *e = &LIST_ENTRY(it, struct producer_slot, open)->e;
+        const struct producer_entry *e = &LIST_ENTRY(it, struct producer_slot, link)->e;
         if (e->producer_id != except)
             return e->txn_first_offset;
     }
@@ -464,7 +503,7 @@ log_offset producer_states_first_open(const struct producer_states *p)
 
 const struct producer_entry *producer_states_oldest_open(const struct producer_states *p)
 {
-    return list_is_empty(&p->open) ? NULL : &LIST_ENTRY(list_first(&p->open), struct producer_slot, open)->e;
+    return list_is_empty(&p->open) ? NULL : &LIST_ENTRY(list_first(&p->open), struct producer_slot, link)->e;
 }
 
 log_offset producer_states_stable_after(const struct producer_states *p, int64_t producer_id,
@@ -553,7 +592,7 @@ enum producer_verdict producer_states_admit(const struct producer_states *p, con
         producer_states_check_guard(p, b->producer_id, b->producer_epoch, guard) != PRODUCER_OK)
         return PRODUCER_UNVERIFIED;
     if (!has_room(p, b)) {
-        budget_count_refusal(p->budget);
+        budget_refuse_client(p->budget);
         return PRODUCER_NO_ROOM;
     }
     if (verdict != PRODUCER_OK || (list_is_empty(&p->open) && hmap_count(&p->verifications) == 0))

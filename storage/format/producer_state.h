@@ -4,10 +4,11 @@
 // Per producer id: epoch, the last five batches, an open transaction. Not thread-safe: lives under the
 // partition's mutex.
 //
-// Producer ids cost a client nothing, so they are charged to the memory budget. When three quarters of their
-// share are used, those that have been silent for ten minutes are forgotten unless a transaction is open, and
-// the leader of a partition with over a thousand refuses new ones. When all is used, other leaders refuse
-// them too. Followers and replay never refuse, and a partition can always have a few.
+// Producer ids cost a client nothing, so they are charged to the memory budget. When half of their share is
+// used, those that have been silent for ten minutes are forgotten unless a transaction is open, and those
+// whose only transaction has ended give way to new ones. Above three quarters, the leader of a partition with
+// over a thousand refuses a new one for which none gives way. When all is used, other leaders do so too.
+// Followers and replay never refuse, and a partition can always have a few.
 #ifndef KRAFT_STORAGE_PRODUCER_STATE_H
 #define KRAFT_STORAGE_PRODUCER_STATE_H
 

@@ -176,8 +176,7 @@ UNCONFIRMED = 'KraftUnconfirmedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{
     ('KraftCommittedRecordsSetAside', 'kraft_log_dir_set_aside_bytes{reason="committed"}', '_x10 100x60 0x10', [10, 70], [72]),
     ('KraftDeadLettersBlocked', 'kraft_share_group_blocked_dead_letters{group="g"}', '0x9 3x9 0x9', [13], [11, 21]),
     ('KraftClockAhead', 'kraft_clock_ahead_seconds', '0x9 90x9 0x9', [16], [12, 21]),
-    ('KraftMemoryRefusals', 'kraft_memory_refusals_total{use="groups"}', '3x19 4x30', [21, 30], [19, 40]),
-], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'dead-letters', 'clock', 'memory'])
+], ids=['unconfirmed', 'after-an-outage', 'old-files-after-a-restart', 'committed', 'dead-letters', 'clock'])
 def test_when_an_alert_fires(tmp_path, alert, series, values, firing, quiet):
     checks = [{'expr': f'count(ALERTS{{alertname="{alert}", alertstate="firing"}}) or vector(0)', 'eval_time': f'{minute}m',
                'exp_samples': [{'labels': '{}', 'value': int(minute in firing)}]} for minute in firing + quiet]

@@ -96,7 +96,8 @@ struct controller_node_opts {
     struct reach *reach;                    // the node's
     const struct dial_security *to_brokers; // for liveness probes; NULL: plaintext
     struct tls_provider *tls; // the node's certificates; NULL if it has none, or its broker reports them
-    struct start_check *start_check; // NULL in the same cases
+    struct start_check *start_check;      // NULL in the same cases
+    struct budget_share *requests_budget; // of memory; NULL if its broker reports it
 };
 
 struct controller_node;

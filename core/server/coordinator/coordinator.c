@@ -95,6 +95,11 @@ struct shard *coordinator_peek(struct coordinator *c, partition_id index)
     return h ? h->shard : NULL;
 }
 
+int64_t coordinator_timeouts(const struct coordinator *c)
+{
+    return c->timeouts;
+}
+
 static void follow_cb(struct node_task *t)
 {
     struct coordinator_loop *l = LIST_ENTRY(t, struct coordinator_loop, follow);

@@ -77,4 +77,6 @@ void coordinator_submit(struct coordinator *c, struct request *rq, const struct 
 void coordinator_call(struct coordinator *c, struct node_loop *loop, partition_id partition,
                       const struct coordinator_op *op, void *state, void (*done)(void *state, int16_t error));
 
+int64_t coordinator_timeouts(const struct coordinator *c); // transactions that it has timed out; any thread
+
 #endif

@@ -108,7 +108,7 @@ static void charge_growth(struct visit *v, size_t before)
     v->charged = v->grown;
     v->over_budget = !budget_has_room(share, 0);
     if (v->over_budget)
-        budget_count_refusal(share);
+        budget_refuse_client(share);
 }
 
 void visit_run(struct visit *v, struct shard *s)

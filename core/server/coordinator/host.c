@@ -127,13 +127,26 @@ static void charge(struct host *h, int64_t bytes)
     h->charged = bytes;
 }
 
+static void make_room(struct host *h)
+{
+    const struct shard_type *type = h->loop->coordinator->type;
+    leftovers_judge(h->shard, type);
+    charge(h, h->shard->bytes);
+    if (!h->stalled)
+        leftovers_forget(h->shard, type);
+    charge(h, h->shard->bytes);
+}
+
 void host_end_step(struct host *h)
 {
     struct shard *s = h->shard;
     shard_end_step(s);
     for (struct visit *v; (v = visit_at(list_pop(&s->resumed)));)
         run_visit(h, v);
-    charge(h, s->bytes);
+    make_room(h);
+    if (s->timeouts > 0)
+        h->loop->coordinator->timeouts += s->timeouts;
+    s->timeouts = 0;
     for (struct visit *v; (v = visit_at(list_pop(&s->answered)));) {
         if (v->call.position <= h->committed)
             visit_finish(v, v->call.error);
@@ -189,6 +202,9 @@ void host_arm_timer(struct host *h)
         due = oldest->deadline;
     if (h->shard && !h->stalled && shard_next_due(h->shard) < due - h->clock_lag)
         due = shard_next_due(h->shard) + h->clock_lag;
+    int64_t leftovers_ms = h->shard && !h->stalled ? leftovers_wait_ms(h->shard) : INT64_MAX;
+    if (leftovers_ms < due - now)
+        due = now + leftovers_ms;
     if (node_timer_running(&h->timer) && h->timer_due <= due)
         return;
     h->timer_due = due;

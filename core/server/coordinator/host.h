@@ -31,6 +31,7 @@ struct coordinator {
     struct node_pool *pool; // for the shards' jobs
     coordinator_perform *perform;
     int64_t commit_timeout_ms;
+    _Atomic int64_t timeouts;        // of transactions, in all its shards
     struct shared_deltas *deltas;    // between the images of its loops
     struct coordinator_loop loops[]; // partition P lives on loop P modulo their number
 };

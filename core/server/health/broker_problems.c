@@ -153,6 +153,8 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
     if (replica_manager_lacks_descriptors(b->replicas))
         problems_add(list, PROBLEM_OUT_OF_DESCRIPTORS, OF_NODE(b->settings.id),
                      "reads, writes or syncs fail");
+    for (enum budget_use use = 0; use < BUDGET_USES; use++)
+        problems_of_memory(list, b->budget[use], use, b->settings.id, node_clock(b->node));
     examine_access(list, b, image);
     problems_of_setup(list, b->tls, b->start_check, b->settings.id, node_wall(b->node));
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;

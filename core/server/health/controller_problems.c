@@ -109,6 +109,7 @@ void problems_of_controller_itself(struct problems *list, struct controller_node
 {
     node_id self = cn->opts.controller->id;
     problems_of_setup(list, cn->opts.tls, cn->opts.start_check, self, node_wall(cn->opts.node));
+    problems_of_memory(list, cn->opts.requests_budget, BUDGET_REQUESTS, self, node_clock(cn->opts.node));
     other_quorums_list(cn, list);
     if (quorum_files_are_damaged(cn->quorum))
         problems_add(list, PROBLEM_METADATA_FILES_DAMAGED, OF_NODE(self), NULL);

@@ -4,6 +4,7 @@ server_sources += files(
   'broker_stats.c',
   'client_census.c',
   'controller_problems.c',
+  'memory_problems.c',
   'problem_watch.c',
   'setup_problems.c',
   'standby_reporter.c',

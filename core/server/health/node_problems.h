@@ -20,6 +20,9 @@ void problems_of_links(struct problems *list, struct reach *reach, mono_us now);
 // Adds that the node's password does not open that SCRAM credential.
 void problem_of_login(struct problems *list, const struct image *image, node_id node, int8_t mechanism,
                       struct slice user);
+// That of one share of the node's memory budget, which may be NULL. Any thread.
+void problems_of_memory(struct problems *list, struct budget_share *share, enum budget_use use, node_id self,
+                        mono_us now);
 // Those of the node's certificates and of its next start; `tls` and `start` may be NULL. Any thread.
 void problems_of_setup(struct problems *list, struct tls_provider *tls, struct start_check *start,
                        node_id self, time_ms now);

@@ -97,7 +97,7 @@ static void evict(struct request_conn *c)
     log_warn(c->loop->log, "request", "memory for requests is used up, largest connection closed",
              "listener=%s client=%s held_bytes=%lld limit_bytes=%lld setting=kraft.memory.budget.bytes",
              c->listener->name, c->host, (long long)c->memory.held, (long long)m->share->limit);
-    budget_count_refusal(m->share);
+    budget_refuse_client(m->share);
     list_remove(&c->memory.link);
     c->memory.leaving = c->memory.held;
     m->leaving += c->memory.leaving;

@@ -94,7 +94,7 @@ static bool make_room(struct share_leader *leader, uint64_t user, int64_t bytes,
     while (!budget_has_room(leader->budget, bytes - *credit)) {
         int64_t freed = evict(leader, user, bytes);
         if (freed == 0) {
-            budget_count_refusal(leader->budget);
+            budget_refuse_client(leader->budget);
             return false;
         }
         *credit += freed;

@@ -12,11 +12,13 @@ import sys
 
 import kafka
 import kraft
+import monitoring
 import pytest
 import recorded
 import replicated
 import txn_wire
 import wire
+from terminal import at_terminal
 from txn_wire import STATE_TOPIC, Producer, read
 
 SETTINGS = {'transaction.state.log.num.partitions': 1, 'offsets.topic.num.partitions': 2, 'kraft.network.loops': 2}
@@ -246,6 +248,32 @@ def test_blockers_are_found_and_aborted(cluster):
     assert read(node, 't') == []
     txn(node, 'abort', '--transactional-id', 'tx')
     assert (read(node, 't'), txn(node, 'blockers'), slow.end()) == (['a'], [], txn_wire.FENCED)
+
+
+def test_an_abort_shows_what_it_destroys_and_a_terminal_is_asked(cluster):
+    node = start_single(cluster, UNVERIFIED)
+    lost, job = Producer([node], 'lost', version=1), Producer([node], version=1)
+    assert (job.add('t', 1), job.send('t', 'a'), job.send('t', 'b'), job.send_offset('g', 't', 1), lost.produce('t', 'x', 1)) == (0,) * 5
+    offsets, records, producer = txn(node, 'abort', 'tx', '--dry-run')['destroys']
+    assert [part['subject'] for part in (offsets, records, producer)] == ['__consumer_offsets', 't', 'tx']
+    assert records['records'] == 2 and records['text'].startswith('Topic t loses up to 2 records of the transaction')
+    hanging = 'abort', '--topic', 't:1', '--producer-id', str(lost.id)
+    assert txn(node, *hanging, '--dry-run')[0]['destroys'][0]['records'] == 1
+    for args in ('abort', 'tx'), hanging:
+        status, shown = at_terminal(node, 'n\n', 'txn', *args)
+        assert status == 1 and 'Topic t loses up to' in shown
+    assert len(txn(node, 'blockers', '--topic', 't')) == 2
+    assert at_terminal(node, 'y\n', 'txn', 'abort', 'tx')[0] == 0
+    assert job.end() == txn_wire.FENCED
+
+
+def test_timeouts_are_counted(cluster):
+    node = monitoring.single(cluster, SETTINGS)
+    replicated.Brokers([node]).create_topic('t', [[node.id]])
+    assert monitoring.Metrics(node).values('kraft_transaction_timeouts_total') == [0]
+    assert Producer([node], version=1, timeout_ms=50).add('t') == 0
+    wait_state(node, 'CompleteAbort')
+    assert monitoring.Metrics(node).values('kraft_transaction_timeouts_total') == [1]
 
 
 def test_damaged_requests_leave_logs_that_load(cluster):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Problems that hold up the readers of a topic."""
+"""Problems that hold up the clients of a topic."""
 import base64
 
 import consumers
@@ -25,6 +25,41 @@ def forgotten_transaction(cluster, operator):
     assert operator.sees(node).startswith('transaction billing has blocked readers of orders for ')
     operator.follows()
     assert producer.end() == wire.NONE
+
+
+def fill_memory_for_ids(cluster, until_refused):
+    """With ids that are reused, and so are not forgotten."""
+    node = monitoring.single(cluster, {'transaction.state.log.num.partitions': 1, 'kraft.memory.budget.bytes': 16 << 20})
+    txn_wire.Producer([node], 'first')
+    with wire.Client(node.port) as client:
+        errors = {client.call(txn_wire.INIT_PRODUCER_ID, 1, wire.string(f'{i // 3:03000}') + b'\0\0\1\0').take('4xh')
+                  for i in range(3 * (200 if until_refused else 165))}
+    assert errors == ({wire.NONE, wire.POLICY_VIOLATION} if until_refused else {wire.NONE})
+    return node
+
+
+def raise_budget(node):
+    node.stop()
+    node.extra['kraft.memory.budget.bytes'] = 64 << 20
+    node.write_config()
+    node.start()
+    txn_wire.Producer([node], 'new')
+
+
+@case('memory_low', slow=False)
+def many_transactional_ids(cluster, operator):
+    node = fill_memory_for_ids(cluster, until_refused=False)
+    assert operator.sees(node).endswith('is filling up: transactions (64% used)')
+    operator.follows()
+    raise_budget(node)
+
+
+@case('memory_full', slow=False)
+def too_many_transactional_ids(cluster, operator):
+    node = fill_memory_for_ids(cluster, until_refused=True)
+    assert 'clients are refused: transactions' in operator.sees(node)
+    operator.follows()
+    raise_budget(node)
 
 
 @case('share_state_missing')

@@ -2,14 +2,17 @@
 """The memory budget on a node with 512 MiB: crowds that hold memory, and real use that must still fit."""
 import contextlib
 import functools
+import json
 import socket
 import struct
 
 import group_wire
 import guarded
 import kraft
+import monitoring
 import oversized
 import pytest
+import txn_wire
 import wire
 
 MIB = 1 << 20
@@ -132,10 +135,56 @@ def init_producer(client, transactional_id):
     return kraft.wait_for('a coordinator', attempt, 60)[0]
 
 
+def reuse_id(client, transactional_id):
+    """As by three producers in a row, so that the id is not spent."""
+    return max(init_producer(client, transactional_id) for _ in range(3))
+
+
+def test_spent_ids_are_forgotten_oldest_first_and_others_stay(cluster):
+    node = oversized.capped_node(cluster, {'kraft.memory.budget.bytes': 16 * MIB, 'transaction.state.log.num.partitions': 4})
+    with wire.Client(node.port) as client:
+        client.create_topics(['t'])
+    quiet, busy = txn_wire.Producer([node], 'quiet', version=1), txn_wire.Producer([node], 'busy')
+    assert (quiet.send('t', 'a'), quiet.end(), quiet.send('t', 'b'), quiet.end(), busy.send('t', 'c')) == (wire.NONE,) * 5
+    for first in 0, 1000:
+        with wire.Client(node.port) as client:
+            assert {init_producer(client, f'{i:0700}') for i in range(first, first + 1000)} == {wire.NONE}
+        listed = json.loads(kraft.admin(node.address, 'txn', 'list', '--output', 'json').stdout)
+        kept = {int(row['transactional_id']) - first for row in listed if row['transactional_id'].isdigit()}
+        assert set(range(700, 1000)) <= kept <= set(range(450, 1000))
+        metrics = monitoring.Metrics(node)
+        assert metrics.values('kraft_memory_forgotten_total', use='transactions')[0] > 500
+        assert metrics.values('kraft_memory_forgotten_idle_seconds', use='transactions')[0] < 300
+        assert 'memory' not in kraft.admin(node.address, 'health').stdout
+        node.stop()
+        node.start()
+    assert (quiet.send('t', 'd'), quiet.end(), busy.end()) == (wire.NONE,) * 3
+
+
+def test_short_lived_groups_are_forgotten_and_those_with_one_commit_first(cluster):
+    node = oversized.capped_node(cluster, {'kraft.memory.budget.bytes': 16 * MIB, 'offsets.topic.num.partitions': 1})
+    group_wire.coordinator([node], 'any')
+    with group_wire.Member(node.port, '') as member:
+        def commit(group, times):
+            member.group = group
+            return max(member.commit('t', offset, 50) for offset in range(times))
+
+        def offset_of(group):
+            member.group = group
+            return member.committed('t')[1]
+
+        member.create_topics(['t'], 50)
+        assert commit('quiet', 2) == wire.NONE and {commit(f'once-{i}', 1) for i in range(500)} == {wire.NONE}
+        assert [offset_of(group) for group in ('quiet', 'once-0', 'once-400')] == [1, -1, 0]
+        assert {commit(f'twice-{i}', 2) for i in range(500)} == {wire.NONE}
+        assert [offset_of(group) for group in ('twice-0', 'twice-400', 'once-499')] == [-1, 1, 0]
+    assert oversized.refusals(node, 'groups') == 0
+
+
 def test_long_transactional_ids_are_refused_at_the_limit_and_stored_ones_load(node):
     group_wire.find(node.port, 'id', group_wire.TRANSACTION)
     with wire.Client(node.port) as client:
-        stored = next(i for i in range(1000) if init_producer(client, f'{i:032000}') == wire.POLICY_VIOLATION)
+        stored = next(i for i in range(1000) if reuse_id(client, f'{i:032000}') == wire.POLICY_VIOLATION)
         assert stored > 300 and init_producer(client, 'ordinary') == wire.NONE
     node.stop()
     node.extra['kraft.memory.budget.bytes'] = 16 * MIB
@@ -163,7 +212,7 @@ def test_a_client_that_floods_a_coordinator_with_ids_leaves_room_for_others(clus
     group_wire.find(node.port, 'id', group_wire.TRANSACTION)
     from_elsewhere = functools.partial(socket.create_connection, source_address=('127.0.0.2', 0))
     with wire.Client(node.port) as client, wire.Client(node.port, connect=from_elsewhere) as other:
-        assert any(init_producer(client, f'{i:03000}') == wire.POLICY_VIOLATION for i in range(1000))
+        assert any(reuse_id(client, f'{i:03000}') == wire.POLICY_VIOLATION for i in range(1000))
         assert init_producer(other, f'{1000:03000}') == init_producer(client, f'{0:03000}') == wire.NONE
 
 

@@ -350,6 +350,38 @@ static void without_memory_only_a_leader_refuses_and_only_new_producers(void **s
     producer_states_free(p);
 }
 
+static void write_transaction(struct producer_states *p, int64_t id, int32_t sequence, log_offset at)
+{
+    struct producer_batch b = batch(id, 0, sequence, 1, at);
+    b.transactional = true;
+    producer_guard guard;
+    assert_int_equal(producer_states_guard(p, &b, false, 0, &guard), PRODUCER_OK);
+    assert_int_equal(producer_states_admit(p, &b, guard, &dup), PRODUCER_OK);
+    put(p, b);
+}
+
+static void producers_of_one_transaction_give_way_oldest_first(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 0);
+    log_offset first;
+    put(p, batch(0, 0, 0, 1, 0));
+    write_transaction(p, 1, 0, 1);
+    for (int i = 0; i < 2; i++) {
+        write_transaction(p, 2, i, 2 + 2 * i);
+        assert_true(marker(p, 2, 0, true, 3 + 2 * i, &first));
+    }
+    for (log_offset i = 3; i < 10000; i++) {
+        write_transaction(p, i, 0, 2 * i);
+        assert_true(marker(p, i, 0, true, 2 * i + 1, &first));
+    }
+    assert_in_range(share.used, share.limit / 2 - 1024, share.limit / 2 + 1024);
+    assert_true(producer_states_find(p, 0) && producer_states_find(p, 2) && producer_states_find(p, 9000));
+    assert_null(producer_states_find(p, 3));
+    assert_int_equal(producer_states_first_open(p), 1);
+    producer_states_free(p);
+}
+
 static void verifications_that_never_end_are_bounded(void **state)
 {
     struct budget_share share;
@@ -387,6 +419,7 @@ TEST_GROUP("producer_state")
         cmocka_unit_test(replay_replaces_old_producers_at_twice_the_share),
         cmocka_unit_test(without_memory_only_a_leader_refuses_and_only_new_producers),
         cmocka_unit_test(verifications_that_never_end_are_bounded),
+        cmocka_unit_test(producers_of_one_transaction_give_way_oldest_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,11 +49,38 @@ static void the_frame_limit_bounds_requests_but_not_state(void **state)
     assert_int_equal(limit_of(BUDGET_REQUESTS, opts), 2048 * MIB);
 }
 
+static void a_share_is_short_only_by_what_cannot_be_forgotten(void **state)
+{
+    struct budget_share share = {.limit = 1600, .used = 1000};
+    assert_int_equal(budget_state(&share, 1), BUDGET_SHORT);
+    share.leftovers[LEFTOVER_SPENT].bytes = 100; // the newest ones stay
+    assert_int_equal(budget_state(&share, 1), BUDGET_SHORT);
+    share.leftovers[LEFTOVER_SPENT].bytes = 200;
+    assert_int_equal(budget_state(&share, 1), BUDGET_AMPLE);
+}
+
+static void a_refusal_counts_for_five_minutes_or_until_there_is_room(void **state)
+{
+    struct budget_share share = {.limit = 1600, .used = 1400};
+    budget_count_refusal(&share);
+    assert_int_equal(budget_state(&share, 1000), BUDGET_SHORT);
+    budget_refuse_client(&share);
+    assert_int_equal(budget_state(&share, 2000), BUDGET_REFUSING);
+    assert_int_equal(budget_state(&share, 301999), BUDGET_REFUSING);
+    assert_int_equal(budget_state(&share, 302000), BUDGET_SHORT);
+    budget_refuse_client(&share);
+    assert_int_equal(budget_state(&share, 303000), BUDGET_REFUSING);
+    share.used = 800;
+    assert_int_equal(budget_state(&share, 303000), BUDGET_AMPLE);
+}
+
 TEST_GROUP("budget")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_budget_follows_the_machine_unless_it_is_set),
         cmocka_unit_test(the_frame_limit_bounds_requests_but_not_state),
+        cmocka_unit_test(a_share_is_short_only_by_what_cannot_be_forgotten),
+        cmocka_unit_test(a_refusal_counts_for_five_minutes_or_until_there_is_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -192,6 +192,71 @@ static void the_user_that_creates_most_groups_is_refused_first(void **state)
     f->shard->caller = NULL;
 }
 
+// Whether the group is gone after the driver has made room in a full share with many other leftovers.
+static bool is_forgotten(struct fixture *f)
+{
+    use_budget(f, 8LL * LIMIT);
+    share.leftovers[LEFTOVER_SPENT].bytes = share.leftovers[LEFTOVER_BRIEF].bytes = LIMIT;
+    share.leftovers[LEFTOVER_SPENT].shards = share.leftovers[LEFTOVER_BRIEF].shards = LIMIT;
+    leftovers_judge(f->shard, &group_shard_type);
+    leftovers_forget(f->shard, &group_shard_type);
+    f->shard->budget = NULL;
+    settle(f, 0);
+    return f->shard->bytes == 0;
+}
+
+static void a_short_lived_group_is_forgotten_once_it_is_empty(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {.id = SLICE_LIT("a")};
+    assert_int_equal(beat(f, &a), KE_NONE);
+    assert_int_equal(commit(f, &a, "t", 0, 5), KE_NONE);
+    assert_int_equal(commit(f, &a, "t", 0, 6), KE_NONE);
+    assert_false(is_forgotten(f));
+    advance(f, 2 * SESSION_MS);
+    reload(f, true);
+    assert_true(is_forgotten(f));
+}
+
+static void a_group_with_pending_offsets_stays(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(commit(f, &(struct client){.id = SLICE_LIT(""), .epoch = -1, .producer = 7}, "t", 0, 5),
+                     KE_NONE);
+    assert_false(is_forgotten(f));
+    group_end_transaction(f->shard, &(struct txn_marker){.producer_id = 7, .commit = true});
+    settle(f, 0);
+    assert_true(is_forgotten(f));
+}
+
+static void a_group_that_has_committed_for_an_hour_stays(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(commit(f, NULL, "t", 0, 5), KE_NONE);
+    advance(f, LEFTOVER_LIFE_MS_MAX);
+    assert_int_equal(commit(f, NULL, "t", 1, 6), KE_NONE);
+    assert_false(is_forgotten(f));
+    reload(f, true);
+    assert_int_equal(commit(f, NULL, "t", 1, 7), KE_NONE);
+    assert_false(is_forgotten(f));
+}
+
+static void a_group_whose_member_has_stayed_for_an_hour_stays(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = {.id = SLICE_LIT("a")};
+    assert_int_equal(beat(f, &a), KE_NONE);
+    assert_int_equal(commit(f, &a, "t", 0, 5), KE_NONE);
+    for (int i = 0; i < LEFTOVER_LIFE_MS_MAX / 30000; i++) {
+        advance(f, 30000);
+        assert_int_equal(beat(f, &a), KE_NONE);
+    }
+    advance(f, 2 * SESSION_MS);
+    assert_false(is_forgotten(f));
+    reload(f, true);
+    assert_false(is_forgotten(f));
+}
+
 static void an_expression_that_takes_too_long_is_refused(void **state)
 {
     struct fixture *f = *state;
@@ -221,6 +286,10 @@ TEST_GROUP("footprint")
         GROUP_TEST(the_stored_hash_is_that_of_earlier_releases),
         GROUP_TEST(the_user_that_creates_most_groups_is_refused_first),
         GROUP_TEST(an_expression_that_takes_too_long_is_refused),
+        GROUP_TEST(a_short_lived_group_is_forgotten_once_it_is_empty),
+        GROUP_TEST(a_group_with_pending_offsets_stays),
+        GROUP_TEST(a_group_that_has_committed_for_an_hour_stays),
+        GROUP_TEST(a_group_whose_member_has_stayed_for_an_hour_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

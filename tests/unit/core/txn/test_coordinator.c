@@ -518,6 +518,69 @@ static void a_new_coordinator_whose_clock_is_ahead_keeps_an_id_that_is_in_use(vo
     assert_int_equal(add(f, &p, 0), KE_NONE);
 }
 
+// Whether the id is gone after the driver has made room in a full share with many other leftovers.
+static bool is_forgotten(struct fixture *f)
+{
+    static struct budget_share share;
+    share = (struct budget_share){.limit = 1 << 20, .used = 8 << 20};
+    share.leftovers[LEFTOVER_SPENT].bytes = share.leftovers[LEFTOVER_BRIEF].bytes = 1 << 20;
+    share.leftovers[LEFTOVER_SPENT].shards = share.leftovers[LEFTOVER_BRIEF].shards = 1000;
+    f->shard->budget = &share;
+    leftovers_judge(f->shard, &txn_shard_type);
+    leftovers_forget(f->shard, &txn_shard_type);
+    f->shard->budget = NULL;
+    check_against_replay(f);
+    return f->shard->bytes == 0;
+}
+
+static void commit_transaction(struct fixture *f, struct txn_producer *p)
+{
+    assert_int_equal(add(f, p, 0), KE_NONE);
+    assert_int_equal(end(f, p, true), KE_NONE);
+    write_markers(f, 0);
+}
+
+static void a_spent_id_is_forgotten_but_not_before_its_transaction_is_complete(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    assert_false(is_forgotten(f));
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_false(is_forgotten(f));
+    write_markers(f, 0);
+    reload(f);
+    assert_true(is_forgotten(f));
+}
+
+// In version 1 the epoch stays, so only the tag of the last record shows the reuse.
+static void a_reused_id_stays_for_an_idle_hour_also_after_compaction(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, false);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    write_markers(f, 0);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    f->log.len = 0;
+    write_markers(f, 0);
+    reload(f);
+    advance(f, 3599999);
+    assert_false(is_forgotten(f));
+    advance(f, 1);
+    assert_true(is_forgotten(f));
+}
+
+static void an_id_that_was_in_use_for_an_hour_stays(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    advance(f, LEFTOVER_LIFE_MS_MAX);
+    commit_transaction(f, &p);
+    reload(f);
+    advance(f, EXPIRATION_MS - 1);
+    assert_false(is_forgotten(f));
+}
+
 TEST_GROUP("coordinator")
 {
     const struct CMUnitTest tests[] = {
@@ -542,6 +605,9 @@ TEST_GROUP("coordinator")
         TXN_TEST(the_partitions_of_a_topic_end_with_their_list),
         TXN_TEST(only_idle_ids_expire),
         TXN_TEST(a_new_coordinator_whose_clock_is_ahead_keeps_an_id_that_is_in_use),
+        TXN_TEST(a_spent_id_is_forgotten_but_not_before_its_transaction_is_complete),
+        TXN_TEST(a_reused_id_stays_for_an_idle_hour_also_after_compaction),
+        TXN_TEST(an_id_that_was_in_use_for_an_hour_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
