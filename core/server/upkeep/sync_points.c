@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes the sync points of a log directory together, once in each interval.
 //
-// A pass writes the side files of every written log, syncs the file system once, and ends with the
-// checkpoint, which tells recovery of the new points. Where that sync would hide errors, it still writes all
-// records, and the logs are then flushed one by one. The task rests as long as it works on single logs.
+// The file system is synced once in each interval, however long a pass takes, so no record waits longer. A
+// pass then writes the side files of every written log, syncs the file system again, and ends with the
+// checkpoint, which tells recovery of the new points. Where that sync would hide errors, the logs are flushed
+// one by one. The task rests as long as it works on single logs.
 #include "core/server/upkeep/sync_points.h"
 
 #include "core/base/mem.h"
@@ -74,13 +75,10 @@ static void end_pass(struct sync_points *s)
 
 static void sync_together(struct sync_points *s)
 {
-    bool are_many = s->count >= TOGETHER_LOGS_MIN;
-    if (are_many && flusher_flush_together(s->dir->flusher, s->written, s->count)) {
+    if (s->count >= TOGETHER_LOGS_MIN && flusher_flush_together(s->dir->flusher, s->written, s->count)) {
         end_pass(s);
         return;
     }
-    if (are_many)
-        log_dir_write_all(s->dir->dir);
     s->next = 0;
     s->state = PASS_FLUSHING;
 }
@@ -99,21 +97,27 @@ static void advance(struct sync_points *s)
         end_pass(s);
 }
 
+// A pass that is late goes on, and gets at least half an interval before the next sync.
+static void begin_interval(struct sync_points *s, struct node *node)
+{
+    s->due = node_clock(node) + s->interval_us;
+    if (s->state == PASS_WAITING) {
+        replica_manager_each(s->manager, look_at, s);
+        s->state = s->count > 0 ? PASS_PREPARING : PASS_WAITING;
+    }
+    if (s->count >= TOGETHER_LOGS_MIN && log_dir_sync_all(s->dir->dir, NULL) == ERR_UNSUPPORTED)
+        log_dir_write_all(s->dir->dir);
+    mono_us earliest = node_clock(node) + s->interval_us / 2;
+    s->due = s->due > earliest ? s->due : earliest;
+}
+
 static struct task_next step(struct task *t)
 {
     struct sync_points *s = LIST_ENTRY(t, struct sync_points, task);
     struct node *node = s->manager->env->node;
+    if (node_clock(node) >= s->due)
+        begin_interval(s, node);
     mono_us began = node_clock(node), now = began;
-    if (began >= s->due && s->state == PASS_WAITING) {
-        s->due = began + s->interval_us;
-        replica_manager_each(s->manager, look_at, s);
-        s->state = s->count > 0 ? PASS_PREPARING : PASS_WAITING;
-    } else if (began >= s->due &&
-               s->count >= TOGETHER_LOGS_MIN) { // the pass is late, but the records need not be
-        log_dir_write_all(s->dir->dir);
-        began = now = node_clock(node);
-        s->due = began + s->interval_us;
-    }
     for (; s->state != PASS_WAITING && now < began + STEP_US; now = node_clock(node))
         advance(s);
     mono_us left = s->due > now ? s->due - now : 0, worked = now - began;
