@@ -8,6 +8,7 @@
 #define TOTAL_BYTES_MAX (1ULL << 50)       // keeps sums far from overflowing
 #define REQUESTS_BYTES_MIN (128ULL << 20)  // a low frame limit still allows a fetch of 100,000 partitions
 #define SHORT_PERCENT 60   // above the half at which leftovers go, and below the first refusal
+#define REPEATING_MS 60000 // for which a repeated refusal counts, whatever was freed
 #define REFUSING_MS 300000 // spans the pauses of a client that restarts again and again
 
 static const struct {
@@ -72,7 +73,9 @@ void budget_refuse_client(struct budget_share *s)
         return;
     budget_count_refusal(s);
     s->last_refusal.used = s->used;
-    s->last_refusal.seen_ms = 0;
+    int64_t before_ms = atomic_exchange(&s->last_refusal.seen_ms, 0);
+    if (before_ms != 0)
+        s->last_refusal.before_ms = before_ms;
     s->last_refusal.happened = true;
 }
 
@@ -83,14 +86,25 @@ static bool is_refusing(struct budget_share *s, int64_t now_ms)
     int64_t seen_ms = 0;
     if (atomic_compare_exchange_strong(&s->last_refusal.seen_ms, &seen_ms, now_ms))
         seen_ms = now_ms;
+    // The closing of a connection frees its memory, so only the repetition shows that requests lack any.
+    int64_t before_ms = s->last_refusal.before_ms;
+    if (before_ms != 0 && seen_ms - before_ms < REFUSING_MS && now_ms - seen_ms < REPEATING_MS)
+        return true;
     return now_ms - seen_ms < REFUSING_MS && s->used > s->last_refusal.used / 4 * 3;
 }
 
-enum budget_state budget_state(struct budget_share *s, int64_t now_ms)
+enum budget_state budget_state(struct budget_share *s, int64_t now_ms, int64_t grace_ms)
 {
     if (!s)
         return BUDGET_AMPLE;
     if (is_refusing(s, now_ms))
         return BUDGET_REFUSING;
-    return budget_needed(s) > s->limit / 100 * SHORT_PERCENT ? BUDGET_SHORT : BUDGET_AMPLE;
+    if (budget_needed(s) <= s->limit / 100 * SHORT_PERCENT) {
+        s->short_since_ms = 0;
+        return BUDGET_AMPLE;
+    }
+    int64_t since_ms = 0;
+    if (atomic_compare_exchange_strong(&s->short_since_ms, &since_ms, now_ms))
+        since_ms = now_ms;
+    return now_ms - since_ms >= grace_ms || grace_ms == 0 ? BUDGET_SHORT : BUDGET_AMPLE;
 }

@@ -44,10 +44,12 @@ struct budget_share {
     _Atomic int64_t forgotten;         // count of leftovers
     _Atomic int64_t forgotten_idle_ms; // for how long the last one had been unused
     struct {
-        _Atomic int64_t used;    // bytes at that moment
-        _Atomic int64_t seen_ms; // when budget_state first saw it; 0: not yet
+        _Atomic int64_t used;      // bytes at that moment
+        _Atomic int64_t seen_ms;   // when budget_state first saw it; 0: not yet
+        _Atomic int64_t before_ms; // the same for the refusal before it
         atomic_bool happened;
-    } last_refusal; // of a client
+    } last_refusal;                 // of a client
+    _Atomic int64_t short_since_ms; // when budget_state first saw that over 60 % is needed; 0: it is not
 };
 
 struct budget {
@@ -73,10 +75,12 @@ void budget_refuse_client(struct budget_share *s);
 enum budget_state {
     BUDGET_AMPLE,
     BUDGET_SHORT,    // over 60 % is needed
-    BUDGET_REFUSING, // it has refused a client in the last five minutes, and little was freed since
+    BUDGET_REFUSING, // it has refused a client in the last five minutes and little was freed since, or it
+                     // keeps refusing
 };
-// `now_ms` is monotonic. A refusal counts from the first call after it, so call it regularly.
-enum budget_state budget_state(struct budget_share *s, int64_t now_ms);
+// `now_ms` is monotonic. A refusal counts from the first call after it, so call it regularly. A share is
+// short once it has been so for `grace_ms`.
+enum budget_state budget_state(struct budget_share *s, int64_t now_ms, int64_t grace_ms);
 
 static inline void budget_add(struct budget_share *s, int64_t bytes)
 {

@@ -52,26 +52,40 @@ static void the_frame_limit_bounds_requests_but_not_state(void **state)
 static void a_share_is_short_only_by_what_cannot_be_forgotten(void **state)
 {
     struct budget_share share = {.limit = 1600, .used = 1000};
-    assert_int_equal(budget_state(&share, 1), BUDGET_SHORT);
+    assert_int_equal(budget_state(&share, 1, 0), BUDGET_SHORT);
     share.leftovers[LEFTOVER_SPENT].bytes = 100; // the newest ones stay
-    assert_int_equal(budget_state(&share, 1), BUDGET_SHORT);
+    assert_int_equal(budget_state(&share, 1, 0), BUDGET_SHORT);
     share.leftovers[LEFTOVER_SPENT].bytes = 200;
-    assert_int_equal(budget_state(&share, 1), BUDGET_AMPLE);
+    assert_int_equal(budget_state(&share, 1, 0), BUDGET_AMPLE);
 }
 
 static void a_refusal_counts_for_five_minutes_or_until_there_is_room(void **state)
 {
     struct budget_share share = {.limit = 1600, .used = 1400};
     budget_count_refusal(&share);
-    assert_int_equal(budget_state(&share, 1000), BUDGET_SHORT);
+    assert_int_equal(budget_state(&share, 1000, 0), BUDGET_SHORT);
     budget_refuse_client(&share);
-    assert_int_equal(budget_state(&share, 2000), BUDGET_REFUSING);
-    assert_int_equal(budget_state(&share, 301999), BUDGET_REFUSING);
-    assert_int_equal(budget_state(&share, 302000), BUDGET_SHORT);
+    assert_int_equal(budget_state(&share, 2000, 0), BUDGET_REFUSING);
+    assert_int_equal(budget_state(&share, 301999, 0), BUDGET_REFUSING);
+    assert_int_equal(budget_state(&share, 302000, 0), BUDGET_SHORT);
     budget_refuse_client(&share);
-    assert_int_equal(budget_state(&share, 303000), BUDGET_REFUSING);
+    assert_int_equal(budget_state(&share, 303000, 0), BUDGET_REFUSING);
     share.used = 800;
-    assert_int_equal(budget_state(&share, 303000), BUDGET_AMPLE);
+    assert_int_equal(budget_state(&share, 303000, 0), BUDGET_AMPLE);
+}
+
+static void a_peak_and_a_single_closed_connection_are_no_problem_but_a_repeated_one_is(void **state)
+{
+    struct budget_share share = {.limit = 1600, .used = 1600};
+    assert_int_equal(budget_state(&share, 1000, 5000), BUDGET_AMPLE);
+    assert_int_equal(budget_state(&share, 6000, 5000), BUDGET_SHORT);
+    for (int64_t i = 0; i < 2; i++) {
+        share.used = 1600;
+        budget_refuse_client(&share);
+        share.used = 0;
+        assert_int_equal(budget_state(&share, 7000 + i, 5000), i == 0 ? BUDGET_AMPLE : BUDGET_REFUSING);
+    }
+    assert_int_equal(budget_state(&share, 70000, 5000), BUDGET_AMPLE);
 }
 
 TEST_GROUP("budget")
@@ -81,6 +95,7 @@ TEST_GROUP("budget")
         cmocka_unit_test(the_frame_limit_bounds_requests_but_not_state),
         cmocka_unit_test(a_share_is_short_only_by_what_cannot_be_forgotten),
         cmocka_unit_test(a_refusal_counts_for_five_minutes_or_until_there_is_room),
+        cmocka_unit_test(a_peak_and_a_single_closed_connection_are_no_problem_but_a_repeated_one_is),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
