@@ -229,11 +229,14 @@ static bool is_reset(const struct shard_call *call, const struct commit *c)
             kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET));
 }
 
-// Only a young group marks its offsets, so one whose offsets lack the mark is never forgotten early.
-static struct kp_unknown_tags first_use_tags(const struct group *g, struct arena *arena)
+// Only a young group marks its offsets, so one whose offsets lack the mark is never forgotten early. A group
+// that a mirror copies may be years old at its source.
+static struct kp_unknown_tags first_use_tags(const struct group *g, const struct commit *c,
+                                             struct arena *arena)
 {
     struct kp_unknown_tags tags = {0};
-    if (leftover_kind_of(&g->leftover, g->shard->wall) != LEFTOVER_NONE)
+    bool is_copied = kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET);
+    if (!is_copied && leftover_kind_of(&g->leftover, g->shard->wall) != LEFTOVER_NONE)
         kp_tag_add_first_use(&tags, g->leftover.first_used_at, offsets_exist(g), arena);
     return tags;
 }
@@ -260,7 +263,7 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
         journal_begin_transactional(&s->journal, c.producer_id, c.producer_epoch);
     bool has_mirrors = mirror_count(s->image) > 0;
     time_ms consumed_at = is_reset(call, &c) ? g->consumed_at : s->wall;
-    struct kp_unknown_tags tags = first_use_tags(g, call->arena);
+    struct kp_unknown_tags tags = first_use_tags(g, &c, call->arena);
     for (size_t i = 0; i < c.count; i++) {
         const commit_partition *p = c.accepted[i].partition;
         struct kp_offset_commit_value value = {

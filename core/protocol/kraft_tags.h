@@ -83,9 +83,9 @@ static inline bool kp_tag_has(const struct kp_unknown_tags *tags, uint32_t tag)
 
 // ---- records of coordinators ----
 
-// OffsetCommitValue of a young group, and TransactionLogValue of an id that is not spent: when it was first
-// used, and whether it has been used again. The reader returns false, and stores nothing, if the tag is
-// absent.
+// OffsetCommitValue of a young group, and TransactionLogValue of an id that is reused or has a complete
+// transaction: when it was first used, and whether it has been used again. The reader returns false, and
+// stores nothing, if the tag is absent.
 #define KP_TAG_FIRST_USE 10080
 void kp_tag_add_first_use(struct kp_unknown_tags *tags, time_ms at, bool reused, struct arena *arena);
 bool kp_tag_get_first_use(const struct kp_unknown_tags *tags, time_ms *at, bool *reused);

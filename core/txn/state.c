@@ -149,11 +149,15 @@ static void forget_leftover(struct shard *s, struct leftover *l)
     expire(s, &LIST_ENTRY(l, struct txn, leftover)->timer);
 }
 
+static bool is_complete(enum txn_state state)
+{
+    return state == TXN_COMPLETE_COMMIT || state == TXN_COMPLETE_ABORT;
+}
+
 // Call it with the new epoch, before the state changes.
 static void note_use(struct shard *s, struct txn *t, enum txn_state next)
 {
-    bool has_served = t->state == TXN_COMPLETE_COMMIT || t->state == TXN_COMPLETE_ABORT;
-    t->leftover.reused |= t->epoch >= REUSED_EPOCH || (has_served && next <= TXN_ONGOING);
+    t->leftover.reused |= t->epoch >= REUSED_EPOCH || (is_complete(t->state) && next <= TXN_ONGOING);
     leftover_changed(s, &t->leftover);
 }
 
@@ -226,7 +230,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         .client_transaction_version = t->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         .next_producer_epoch = TXN_NONE,
     };
-    if (leftover_kind_of(&t->leftover, t->updated_at) != LEFTOVER_SPENT && txn_level(s) >= TXN_LEVEL_TAGS)
+    bool is_spent = leftover_kind_of(&t->leftover, t->updated_at) == LEFTOVER_SPENT;
+    if ((!is_spent || is_complete(state)) && txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_first_use(&value.unknown_tags, t->leftover.first_used_at, t->leftover.reused, &s->scratch);
     if (state == TXN_EMPTY && t->last_epoch != TXN_NONE && txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_flag(&value.unknown_tags, KP_TAG_SAME_PRODUCER, &s->scratch);
@@ -273,13 +278,17 @@ int64_t txn_take_id(struct shard *s, struct shard_call *call)
 
 // ---- loading
 
-// Records without the tag have only their epoch and their order to show that an id is reused.
+// Records without the tag have only their epoch and their order to show that an id is reused. After
+// compaction, a complete transaction may be the last of thousands in one epoch.
 static void restore_use(struct shard *s, struct txn *t, const struct kp_transaction_log_value *value)
 {
     struct leftover *l = &t->leftover;
-    note_use(s, t, (enum txn_state)value->transaction_status);
-    if (!kp_tag_get_first_use(&value->unknown_tags, &l->first_used_at, &l->reused))
-        l->first_used_at = l->reused ? 0 : t->updated_at;
+    enum txn_state state = (enum txn_state)value->transaction_status;
+    note_use(s, t, state);
+    if (kp_tag_get_first_use(&value->unknown_tags, &l->first_used_at, &l->reused))
+        return;
+    l->first_used_at = l->reused ? 0 : t->updated_at;
+    l->reused |= is_complete(state);
 }
 
 static void restore(struct shard *s, struct txn *t, const struct kp_transaction_log_value *value)

@@ -2,8 +2,8 @@
 """What short-lived clients leave behind, on one node with the memory budget of the chart's 2 GiB container.
 
 T4   2,000,000 transactional ids, of which a tenth commits a record, and 200,000 groups that commit once or twice; --short: a tenth
-     of both on a tenth of the budget. The run fails if one is refused, if health names the memory, or if a producer or group
-     that is there from the start, busy or quiet, gets an error or loses its offset.
+     of both on a tenth of the budget, which ends before the memory for producers levels off. The run fails if one is refused, if health
+     names the memory, or if a producer or group that is there from the start, busy or quiet, gets an error or loses its offset.
 """
 import contextlib
 import signal
