@@ -4,11 +4,10 @@
 // In JSON, a key, a value and both parts of a header are null, a string if they are UTF-8, or else
 // {"base64": TEXT}. Every byte survives the way there and back. A key or value that is decoded is JSON
 // itself, and has fields such as "value_format" beside it, so that produce takes the line only with a
-// schema registry. A header that is guessed to be an integer is a number, with its size in "value_bytes".
+// schema registry.
 #include "tools/kraft-admin/records/record_text.h"
 
 #include "core/base/base64.h"
-#include "core/base/bytes.h"
 #include "core/base/mem.h"
 
 #define TIMESTAMP_MAX (INT64_MAX / 2) // a batch stores differences, which must not overflow
@@ -90,23 +89,6 @@ static void print_json_part(const struct record_format *f, enum decoder_part par
         print_member(name, "_note", data_json(slice_str(d->note)), out);
 }
 
-// The format editable makes no guesses.
-static bool shows_as_integer(const struct record_format *f, struct slice header_value, int64_t *number)
-{
-    return f->decoder && f->decoder->formats[DECODER_KEY] != FORMAT_EDITABLE &&
-           f->decoder->formats[DECODER_VALUE] != FORMAT_EDITABLE &&
-           decoder_guess_integer(header_value, number);
-}
-
-static json_t *header_json(const struct record_format *f, struct record_header h)
-{
-    int64_t number;
-    if (shows_as_integer(f, h.value, &number))
-        return json_pack("{s:o, s:I, s:i}", "key", data_json(h.key), "value", (json_int_t)number,
-                         "value_bytes", (int)h.value.len);
-    return json_pack("{s:o, s:o}", "key", data_json(h.key), "value", data_json(h.value));
-}
-
 static void print_json(const struct record_format *f, struct record_origin from, const struct record *r,
                        FILE *out)
 {
@@ -114,7 +96,8 @@ static void print_json(const struct record_format *f, struct record_origin from,
     struct record_header h;
     json_t *headers = json_array();
     while (record_header_next(&left, &h))
-        json_array_append_new(headers, header_json(f, h));
+        json_array_append_new(headers,
+                              json_pack("{s:o, s:o}", "key", data_json(h.key), "value", data_json(h.value)));
     json_t *position =
         json_pack("{s:s*, s:i, s:I, s:I}", "topic", f->with_topic ? from.topic : NULL, "partition",
                   from.partition, "offset", (json_int_t)r->offset, "timestamp", (json_int_t)r->timestamp);
@@ -125,6 +108,14 @@ static void print_json(const struct record_format *f, struct record_origin from,
     print_json_part(f, DECODER_VALUE, r, out);
     print_member("headers", "", headers, out);
     fputc('}', out);
+}
+
+// The format editable makes no guesses, and JSON keeps a header's bytes.
+static bool shows_as_integer(const struct record_format *f, struct slice header_value, int64_t *number)
+{
+    return f->decoder && f->decoder->formats[DECODER_KEY] != FORMAT_EDITABLE &&
+           f->decoder->formats[DECODER_VALUE] != FORMAT_EDITABLE &&
+           decoder_guess_integer(header_value, number);
 }
 
 static void print_headers(const struct record_format *f, struct slice left, char between, FILE *out)
@@ -282,26 +273,6 @@ static json_t *as_pairs(json_t *headers)
     return pairs;
 }
 
-static bool is_number_in(const json_t *value, int64_t low, int64_t high)
-{
-    return json_is_integer(value) && json_integer_value(value) >= low && json_integer_value(value) <= high;
-}
-
-static int read_header_value(const json_t *header, struct arena *arena, struct slice *out, struct errmsg *msg)
-{
-    const json_t *value = json_object_get(header, "value"), *size = json_object_get(header, "value_bytes");
-    if (!size)
-        return read_data(value, "a header's value", arena, out, msg);
-    json_int_t len = json_integer_value(size);
-    if (!(len == 8 && json_is_integer(value)) && !(len == 4 && is_number_in(value, INT32_MIN, INT32_MAX)))
-        return err_set(msg, ERR_INVALID,
-                       "a header's value_bytes must be 4 or 8, and its value an integer that fits");
-    uint8_t *bytes = arena_alloc(arena, 8);
-    bytes_store_be64(bytes, (uint64_t)json_integer_value(value));
-    *out = slice_of(bytes + 8 - len, (size_t)len);
-    return 0;
-}
-
 static int read_headers(const json_t *list, struct arena *arena, struct producer_record *out,
                         struct errmsg *msg)
 {
@@ -313,7 +284,8 @@ static int read_headers(const json_t *list, struct arena *arena, struct producer
     for (size_t i = 0; rc == 0 && i < count; i++) {
         const json_t *h = json_array_get(list, i);
         rc = read_data(json_object_get(h, "key"), "a header's key", arena, &headers[i].key, msg);
-        rc = rc ? rc : read_header_value(h, arena, &headers[i].value, msg);
+        rc = rc ? rc
+                : read_data(json_object_get(h, "value"), "a header's value", arena, &headers[i].value, msg);
         if (rc == 0 && slice_is_null(headers[i].key))
             rc = err_set(msg, ERR_INVALID, "a header's key cannot be null");
     }
@@ -322,6 +294,11 @@ static int read_headers(const json_t *list, struct arena *arena, struct producer
     out->headers = headers;
     out->headers_count = (int32_t)(count + given);
     return rc;
+}
+
+static bool is_number_in(const json_t *value, int64_t low, int64_t high)
+{
+    return json_is_integer(value) && json_integer_value(value) >= low && json_integer_value(value) <= high;
 }
 
 static int read_field(const char *name, json_t *value, struct arena *arena, struct producer_record *out,
