@@ -57,6 +57,18 @@ static struct departed *oldest_departed(struct request_loop *l)
     return first ? LIST_ENTRY(first, struct departed, usage.link) : NULL;
 }
 
+// Readers give way first, since some open a connection for each task.
+static struct departed *least_needed(struct request_loop *l)
+{
+    LIST_FOR_EACH(it, &l->clients.departed)
+    {
+        struct departed *d = LIST_ENTRY(it, struct departed, usage.link);
+        if (hmap_count(&d->usage.topics[CLIENT_WRITER].by_id) == 0)
+            return d;
+    }
+    return oldest_departed(l);
+}
+
 static void forget(struct request_loop *l, struct departed *d)
 {
     list_remove(&d->usage.link);
@@ -97,7 +109,7 @@ void client_usage_close(struct request_conn *c)
                            .left = node_now(l->loop)};
     list_add_tail(&l->clients.departed, &d->usage.link);
     if (++l->clients.departed_count > USAGE_DEPARTED_MAX)
-        forget(l, oldest_departed(l));
+        forget(l, least_needed(l));
 }
 
 static struct slice cut(struct slice name, size_t bytes_max)
