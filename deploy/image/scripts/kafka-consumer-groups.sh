@@ -143,7 +143,10 @@ each group
 groups=("${values[@]}") several=''
 if has all-groups || [ ${#groups[@]} -gt 1 ]; then
     several=yes
-    listed=$(query "$CONSUMER_GROUPS"' | [.group, .state, .lag] | @sh' groups list)
+    listed=''
+    if has all-groups || [ "$verb" = reset-offsets ]; then  # named groups do not depend on the coordinators of others
+        listed=$(query "$CONSUMER_GROUPS"' | [.group, .state, .lag] | @sh' groups list) || ! has all-groups
+    fi
     declare -a fields="($listed)"
     ! has all-groups || groups=()
     for ((i = 0; i < ${#fields[@]}; i += 3)); do
