@@ -180,12 +180,13 @@ int txn_blockers(struct group_client *g)
     return status;
 }
 
-// The offsets that a row of `txn blockers` spans.
+// The offsets that a row of `txn blockers` spans. Its end is unknown while none of them is committed.
 static struct impact_partition span_of(const json_t *row)
 {
     struct impact_partition span = impact_partition((partition_id)field_number(row, "partition"), 0);
     span.offsets[IMPACT_START] = field_number(row, "first_offset");
-    span.offsets[IMPACT_END] = field_number(row, "high_watermark");
+    if (field_number(row, "high_watermark") > span.offsets[IMPACT_START])
+        span.offsets[IMPACT_END] = field_number(row, "high_watermark");
     return span;
 }
 
