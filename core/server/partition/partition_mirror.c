@@ -62,7 +62,7 @@ static int check_role_locked(struct partition *p, leader_epoch epoch, enum mirro
                             : err_set(why, ERR_NOTLEADER, "the local replica: %s", kafka_error_name(error));
 }
 
-int partition_mirror__check_locked(void *op, struct errmsg *why)
+int partition_mirror__recheck(void *op, struct errmsg *why)
 {
     const struct mirror_op *o = op;
     return check_role_locked(o->p, o->epoch, o->mode, why);
@@ -76,7 +76,7 @@ int partition_mirror__begin(struct mirror_op *op, struct errmsg *why)
     mutex_lock(&p->lock);
     if (error != KE_NONE && partition_check_locked(p, op->epoch, WORK_LEAD) == KE_NONE)
         return err_set(why, ERR_IO, "the local log cannot be loaded");
-    return partition_mirror__check_locked(op, why);
+    return partition_mirror__recheck(op, why);
 }
 
 // No producer waits for what a mirror appends, so nobody else asks for its flush.
@@ -113,7 +113,7 @@ static int append_locked(struct partition *p, struct slice batches, time_ms now,
 static int append_step(void *data, struct slice batches, struct errmsg *why)
 {
     struct mirror_op *op = data;
-    int err = partition_mirror__check_locked(op, why);
+    int err = partition_mirror__recheck(op, why);
     return err ? err : append_locked(op->p, batches, op->now, &op->wl, why);
 }
 
@@ -195,10 +195,11 @@ static bool has_fork(const struct partition *p)
 static int write_marker_locked(struct mirror_op *op, int64_t producer_id, int16_t producer_epoch,
                                struct errmsg *why)
 {
+    MUST_HOLD(&op->p->lock);
     struct txn_marker marker = {
         .producer_id = producer_id, .producer_epoch = producer_epoch, .coordinator_epoch = MARKER_FORK_EPOCH};
-    return partition_append_marker_locked(op->p, &marker, op->now, partition_mirror__check_locked, op,
-                                          &op->wl, why);
+    return partition_append_marker_locked(op->p, &marker, op->now, partition_mirror__recheck, op, &op->wl,
+                                          why);
 }
 
 static void note_abort_locked(struct partition *p, struct plog_aborted txn)
@@ -216,8 +217,8 @@ static void note_abort_locked(struct partition *p, struct plog_aborted txn)
 
 static int fork_locked(struct mirror_op *op, log_offset fork, struct errmsg *why)
 {
+    MUST_HOLD(&op->p->lock);
     struct partition *p = op->p;
-    MUST_HOLD(&p->lock);
     if (plog_damage_hides_producers(p->log) && partition_mirror__may_be_repaired_locked(p))
         return err_set(why, ERR_AGAIN, "the open transactions are not known until the log is repaired");
     int err = fork == p->state.log_end ? write_marker_locked(op, MARKER_FORK_PRODUCER, 0, why) : 0;
@@ -237,8 +238,8 @@ static int fork_locked(struct mirror_op *op, log_offset fork, struct errmsg *why
 // does a compacted log with a tail, which only the end of a drill would copy again.
 static int cut_before_fork_locked(struct mirror_op *op, struct errmsg *why)
 {
+    MUST_HOLD(&op->p->lock);
     struct partition *p = op->p;
-    MUST_HOLD(&p->lock);
     const struct mirrored_partition *role = &p->mirror->role;
     if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
         partition_mirror__start_of_epoch(p, role->fork_epoch) < p->state.log_end)

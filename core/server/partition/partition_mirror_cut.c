@@ -89,12 +89,12 @@ bool partition_mirror__may_be_repaired_locked(const struct partition *p)
 static int await_repair_locked(struct mirror_op *op, const struct mirrored_partition *role,
                                struct errmsg *why)
 {
+    MUST_HOLD(&op->p->lock);
     struct partition *p = op->p;
-    MUST_HOLD(&p->lock);
     struct slice last;
     bool is_readable = read_batch_before_locked(p, role->cut_offset, &last, why) == 0;
     mem_free((void *)(uintptr_t)last.data);
-    int err = partition_mirror__check_locked(op, why);
+    int err = partition_mirror__recheck(op, why);
     if (err != 0 || is_readable)
         return err;
     struct plog_damage d;
@@ -109,8 +109,8 @@ static int await_repair_locked(struct mirror_op *op, const struct mirrored_parti
 // anew. During a drill there was none.
 int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
 {
+    MUST_HOLD(&op->p->lock);
     struct partition *p = op->p;
-    MUST_HOLD(&p->lock);
     int err = partition_mirror__is_cut_due(p) ? 0 : find_half_emptied(p, why);
     if (err != 0)
         return err == ERR_NOTFOUND ? 0 : err;
@@ -131,7 +131,7 @@ int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
                                               .restart = whole,
                                               .needs_room = !role.discards},
                                      .keeps = true,
-                                     .recheck = partition_mirror__check_locked,
+                                     .recheck = partition_mirror__recheck,
                                      .data = op};
     name_cut(&role, &op->cut.keep);
     err = partition_cut_locked(p, &op->cut, &op->wl, why);

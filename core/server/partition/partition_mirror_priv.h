@@ -30,7 +30,7 @@ struct mirror_op {
     struct partition_cut cut; // zeroed unless the operation has cut the log
 };
 // A partition_recheck of a mirror_op: ERR_NOTLEADER unless its epoch and mode hold.
-int partition_mirror__check_locked(void *op, struct errmsg *why);
+int partition_mirror__recheck(void *op, struct errmsg *why);
 // Loads the log and checks as above. Takes both locks, also if it fails.
 int partition_mirror__begin(struct mirror_op *op, struct errmsg *why);
 // Releases both locks, and returns `err`.

@@ -157,6 +157,7 @@ restriction_set partition_restrictions_locked(const struct partition *p);
 int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, unsigned work);
 static inline bool partition_may_locked(const struct partition *p, unsigned work)
 {
+    MUST_HOLD(&p->lock);
     return partition_check_locked(p, -1, work) == KE_NONE;
 }
 // Makes the log usable: returns the error of a failed partition_load, or sets up a log without records.

@@ -34,6 +34,7 @@ restriction_set partition_restrictions_locked(const struct partition *p)
 
 int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, unsigned work)
 {
+    MUST_HOLD(&p->lock);
     restriction_set set = partition_restrictions_locked(p);
     if (current_epoch >= 0)
         set |= restriction_if(RESTRICTION_OLDER_EPOCH, current_epoch < p->state.epoch) |
