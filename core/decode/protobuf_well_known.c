@@ -220,7 +220,7 @@ static bool is_named(const struct datum *member, const char *name, const char *c
 static bool is_spelled_value(const struct datum *d)
 {
     if (d->kind != DATUM_OBJECT || !d->first)
-        return false;
+        return d->kind == DATUM_OBJECT;
     const struct datum *m = d->first;
     if (m != d->last)
         return false;
