@@ -192,6 +192,7 @@ def test_long_transactional_ids_are_refused_at_the_limit_and_stored_ones_load(no
     node.start()
     with wire.Client(node.port) as client:
         assert {init_producer(client, f'{i:032000}') for i in range(20)} == {wire.NONE}
+        kraft.wait_for('memory_full', lambda: 'clients are refused' in kraft.admin(node.address, 'health', check=False).stdout)
         assert init_producer(client, 'new') == wire.POLICY_VIOLATION
     assert oversized.used(node, 'transactions') > stored * 32000
 
