@@ -53,7 +53,7 @@ def measure(bench, peer, secured, rows):
 def run(bench, rows):
     identity, running = certificates.Authority(bench.work).issue('bench'), []
     with contextlib.ExitStack() as stack:
-        for peer in [bench.single(name) for name in bench.opts.peers if name != 'baseline']:  # the first release has no TLS
+        for peer in [bench.single(name) for name in bench.opts.peers]:
             stack.callback(peer.stop, signal.SIGKILL)
             running.append((peer, start(peer, identity)))
             for _ in range(3 if peer.name == 'kafka' else 0):  # until the JVM has compiled its ciphers

@@ -74,13 +74,16 @@ def measure(bench, trio, row):
     return result
 
 
-def run_replicated(bench, name, rows):
-    with bench.trio(name, KAFKA_SETTINGS if name == 'kafka' else SETTINGS) as trio:
-        for run_number in range(-4 if name == 'kafka' else -1, bench.opts.pairs):
+def run_replicated(bench, names, rows):
+    with contextlib.ExitStack() as stack:
+        trios = []
+        for name in names:
+            trios.append(stack.enter_context(bench.trio(name, KAFKA_SETTINGS if name == 'kafka' else SETTINGS)))
+            for row in rows * (4 if name == 'kafka' else 1):  # warms the cluster up
+                measure(bench, trios[-1], row)
+        for trio in bench.in_turns(trios):
             for row in rows:
-                result = measure(bench, trio, row)
-                if run_number >= 0:
-                    bench.record(row, trio, result)
+                bench.record(row, trio, measure(bench, trio, row))
 
 
 def run_memory(bench, name):
@@ -102,8 +105,9 @@ def run_memory(bench, name):
 
 
 def run(bench, rows):
-    for name in (peer for peer in bench.opts.peers if peer != 'null'):
-        if replicated := [row for row in rows if row != 'T3']:
-            run_replicated(bench, name, replicated)
-        if 'T3' in rows:
+    names = [peer for peer in bench.opts.peers if peer != 'null']
+    if replicated := [row for row in rows if row != 'T3']:
+        run_replicated(bench, names, replicated)
+    if 'T3' in rows:
+        for name in names:
             run_memory(bench, name)
