@@ -119,8 +119,8 @@ bool sim_node_failures_are_known(struct sim_node *n); // to the active controlle
 // The directory by which the active controller knows the member of this id (a voter, or one that becomes
 // one).
 bool sim_cluster_member_dir(struct sim_cluster *c, node_id id, struct uuid *dir);
-// Everything wanted is up, unfenced, at one offset. A controller that is no member of the quorum (an
-// observer, a wiped or a removed one) only has to be up: nothing of the log is sent to it.
+// Everything wanted is up, unfenced, at one offset. A controller that is neither a broker nor a member of
+// the quorum (an observer, a wiped or a removed one) only has to be up.
 bool sim_cluster_nodes_are_well(struct sim_cluster *c, const char **why_not);
 // The nodes are well, and every replicated partition has a leader, a whole ISR and no running reassignment.
 bool sim_cluster_is_well(struct sim_cluster *c, const char **why_not);

@@ -240,7 +240,6 @@ bool sim_cluster_member_dir(struct sim_cluster *c, node_id id, struct uuid *dir)
     return found;
 }
 
-// A controller that is no member gets nothing of the log: it waits to be added.
 static bool is_member(const struct sim_node *n)
 {
     struct uuid dir;
@@ -286,7 +285,7 @@ static const char *unwell_or_down(struct sim_node *n, struct sim_node *active)
     if (n->stopping)
         return "a node is stopping";
     const char *why = unwell(n, sim_node_image(active));
-    return why && (n->roles & SIM_CONTROLLER) && !is_member(n) ? NULL : why;
+    return why && !(n->roles & SIM_BROKER) && !is_member(n) ? NULL : why;
 }
 
 bool sim_cluster_nodes_are_well(struct sim_cluster *c, const char **why_not)
