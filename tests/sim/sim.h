@@ -82,8 +82,11 @@ static inline bool sim_topic_syncs(const struct sim *s, const char *name)
 // Whether it can have had flush.messages=1 at some time.
 static inline bool sim_topic_may_sync(const struct sim *s, const char *name)
 {
-    return s->plan->syncs || plan_topic_is_flushed(s->plan, name) ||
-           (s->plan->flushed_topics > 0 && strcmp(name, "__transaction_state") == 0);
+    if (s->plan->syncs || plan_topic_is_flushed(s->plan, name))
+        return true;
+    // It syncs while any topic does, and the topic of the fault `copy` is such a one.
+    return strcmp(name, "__transaction_state") == 0 &&
+           (s->plan->flushed_topics > 0 || plan_has_event(s->plan, PLAN_COPY));
 }
 
 static inline bool sim_topic_is_compacted(const struct sim *s, const char *name)
