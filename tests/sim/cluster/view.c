@@ -204,6 +204,14 @@ void sim_node_held(struct sim_node *n, struct sim_held *out)
                              .kept = kept(n)};
 }
 
+bool sim_node_has_tails(const struct sim_node *n)
+{
+    for (unsigned i = 0; n->server && n->server->broker_ready && i < THREAD_SLOTS; i++)
+        if (atomic_load(&n->server->broker.env.tails.of[i].value) != 0)
+            return true;
+    return false;
+}
+
 unsigned sim_node_dirs_offline(struct sim_node *n)
 {
     unsigned count = 0;

@@ -15,17 +15,19 @@
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
+#include "core/server/partition/log_tail.h"
 #include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/store.h"
 #include "tests/sim/mirror.h"
 #include "tests/sim/runner/trace.h"
 
-#define SAME_TIME_MAX 2000000 // events at one time: something turns in circles
-#define IDLE_RUNS 4           // one of so many
-#define REST_MS 300           // until connections are closed and what was under way is over
-#define STORE_LOOK_MS 1000    // between two listings of the store
-#define HEALTHY_MS 130000     // beyond OUTAGE_MEMORY_US and STORE_FAILING_MS
-#define TICK_MS 250           // between two looks at what the operator has to repair
+#define SAME_TIME_MAX 2000000               // events at one time: something turns in circles
+#define IDLE_RUNS 4                         // one of so many
+#define REST_MS 300                         // until connections are closed and what was under way is over
+#define TAILS_GO_MS (2 * LOG_TAIL_SWEEP_MS) // the second sweep after a log's last append drops its tail
+#define STORE_LOOK_MS 1000                  // between two listings of the store
+#define HEALTHY_MS 130000                   // beyond OUTAGE_MEMORY_US and STORE_FAILING_MS
+#define TICK_MS 250                         // between two looks at what the operator has to repair
 
 // ---- later ----------------------------------------------------------------------------------------------
 struct run_later {
@@ -381,6 +383,8 @@ static void note_rest(struct run *r, struct sim_node *n)
 {
     struct sim_held held;
     run_to(r, run_now_ms(r) + REST_MS);
+    for (unsigned ms = 0; ms < TAILS_GO_MS && sim_node_has_tails(n); ms += REST_MS)
+        run_to(r, run_now_ms(r) + REST_MS);
     settle(r, r->sim.plan->settle_ms, nodes_are_well);
     sim_node_held(n, &held);
     struct sim_note note = {.kind = NOTE_REST, .node = n, .client = -1, .held = &held};
