@@ -114,6 +114,18 @@ static void retry_dirs(struct run *r, const struct problem_subject *s)
     sim_load_retry_log_dirs(r->sim.load, s->node);
 }
 
+// Only a damaged segment explains why a log ends in front of its journal. Any other such warning stays, and
+// fails the run.
+static void restart_after_damage(struct run *r, const struct problem_subject *s)
+{
+    struct sim_node *n = sim_broker(&r->sim, s->node);
+    if (n->stopping || !run_damage_has_hit_batches(r, n))
+        return;
+    sim_trace(&r->sim, "advice", "n%u is restarted", n->index);
+    run_node_of(r, n)->stop_down_ms = 1;
+    sim_node_stop(n);
+}
+
 static void add_voter(struct run *r, const struct problem_subject *s)
 {
     struct sim_node *n = sim_broker(&r->sim, s->node);
@@ -163,6 +175,7 @@ static const struct {
     [PROBLEM_RESTORE_SET_ASIDE] = {"confirm the restore", confirm_restores},
     [PROBLEM_RESTORE_UNCONFIRMED] = {"restores confirm", confirm_restores},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
+    [PROBLEM_JOURNAL_NOT_REPLAYED] = {"ends when the broker restarts", restart_after_damage},
     [PROBLEM_BROKER_DOWN] = {"start it", start_node},
     [PROBLEM_BROKER_UNREACHABLE] = {"check its process", start_node},
     [PROBLEM_VOTER_BEHIND] = {"start it", start_node},

@@ -513,6 +513,14 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
     return false;
 }
 
+bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n)
+{
+    for (const struct run_damage *d = r->damages; d; d = d->next)
+        if (d->node == n && d->first >= 0)
+            return true;
+    return false;
+}
+
 // Compacted replicas lack offsets anyway; for them it must be enough that no damage is known.
 const char *run_damage_open(struct run *r)
 {

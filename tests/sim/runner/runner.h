@@ -229,6 +229,7 @@ void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_no
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_tick(struct run *r);                                 // now and then
+bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n); // healed ones count too
 // Whether damage may have made the log that the line names look like a restored copy.
 bool run_damage_explains_adoption(struct run *r, const struct sim_note *line);
 void run_damage_free(struct run *r);
