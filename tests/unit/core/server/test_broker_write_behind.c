@@ -4,12 +4,15 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <string.h>
 #include <cmocka.h>
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "core/server/replicas/replica_internal.h"
+#include "storage/layout.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -208,13 +211,18 @@ static uint64_t count_synced(void)
     return synced;
 }
 
-static void written_logs_get_their_sync_points_together_and_idle_ones_none(void **state)
+static void write_many_with_sync_points(void)
 {
     f.sync_point_ms = MINUTE_MS;
     f.more_topics = add_many;
     fixture_restart(&f, true);
     client = fixture_connect(&f, 0);
     write_many(10);
+}
+
+static void written_logs_get_their_sync_points_together_and_idle_ones_none(void **state)
+{
+    write_many_with_sync_points();
     assert_int_equal(steepest_rise(count_synced, MINUTE_MS * 3 / 4), 0);
     uint64_t syncs = calls(VFS_CALL_SYNC);
     world_run(f.world, MINUTE_MS / 2);
@@ -226,6 +234,39 @@ static void written_logs_get_their_sync_points_together_and_idle_ones_none(void 
     fixture_lose_power(&f);
     for (partition_id i = 0; i < MANY_PARTITIONS; i++)
         assert_int_equal(plog_end_offset(partition("many", i)->log), 1);
+}
+
+// The logs whose records would survive a power cut.
+static int count_durable(void)
+{
+    int durable = 0;
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++) {
+        char path[LAYOUT_PATH_BYTES];
+        (void)snprintf(path, sizeof path, "%s/many-%d/00000000000000000000.log",
+                       replica_manager_dir_path(f.broker.replicas, 0), i);
+        durable += vfs_faulty_peek(world_host_disk(f.host), path, true).len > 0;
+    }
+    return durable;
+}
+
+static void count_durable_at_first_index(void *data, mono_us now, const char *host, const char *line)
+{
+    int *durable = data;
+    if (*durable < 0 && strstr(line, ".index"))
+        *durable = count_durable();
+}
+
+// On a busy machine, a pass over thousands of logs can take longer than the interval.
+static void records_are_synced_before_a_pass_writes_any_side_file(void **state)
+{
+    write_many_with_sync_points();
+    world_run(f.world, MINUTE_MS * 3 / 4);
+    assert_int_equal(count_durable(), 0);
+    int durable = -1;
+    world_set_trace(f.world, count_durable_at_first_index, &durable);
+    world_run(f.world, MINUTE_MS / 2);
+    world_set_trace(f.world, NULL, NULL);
+    assert_int_equal(durable, MANY_PARTITIONS);
 }
 
 static void expect_offline_when_call_fails(uint64_t nth, int err)
@@ -316,6 +357,8 @@ TEST_GROUP("broker_write_behind")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(partitions_that_grow_old_together_are_written_one_by_one, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(records_are_synced_before_a_pass_writes_any_side_file, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(written_logs_get_their_sync_points_together_and_idle_ones_none, setup,
                                         teardown),
