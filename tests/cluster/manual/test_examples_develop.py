@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The examples of the pages on topics, groups and access print what the manual shows."""
+import subprocess
 import time
+from pathlib import Path
 
+import examples
+import kraft
 import pytest
 import share_wire
+import tls_node
 import txn_wire
 import wire
 from example_cluster import until
@@ -100,3 +105,16 @@ def test_users_acls_and_quotas(site):
     with site.page('quotas') as page:
         page.run('quotas set', 'quotas set')
         page.until('quotas list')
+
+
+def test_mutual_tls(cluster):
+    secrets = Path(cluster.root)
+    subprocess.run([Path(kraft.TOP, 'deploy/make-secrets.sh'), kraft.HOST], env={'PATH': '/usr/bin:/bin', 'KRAFT_SECRETS': cluster.root}, check=True)
+    with examples.Page('tls', cluster, '') as page:
+        key, rule = page.blocks('properties')[1].strip().split('=', 1)
+        stores = {'ssl.keystore.location': secrets / kraft.HOST / 'node.pem', 'ssl.truststore.location': secrets / 'ca.crt'}
+        node = tls_node.prepare(cluster, {'clients': {'ssl.client.auth': 'required', key: rule}}, stores | tls_node.AUTHORIZER).start()
+        page.names['host1:9092'] = f'{kraft.HOST}:{node.ports["clients"]}'
+        page.script('-subj /CN=alice')
+        assert page.shell('kraft-admin topics create orders -b host1:9092 -F alice.conf')[0] == 1
+        tls_node.wait_logged(node, 'User:alice is Denied')

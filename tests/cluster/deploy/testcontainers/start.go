@@ -23,9 +23,10 @@ func check(err error) {
 
 func main() {
 	ctx := context.Background()
-	options := []testcontainers.ContainerCustomizer{testcontainers.WithHostConfigModifier(func(host *docker.HostConfig) {
+	var options []testcontainers.ContainerCustomizer
+	options = append(options, testcontainers.WithHostConfigModifier(func(host *docker.HostConfig) {
 		host.PortBindings = nat.PortMap{"9093/tcp": {{HostIP: "127.0.0.1"}}}
-	})}
+	}))
 	container, err := kafka.Run(ctx, "kraft:0.5.0", options...)
 	check(err)
 	servers, err := container.Brokers(ctx)
