@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alert rules for Kraft. They need the job name and the cluster label of prometheus.yml.
 # tools/generate/alerts_manual.py makes docs/alerts.md from each description and runbook.
+# The runbook of a rule with the annotation "problems" is generated from their next steps, by that script's --write-rules.
 groups:
   - name: kraft
     rules:
@@ -45,8 +46,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The cluster has {{ $value }} active controllers'
-          description: There has not been exactly one active controller for 1 minute.
-          runbook: Start controllers until a majority runs, then check `kraft-admin quorum describe`. Two active ones mean that two clusters share a `kafka_cluster` label.
+          description: There has not been exactly one active controller for 1 minute. Two active ones mean that two clusters share a `kafka_cluster` label.
+          problems: no_controller
+          runbook: "Run `kraft-admin health`. For `no_controller`: Start voters until a majority runs; `kraft-admin quorum describe` shows which of them answer. See docs/recovery.md."
 
       - alert: KraftControllerUnstable
         expr: max by (kafka_cluster) (changes(kafka_server_raftmetrics_current_epoch[5m])) > 2
@@ -64,7 +66,8 @@ groups:
         annotations:
           summary: '{{ $value }} registered brokers are down'
           description: A registered broker has been down for 1 minute.
-          runbook: Find it with `kraft-admin brokers list` and start it. If it is gone for good, replace it.
+          problems: broker_down
+          runbook: "Run `kraft-admin health`. For `broker_down`: Start it; `kraft-admin brokers list` says why it left. If it is gone for good, use kraft-admin brokers drain ID, and then kraft-admin brokers unregister ID. See docs/dead-broker.md."
 
       - alert: KraftOfflinePartitions
         expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1
@@ -73,7 +76,8 @@ groups:
         annotations:
           summary: '{{ $value }} partitions have no leader'
           description: A partition has had no leader for 30 seconds.
-          runbook: Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for one of them. Start the broker that it names.
+          problems: offline_partitions
+          runbook: "Run `kraft-admin health`. For `offline_partitions`: Start the broker that `kraft-admin partitions explain TOPIC PARTITION` names. See docs/failover.md#elections."
 
       - alert: KraftUnderMinIsr
         expr: sum by (kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
@@ -81,8 +85,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} partitions reject acks=all'
-          description: A partition has rejected `acks=all` for 30 seconds.
-          runbook: Run `kraft-admin topics describe --unhealthy` and bring a replica back. Lowering `min.insync.replicas` restores writes but risks records.
+          description: A partition has rejected `acks=all` for 30 seconds. A lower `min.insync.replicas` would restore writes, but risk records.
+          problems: under_min_isr_partitions
+          runbook: "Run `kraft-admin health`. For `under_min_isr_partitions`: Bring a replica back; `kraft-admin partitions explain TOPIC PARTITION` says what each one needs."
 
       - alert: KraftUnderReplicated
         expr: sum by (kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
@@ -91,7 +96,8 @@ groups:
         annotations:
           summary: '{{ $value }} partitions have a replica out of sync'
           description: A replica has been out of sync for 5 minutes.
-          runbook: Restart no other broker. Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for the cause.
+          problems: under_replicated_partitions
+          runbook: "Run `kraft-admin health`. For `under_replicated_partitions`: `kraft-admin partitions explain TOPIC PARTITION` says what each replica needs."
 
       - alert: KraftAutopilotBlocked
         expr: max by (kafka_cluster) (kraft_autopilot_blocked) > 0
@@ -100,7 +106,8 @@ groups:
         annotations:
           summary: 'The autopilot cannot heal the cluster'
           description: The autopilot has needed an operator for 5 minutes.
-          runbook: Run `kraft-admin autopilot`. Its lines that begin with `blocked` name the cause and the remedy.
+          problems: autopilot_blocked
+          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove that obstacle; `kraft-admin autopilot` shows all that it waits for. See docs/autopilot.md#when-it-holds-still."
 
       - alert: KraftUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
@@ -108,15 +115,17 @@ groups:
         annotations:
           summary: 'An election may have lost records'
           description: A leader was elected that may lack records.
-          runbook: The log of the controller names the partitions. Tell their owners, and check consumer positions with `kraft-admin groups describe`.
+          problems: records_lost
+          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin losses` says what is lost and how to replay what was set aside; then run `kraft-admin losses confirm TOPIC`. See docs/data-loss.md#losses-are-listed-until-you-confirm-them."
 
       - alert: KraftCommittedRecordsSetAside
         expr: kraft_log_dir_set_aside_bytes{reason="committed"} > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} holds committed records that its leader has lost'
-          description: A replica holds committed records that its leader has lost.
-          runbook: List the files with `kraft-admin log-dirs`, produce their records again with `kraft-admin replay`, then delete them with `kraft-admin log-dirs remove`.
+          description: A replica holds committed records that its leader has lost. It fires until those files are gone, as after `kraft-admin log-dirs remove`.
+          problems: records_lost
+          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin losses` says what is lost and how to replay what was set aside; then run `kraft-admin losses confirm TOPIC`. See docs/data-loss.md#losses-are-listed-until-you-confirm-them."
 
       - alert: KraftUnconfirmedRecordsSetAside
         # A broker sets them aside right after its start, so the comparison must reach back over its outage.
@@ -130,7 +139,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has set aside records that may have been committed'
           description: A replica has set aside records that may have been committed, and an election was unclean.
-          runbook: If the election concerned their partition, replay them.
+          runbook: Find their partition with `kraft-admin log-dirs`. If `kraft-admin losses` lists it, run the replay that it prints.
 
       - alert: KraftClockAhead
         expr: kraft_clock_ahead_seconds > 0
@@ -139,7 +148,8 @@ groups:
         annotations:
           summary: 'The clock of {{ $labels.instance }} is {{ $value }} seconds ahead of the other nodes'
           description: A broker's clock has been over a minute ahead of the other nodes for 5 minutes.
-          runbook: Correct the wrong clock. Meanwhile the broker applies retention to replicated partitions by the other nodes' time.
+          problems: clock_ahead
+          runbook: "Run `kraft-admin health`. For `clock_ahead`: Set the clocks right, before records or offsets expire early."
 
       - alert: KraftIsrShrinking
         expr: increase(kafka_server_replicamanager_isrshrinks_total[3m]) > 0
@@ -165,7 +175,8 @@ groups:
         annotations:
           summary: 'A log directory of {{ $labels.instance }} has failed'
           description: A log directory has failed.
-          runbook: Find it with `kraft-admin log-dirs`, then repair or replace the disk.
+          problems: log_dir_offline
+          runbook: "Run `kraft-admin health`. For `log_dir_offline`: Repair or replace the disk, then run `kraft-admin log-dirs retry --broker ID`. See docs/disks.md."
 
       - alert: KraftReplicaDamaged
         expr: kraft_damaged_replicas > 0
@@ -174,7 +185,8 @@ groups:
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.instance }} are damaged and not repaired'
           description: A replica has been damaged for 5 minutes.
-          runbook: The log of the broker names the partitions and offsets. Start their other replicas, then run `kraft-admin partitions verify`. Do not delete the damaged files; `kraft-admin partitions give-up` skips records that are gone for good.
+          problems: damaged_replicas, unreadable_records
+          runbook: "Run `kraft-admin health`. For `damaged_replicas`: Keep the other replicas running until it is repaired, and check the disk. See docs/damage.md. For `unreadable_records`: Start every replica of the partition; if the records are gone for good, run `kraft-admin partitions give-up TOPIC PARTITION`. See docs/damage.md."
 
       - alert: KraftDamageFound
         # The second half catches damage that was found before the first scrape.
@@ -191,7 +203,8 @@ groups:
         annotations:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} refuses writes'
           description: A log directory refuses writes.
-          runbook: Free space with `kraft-admin topics trim` or a shorter retention.
+          problems: log_dir_full
+          runbook: "Run `kraft-admin health`. For `log_dir_full`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/disks.md#a-disk-is-full."
 
       - alert: KraftDiskFilling
         expr: kraft_disk_state == 1 or predict_linear(kraft_log_dir_free_bytes[30m], 4 * 3600) < 0
@@ -200,7 +213,8 @@ groups:
         annotations:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} will soon be full'
           description: Under 10% is free, or the disk will be full in 4 hours.
-          runbook: Find the largest topics with `kraft-admin brokers describe`. Shorten their retention, or add a broker.
+          problems: log_dir_low
+          runbook: "Run `kraft-admin health`. For `log_dir_low`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/disks.md#a-disk-is-full."
 
       - alert: KraftBrokerBusy
         expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.3
@@ -245,7 +259,8 @@ groups:
         annotations:
           summary: 'The dead letters of share group {{ printf "%q" $labels.group }} for {{ $labels.topic }} cannot be written'
           description: A share group's dead letters could not be written for 2 minutes.
-          runbook: The log of the partition's leader has the reason. Create or repair the dead-letter topic; the records are kept meanwhile.
+          problems: dead_letters_blocked
+          runbook: "Run `kraft-admin health`. For `dead_letters_blocked`: Create or repair the dead letter topic of that group; `kraft-admin groups list` has the groups. See docs/share-groups.md#dead-letters."
 
       - alert: KraftTopicSilent
         expr: sum by (kafka_cluster, topic) (changes(kafka_topic_partition_current_offset{topic=~"name-your-topics-here"}[10m])) == 0
@@ -263,7 +278,8 @@ groups:
         annotations:
           summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate'
           description: A certificate expires within 14 days, or its replacement was refused.
-          runbook: Replace the key store. The log of the node says why a new one was refused.
+          problems: certificate_expiring, key_store_refused
+          runbook: "Run `kraft-admin health`. For `certificate_expiring`: Put a new one in the key store, which the node reloads by itself. See docs/tls.md#renew-certificates. For `key_store_refused`: Correct the files; the log of the node says what is wrong with them. See docs/tls.md#renew-certificates."
 
       - alert: KraftOAuthKeysStale
         expr: kraft_oauth_keys == 0 or kraft_oauth_keys_age_seconds > 3 * 3600
@@ -280,8 +296,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Tiered storage fails on {{ $labels.instance }}'
-          description: The object store, a tiered partition or the deletion of objects has had errors for 5 minutes.
-          runbook: Run `kraft-admin tier status` for the error, and `kraft-admin tier check` on that broker. Until it works, the disks fill up and readers of old records wait.
+          description: The object store, a tiered partition or the deletion of objects has had errors for 5 minutes. The disks fill up meanwhile.
+          problems: store_errors, tier_failing
+          runbook: "Run `kraft-admin health`. For `store_errors`: Remove the cause that `kraft-admin tier status` names; the broker keeps trying. For `tier_failing`: Remove the cause that `kraft-admin tier status TOPIC` names; the broker keeps trying. See docs/tiered-storage.md#when-the-store-fails."
 
       - alert: KraftMirrorStopped
         expr: sum by (kafka_cluster, mirror) (kraft_mirror_stopped_partitions) > 0
@@ -289,7 +306,8 @@ groups:
         annotations:
           summary: 'Mirror {{ $labels.mirror }} has stopped in {{ $value }} partitions'
           description: A mirrored partition has stopped.
-          runbook: Run `kraft-admin mirror status` for the reason.
+          problems: mirror_stopped
+          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the source has created the topic again, save its records and delete the topic here; otherwise run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`, which sets them aside. See docs/mirror-copies.md#a-partition-has-stopped."
 
       - alert: KraftMirrorLagging
         expr: max by (kafka_cluster, mirror) (kraft_mirror_lag_seconds) > 60 or max by (kafka_cluster, mirror) (kraft_mirror_problems) > 0
@@ -298,15 +316,17 @@ groups:
         annotations:
           summary: 'Mirror {{ $labels.mirror }} does not keep up with its source'
           description: A mirror has been a minute behind, or had errors, for 5 minutes.
-          runbook: Run `kraft-admin mirror status`. Check the source, the link and the throttle.
+          problems: mirror_lagging, mirror_retrying, mirror_sync
+          runbook: "Run `kraft-admin health`. For `mirror_lagging`: Check the link to the source and the rate limit in `kraft-admin mirror status MIRROR`. For `mirror_retrying`: Remove the cause that `kraft-admin mirror status MIRROR TOPIC` names; the mirror keeps trying. For `mirror_sync`: Remove that cause; `kraft-admin mirror status MIRROR` shows the mirror, which keeps trying."
 
       - alert: KraftMirrorSourceAhead
         expr: kraft_mirror_source_ahead_records > 0
         labels: {severity: critical}
         annotations:
           summary: 'The old source of mirror {{ $labels.mirror }} has {{ $value }} records that this cluster lacks'
-          description: The source has records beyond a promotion.
-          runbook: Stop its producers, then run `kraft-admin mirror reverse`.
+          description: The old source of a promoted mirror has records that this cluster lacks.
+          problems: mirror_source_ahead
+          runbook: "Run `kraft-admin health`. For `mirror_source_ahead`: Stop the producers of the old source, then see `kraft-admin mirror reverse --help`. See docs/lost-site.md."
 
       - alert: KraftMirrorWritableTwice
         expr: kraft_mirror_writable_twice_topics > 0
@@ -314,7 +334,8 @@ groups:
         annotations:
           summary: '{{ $value }} topics of mirror {{ $labels.mirror }} can be written in both clusters'
           description: A promoted topic and its original both take writes, so they drift apart.
-          runbook: Send all clients to one cluster, and read `kraft-admin mirror reverse --dry-run` there.
+          problems: mirror_writable_twice
+          runbook: "Run `kraft-admin health`. For `mirror_writable_twice`: Send all clients to one cluster; `kraft-admin mirror reverse MIRROR --dry-run` shows what the old source would set aside to follow this one. See docs/lost-site.md."
 
       - alert: KraftMirrorWritableNowhere
         expr: kraft_mirror_writable_nowhere_topics > 0
@@ -322,7 +343,8 @@ groups:
         annotations:
           summary: '{{ $value }} topics of mirror {{ $labels.mirror }} may be read-only in both clusters'
           description: A switch has made topics read-only, and the other cluster has not taken them over or does not answer.
-          runbook: Run `kraft-admin mirror status` in both clusters. If the other one is lost, run `kraft-admin mirror promote --force`.
+          problems: mirror_writable_nowhere
+          runbook: "Run `kraft-admin health`. For `mirror_writable_nowhere`: Remove the cause that `kraft-admin mirror status MIRROR` names; if the other cluster is lost, promote the mirror by force. See docs/mirror-switches.md#when-a-switch-does-not-finish."
 
       - alert: KraftTopicNeedUnmet
         expr: kraft_log_unmet_topics > 0
@@ -330,8 +352,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot tier or compact {{ $value }} topics that ask for it'
-          description: A topic is tiered or compacted, but one of its brokers has no store or no cleaner.
-          runbook: Run `kraft-admin health`, which names the topic and the missing setting. The disks fill up meanwhile.
+          description: A topic is tiered or compacted, but one of its brokers has no store or no cleaner. The disks fill up meanwhile.
+          problems: unmet_need
+          runbook: "Run `kraft-admin health`. For `unmet_need`: Give the broker what it lacks and restart it, or change the configs of the topic."
 
       - alert: KraftCleanupPaused
         expr: kraft_log_cleanup_paused > 0
@@ -340,7 +363,8 @@ groups:
         annotations:
           summary: 'Retention and compaction are paused on {{ $labels.instance }}'
           description: Retention and compaction have been paused for an hour.
-          runbook: A restore of the metadata pauses them. Check the configs of the topics, then run `kraft-admin cleanup resume`.
+          problems: cleanup_paused
+          runbook: "Run `kraft-admin health`. For `cleanup_paused`: Check the retention of the topics, which a restore may have changed, then run `kraft-admin cleanup resume`."
 
       - alert: KraftTierUploadsLate
         expr: kraft_tier_upload_lag_seconds > 900
@@ -349,7 +373,8 @@ groups:
         annotations:
           summary: '{{ $labels.topic }} has waited {{ $value | humanizeDuration }} for an upload on {{ $labels.instance }}'
           description: An upload has been due for 20 minutes.
-          runbook: Run `kraft-admin tier status`. Check the store, the network and `remote.log.manager.copy.max.bytes.per.second`, and watch the free disk space.
+          problems: tier_late
+          runbook: "Run `kraft-admin health`. For `tier_late`: Check the store and the limit of the upload rate; `kraft-admin tier status TOPIC` shows what waits."
 
       - alert: KraftTierReadsSlow
         expr: rate(kraft_tier_store_seconds_total{operation="get"}[5m]) / rate(kraft_tier_store_calls_total{operation="get"}[5m]) > 2

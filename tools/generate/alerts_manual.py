@@ -1,17 +1,21 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Prints docs/alerts.md from the alert rules, so that the page and a firing alert give the same advice."""
+"""Prints docs/alerts.md from the alert rules, and with --write-rules copies the problems' next steps into the rules' runbooks."""
+import argparse
 import re
 import sys
 from pathlib import Path
 
+from problems_manual import problems, procedure, sentence
+
 RULES = Path(__file__).resolve().parents[2] / 'deploy/monitoring/alerts.yml'
+SEPARATOR = '- alert: '
 INTRO = '''# Alerts
 
 <!-- Generated: tools/generate/alerts_manual.py > docs/alerts.md -->
 
 The rules of `deploy/monitoring/alerts.yml`, [for Prometheus](monitoring.md#prometheus-and-grafana). The critical ones are in bold.
-[Troubleshooting](troubleshooting.md) and [operations](operations.md) have the longer procedures.
+Where an alert stands for a [problem](problems.md), run `kraft-admin health` and follow that problem's next step, which is also the alert's `runbook`.
 
 | Alert | When | What to do |
 |---|---|---|'''
@@ -24,11 +28,47 @@ def annotation(rule: str, key: str) -> str:
     return found[2]
 
 
-def main() -> None:
+def codes_of(rule: str) -> list[str]:
+    """The problems that a rule stands for."""
+    return annotation(rule, 'problems').split(', ') if re.search(r'^ +problems: ', rule, re.M) else []
+
+
+def advice(code: str) -> str:
+    problem = next((problem for problem in problems() if problem.code == code), None)
+    if not problem:
+        sys.exit(f'{RULES.name}: there is no problem {code}')
+    page = procedure(code)
+    return f'For `{code}`: {sentence(problem.next_step)}' + (f' See docs/{page}.' if page else '')
+
+
+def with_runbook(rule: str) -> str:
+    """The rule, with the advice of its problems as its runbook if it has any."""
+    if not codes_of(rule):
+        return rule
+    runbook = ' '.join(['Run `kraft-admin health`.', *map(advice, codes_of(rule))])
+    return re.sub(r'(?<= runbook: ).*', lambda _: f'"{runbook}"', rule)
+
+
+def print_page(rules: list[str]) -> None:
     print(INTRO)
-    for rule in RULES.read_text().split('- alert: ')[1:]:
+    for rule in rules:
         bold = '**' if 'severity: critical' in rule else ''
-        print(f'| {bold}`{rule.split()[0]}`{bold} | {annotation(rule, "description")} | {annotation(rule, "runbook")} |')
+        links = ', '.join(f'[`{code}`](problems.md)' for code in codes_of(rule))
+        todo = f'See {links}.' if links else annotation(rule, 'runbook')
+        print(f'| {bold}`{rule.split()[0]}`{bold} | {annotation(rule, "description")} | {todo} |')
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--write-rules', action='store_true', help=f'first rewrite the runbooks in {RULES.name}')
+    options = parser.parse_args()
+    head, *rules = RULES.read_text().split(SEPARATOR)
+    current = [with_runbook(rule) for rule in rules]
+    if options.write_rules:
+        RULES.write_text(SEPARATOR.join([head, *current]))
+    elif current != rules:
+        sys.exit(f'{RULES.name} differs from the table of problems: run this again with --write-rules')
+    print_page(current)
 
 
 if __name__ == '__main__':

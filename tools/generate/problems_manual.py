@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Prints docs/problems.md from the table of problems, so that the page and the programs give the same advice."""
 import re
+import sys
 from pathlib import Path
 from typing import NamedTuple
 
@@ -11,13 +12,34 @@ INTRO = '''# Problems
 <!-- Generated: tools/generate/problems_manual.py > docs/problems.md -->
 
 [`kraft-admin health`](troubleshooting.md), the console, the metric `kraft_problems` and the log name problems by these codes, which never change.
-The programs print each next step with the names filled in.'''
+The programs print each next step with the names filled in, and the [alerts](alerts.md) repeat it. A code with a link leads to a longer procedure.'''
 SECTIONS = {
     'CRITICAL': ('Critical', 'Reads or writes have stopped, records were lost, or one of these will follow from the next restart. `health` exits with 1.'),
     'FAILING': ('Warnings that fail `health`', 'Mend these before you restart another node. `health` exits with 1.'),
-    'WARNING': ('Other warnings', '`health` lists them, and exits with 0.'),
+    'WARNING': ('Other warnings', '`health` lists them, and exits with 0. Some cannot wait all the same, such as `commit_beyond_end`.'),
 }
 NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR', '{replicas}': 'N'}
+# The pages of the guide that have a longer procedure, each with its problems.
+PROCEDURES = {
+    'recovery.md': 'no_controller',
+    'dead-broker.md': 'broker_down',
+    'controllers.md': 'voter_behind quorum_shrunk',
+    'failover.md#elections': 'offline_partitions',
+    'data-loss.md#losses-are-listed-until-you-confirm-them': 'records_lost',
+    'damage.md': 'unreadable_records damaged_replicas coordinator_not_loading',
+    'disks.md': 'log_dir_offline log_dir_replaced',
+    'disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
+    'backup.md': 'restore_set_aside restore_unconfirmed commit_beyond_end',
+    'limits.md#memory-budget': 'memory_full memory_low',
+    'tls.md#renew-certificates': 'certificate_expired certificate_expiring key_store_refused',
+    'tiered-storage.md#when-the-store-fails': 'store_failing remote_segments_missing tier_failing',
+    'transactions.md#when-committed-reads-stall': 'transaction_hanging transaction_blocking',
+    'share-groups.md#dead-letters': 'dead_letters_blocked',
+    'autopilot.md#when-it-holds-still': 'autopilot_blocked',
+    'lost-site.md': 'mirror_writable_twice mirror_source_ahead',
+    'mirror-switches.md#when-a-switch-does-not-finish': 'mirror_writable_nowhere',
+    'mirror-copies.md#a-partition-has-stopped': 'mirror_stopped',
+}
 
 
 class Problem(NamedTuple):
@@ -45,14 +67,23 @@ def sentence(text: str) -> str:
     return f'{text[0].upper()}{text[1:]}.'
 
 
+def procedure(code: str) -> str | None:
+    return next((page for page, codes in PROCEDURES.items() if code in codes.split()), None)
+
+
 def main() -> None:
+    unknown = set(' '.join(PROCEDURES.values()).split()) - {problem.code for problem in problems()}
+    if unknown:
+        sys.exit(f'PROCEDURES has codes that {TABLE.name} lacks: {", ".join(sorted(unknown))}')
     print(INTRO)
     for severity, (heading, meaning) in SECTIONS.items():
         print(f'\n## {heading}\n\n{meaning}\n\n| Code | Problem | Next step |\n|---|---|---|')
         for problem in problems():
             if problem.severity == severity:
                 names_node = '{node}' in problem.one and '{detail}' not in problem.one
-                print(f'| `{problem.code}` | {sentence(problem.one if names_node else problem.many)} | {sentence(problem.next_step)} |')
+                page = procedure(problem.code)
+                code = f'[`{problem.code}`]({page})' if page else f'`{problem.code}`'
+                print(f'| {code} | {sentence(problem.one if names_node else problem.many)} | {sentence(problem.next_step)} |')
 
 
 if __name__ == '__main__':

@@ -53,9 +53,44 @@ def test_the_index_lists_every_page():
 
 def test_the_pages_and_headings_that_released_programs_name_exist():
     named = {'operations': {'set-up', 'replace-a-controller', 'replace-a-disk', 'make-a-static-quorum-dynamic', 'alerts'},
-             'docker': {'files-that-name-zookeeper'},
-             'recovery': set(), 'migrating': set(), 'upgrading': set(), 'configuration': set(), 'security': set(), 'kubernetes': set()}
+             'docker': {'files-that-name-zookeeper'}, 'kubernetes': {'add-brokers'}}
+    pages = 'alerts backup configuration container-repairs exactly-once install migrating recovery security syncing upgrading zones'
+    named |= {page: set() for page in pages.split()}
     assert {page: headings & anchors(DOCS / f'{page}.md') for page, headings in named.items()} == named
+
+
+def test_the_pages_that_the_alert_rules_name_exist():
+    named = re.findall(r'docs/([\w-]+\.md)#?([\w-]*)', (TOP / 'deploy/monitoring/alerts.yml').read_text())
+    assert ('dead-broker.md', '') in named
+    assert [(page, anchor) for page, anchor in named if anchor not in anchors(DOCS / page) | {''}] == []
+
+
+def earlier_releases_in(text):
+    """The versions below the first heading of the release notes, with or without a patch level. A time or a size is no version."""
+    _, *earlier = re.findall(r'^## (\d+\.\d+)', (DOCS / 'releases.md').read_text(), re.M)
+    return re.findall(rf'(?<![\d.])(?:{"|".join(map(re.escape, earlier))})(?:\.\d+)?(?!\.?\d| ?(?:m?s|[kMG]B)\b)', text)
+
+
+def test_only_the_upgrade_page_names_an_earlier_release():
+    assert earlier_releases_in('Kraft 0.1, or 0.4.0. Not 0.3 s, 0.4s, 0.11, 10.1.2.3 or 0.2 MB') == ['0.1', '0.4.0']
+    assert {page.name for page in guide() if earlier_releases_in(page.read_text())} == {'upgrading.md'}
+    assert [hit for hit in found_in_guide(r'(?i)\b(?:older|earlier) (?:Kraft|release)\b') if not hit.startswith('upgrading.md')] == [
+        'problems.md: older release']  # the problem mixed_releases
+
+
+@pytest.mark.parametrize(('term', 'name'), [
+    ('disaster recovery', 'lost-site.md'), ('high availability', 'failover.md'), ('mTLS', 'tls.md'), ('mutual TLS', 'tls.md'),
+    ('RBAC', 'authorization.md'), ('port-forward', 'console.md'), ('uninstall', 'install.md')])
+def test_a_term_of_the_field_leads_to_its_page(term, name):
+    """The first line of the index that has the term links to the page, which has it before its second section."""
+    line = next(line for line in INDEX.read_text().splitlines() if term.lower() in line.lower())
+    assert re.findall(LINK, line) == [(name, '')]
+    assert term.lower() in ''.join((DOCS / name).read_text().split('\n## ')[:2]).lower()
+
+
+def test_the_index_gives_each_page_of_the_guide_a_line():
+    lines = re.findall(r'^- \[.+\]\(([\w-]+\.md)\): \w', INDEX.read_text(), re.M)
+    assert sorted(lines) == sorted({page.name for page in guide()} - {'README.md'})
 
 
 def test_no_page_of_the_guide_outgrows_one_task():
@@ -89,6 +124,7 @@ def test_source_files_that_the_internals_name_exist():
 
 @pytest.mark.parametrize('name', ['alerts', 'problems'])
 def test_a_generated_page_follows_its_source(name):
+    """The generator of the alerts' page also fails if a rule's runbook differs from the next steps of its problems."""
     page = subprocess.run([sys.executable, TOP / f'tools/generate/{name}_manual.py'], stdout=subprocess.PIPE, text=True, check=True).stdout
     assert (DOCS / f'{name}.md').read_text() == page
 
