@@ -130,23 +130,10 @@ static void op_assign_dir(struct broker *b, const struct uuid *topic_id, partiti
     dir_assignments_add(s->dirs, *topic_id, partition, *dir);
 }
 
-static void op_report_loss(struct broker *b, const struct uuid *topic_id, partition_id partition)
+static void op_report_log(struct broker *b, struct partition *p)
 {
     struct server *s = b->ops_data;
-    log_reports_add_loss(s->log_reports, *topic_id, partition);
-}
-
-static void op_report_removal(struct broker *b, const struct uuid *topic_id, partition_id partition,
-                              const struct removal *removal)
-{
-    struct server *s = b->ops_data;
-    log_reports_add_removal(s->log_reports, *topic_id, partition, removal);
-}
-
-static void op_report_adoption(struct broker *b, const struct uuid *topic_id, partition_id partition)
-{
-    struct server *s = b->ops_data;
-    log_reports_add_adoption(s->log_reports, *topic_id, partition);
+    log_reports_add(s->log_reports, p);
 }
 
 static void op_propose_isr(struct broker *b, struct partition *p)
@@ -181,9 +168,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .log_dir_offline = op_dir_offline,
                                       .log_dir_space_changed = op_space_changed,
                                       .assign_replica_dir = op_assign_dir,
-                                      .report_loss = op_report_loss,
-                                      .report_removal = op_report_removal,
-                                      .report_adoption = op_report_adoption,
+                                      .report_log = op_report_log,
                                       .propose_isr = op_propose_isr,
                                       .report_intact = op_report_intact,
                                       .follower_standing = server_failover_standing,
@@ -526,7 +511,7 @@ static bool may_unfence(void *data)
         if (replica_manager_dir_is_online(s->broker.replicas, i) &&
             log_synced_lacks_epoch(replica_manager_dir(s->broker.replicas, i)))
             return false;
-    return !log_reports_has_losses(s->log_reports);
+    return !log_reports_are_due(s->log_reports);
 }
 
 static void close_lines(struct server *s)

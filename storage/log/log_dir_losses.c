@@ -165,11 +165,15 @@ void log_dir_find_losses(struct log_dir *d)
         (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, LOG_LOST_WHOLE);
     mutex_unlock(&d->mutex);
     hmap_fini(&open);
-    if (urgent) { // after a failure a checkpoint retries
-        mutex_lock(&d->writer);
-        (void)log_dir__write_losses(d, NULL);
-        mutex_unlock(&d->writer);
-    }
+    if (urgent)
+        log_dir_write_losses(d);
+}
+
+void log_dir_write_losses(struct log_dir *d)
+{
+    mutex_lock(&d->writer);
+    (void)log_dir__write_losses(d, NULL);
+    mutex_unlock(&d->writer);
 }
 
 log_offset log_dir_loss(struct log_dir *d, const char *topic, partition_id partition)

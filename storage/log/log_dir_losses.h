@@ -26,5 +26,7 @@ void log_dir_clear_loss(struct log_dir *d, const char *topic, partition_id parti
 void log_dir_settle_losses(struct log_dir *d);
 // Writes the changes, with checkpoints that no longer show a cleared loss. Slow.
 int log_dir_save_losses(struct log_dir *d, struct errmsg *msg);
+// Writes only the file of losses, if it has changed. After a failure the next checkpoint does. Slow.
+void log_dir_write_losses(struct log_dir *d);
 
 #endif

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // ReportLogs on the broker: one round at a time, each a job on the pool and then a request.
 //
-// The broker calls, because it can always reach the controller. It does so while it has a loss to report or a
-// replica without a leader. The job acts on the previous response: it ends the losses that were taken, and
+// The broker calls, because it can always reach the controller. It does so while a replica has a report
+// (partition_report.h) or no leader. The job acts on the previous response: it advances the reports, and
 // loads and describes the logs that are wanted. Failures:
-//  - the partition has changed since the loss was read: the next round reports it again, if it still holds;
+//  - the partition has changed since the report was read: the next round sends it again, if it still holds;
 //  - another controller becomes active: it wants the logs again;
 //  - a directory is slow or hangs: the job is abandoned, and rounds skip that directory until it returns;
 //  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
-// A removal travels like a loss, but cannot be refused. A controller before release 0.4 ignores it.
-// It also ignores an adoption, which then stays in the rounds but no longer keeps the broker fenced.
+// A controller before release 0.4 ignores the request's removals, and leaves its adoptions unheard.
 #include "core/server/controller_client/log_reports.h"
 
 #include "core/base/backoff.h"
@@ -23,8 +22,6 @@
 #include "core/protocol/gen/report_logs_response.h"
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/dir_assignments.h"
-#include "core/server/link/partition_key.h"
-#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/scheduler/stall_guard.h"
@@ -40,19 +37,16 @@
 typedef struct kp_report_logs_request_log log_description;
 typedef struct kp_report_logs_response_wanted wanted_log;
 
-struct loss {
-    struct list_node link;                           // in `losses`
-    struct node_task hop;                            // to the broker loop
-    struct log_reports *owner;                       // whose
-    struct partition_key key;                        // which replica
-    enum loss_state state;                           // what the next job does
-    struct loss_report report;                       // as it was last read
-    bool is_removal;                                 // it has a `removal` instead of a `report`
-    struct removal removal;                          // what is gone
-    bool is_adoption;                                // it has an `adoption` instead
-    struct kp_report_logs_request_adoption adoption; // as it was last read
-    bool unheard;                                    // it is not in `losses_count`
-    bool sent;                                       // the request of this round has it
+// A replica whose report is in the rounds.
+struct entry {
+    struct list_node link;       // in `waiting` or `round`
+    struct node_task hop;        // to the broker loop
+    struct log_reports *owner;   // whose
+    struct partition *partition; // one reference
+    struct log_report report;    // as it was last read; the response sets its state
+    bool ended;                  // the replica has nothing more to report
+    bool unheard;                // it is not in `due_count`
+    bool sent;                   // the request of this round has it
 };
 
 // One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be
@@ -72,8 +66,8 @@ struct log_reports {
     struct node_loop *loop;             // broker loop
     struct controller_channel *ch;      // to the active controller
     const struct dir_assignments *dirs; // for older controllers
-    struct list losses;                 // waiting for a place in `round`
-    atomic_uint losses_count;           // all that have not ended
+    struct list waiting;                // entries without a place in `round`
+    atomic_int due_count;               // entries that keep a starting broker fenced
     struct node_timer timer;            // starts the next round
     uint32_t rounds;                    // since the last progress or wake-up
     bool busy;                          // the job or the request is under way
@@ -83,24 +77,19 @@ struct log_reports {
     struct list abandoned;              // at most one gathering for each directory
     struct gathering *running;          // NULL none; it owns the fields below
     struct channel_request request;     // carries `out`
-    struct list round;                  // at most LOG_SURVEY_BATCH_MAX losses
+    struct list round;                  // at most LOG_SURVEY_BATCH_MAX entries
     struct arena arena;                 // of `out`
-    struct kp_report_logs_request out;  // its losses are the sent ones of `round`, in order
+    struct kp_report_logs_request out;  // has the sent entries of `round`, each array in their order
     wanted_log *wanted;                 // of the last response
     int32_t wanted_count;               // of them
 };
 
 // ---- the job --------------------------------------------------------------------------------------------
-// Takes no lock of a partition on a failed disk, where a stuck thread may hold it.
-static struct partition *find_online(const struct log_reports *r, struct uuid topic_id, partition_id index,
-                                     struct log_dir **dir)
+// NULL for a partition on a failed disk, where a stuck thread may hold its lock.
+static struct log_dir *online_dir(const struct partition *p)
 {
-    struct partition *p = replica_manager_find(r->broker->replicas, &topic_id, index);
-    *dir = p ? partition_log_dir(p) : NULL;
-    if (*dir && !log_dir_is_offline(*dir))
-        return p;
-    partition_unref(p);
-    return NULL;
+    struct log_dir *dir = p ? partition_log_dir(p) : NULL;
+    return dir && !log_dir_is_offline(dir) ? dir : NULL;
 }
 
 // False: the directory is skipped.
@@ -122,101 +111,52 @@ static int published_version(struct broker *b)
     return version;
 }
 
+static void add_to_request(struct kp_report_logs_request *out, const struct log_report *report)
+{
+    const struct kp_report_logs_request_adoption *f = &report->facts;
+    log_offset to = f->end_offset == LOG_LOST_WHOLE ? -1 : f->end_offset;
+    if (report->cause == REPORT_LOSS)
+        out->losses[out->losses_count++] =
+            (struct kp_report_logs_request_loss){.topic_id = f->topic_id,
+                                                 .partition_index = f->partition_index,
+                                                 .partition_epoch = f->partition_epoch};
+    else if (report->cause >= REPORT_EMPTIED)
+        out->adoptions[out->adoptions_count++] = *f;
+    else
+        out->removals[out->removals_count++] = (struct kp_report_logs_request_removal){
+            .topic_id = f->topic_id,
+            .partition_index = f->partition_index,
+            .truncated = report->cause == REPORT_TRUNCATED,
+            .from_offset = f->start_offset,
+            .to_offset = report->cause == REPORT_DOUBT ? f->start_offset : to};
+}
+
 // Like the other gather functions, returns false if the job was abandoned.
-static bool gather_removal(struct gathering *g, struct loss *l)
+static bool gather_report(struct gathering *g, struct entry *e)
 {
     struct log_reports *r = g->owner;
-    l->sent = l->state == LOSS_DUE;
-    if (l->sent) {
-        r->out.removals[r->out.removals_count++] =
-            (struct kp_report_logs_request_removal){.topic_id = l->key.topic_id,
-                                                    .partition_index = l->key.index,
-                                                    .truncated = l->removal.truncated,
-                                                    .from_offset = l->removal.from,
-                                                    .to_offset = l->removal.to};
-        return true;
-    }
-    struct log_dir *dir;
-    struct partition *p = find_online(r, l->key.topic_id, l->key.index, &dir);
-    if (!p)
-        l->state = LOSS_ENDED;
-    if (!p || !begin_step(g, dir)) {
+    struct log_dir *dir = online_dir(e->partition);
+    e->ended = !dir; // a failed directory keeps its reports for the next start
+    struct log_report next = e->report;
+    struct partition *p = partition_ref(e->partition);
+    if (!dir || !begin_step(g, dir)) {
         partition_unref(p);
         return true;
     }
-    partition_removal_reported(p);
+    int version = next.state == REPORT_UNHEARD ? published_version(r->broker) : 0;
+    bool goes_on = partition_report_advance(p, &next, version, dir_assignments_reporting_loss(r->dirs));
     partition_unref(p);
     if (!stall_guard_leave(&g->guard))
         return false;
-    l->state = LOSS_ENDED;
+    e->report = next;
+    e->ended = !goes_on;
+    e->sent = next.state != REPORT_NONE;
+    if (e->sent)
+        add_to_request(&r->out, &next);
     return true;
 }
 
-static bool gather_loss(struct gathering *g, struct loss *l)
-{
-    struct log_reports *r = g->owner;
-    struct log_dir *dir;
-    struct partition *p = find_online(r, l->key.topic_id, l->key.index, &dir);
-    if (!p) // a failed directory keeps its losses for the next start
-        l->state = LOSS_ENDED;
-    struct loss next = {.state = l->state, .report = l->report};
-    if (l->state == LOSS_ENDED || !begin_step(g, dir)) {
-        partition_unref(p);
-        return true;
-    }
-    int version = next.state == LOSS_REFUSED ? published_version(r->broker) : 0;
-    next.state =
-        partition_loss_advance(p, next.state, &next.report, version, dir_assignments_reporting_loss(r->dirs));
-    partition_unref(p);
-    if (!stall_guard_leave(&g->guard))
-        return false;
-    l->state = next.state;
-    l->report = next.report;
-    l->sent = l->state == LOSS_DUE;
-    if (l->sent)
-        r->out.losses[r->out.losses_count++] =
-            (struct kp_report_logs_request_loss){.topic_id = l->key.topic_id,
-                                                 .partition_index = l->key.index,
-                                                 .partition_epoch = l->report.partition_epoch};
-    return true;
-}
-
-static bool gather_adoption(struct gathering *g, struct loss *l)
-{
-    struct log_reports *r = g->owner;
-    struct log_dir *dir;
-    struct partition *p = find_online(r, l->key.topic_id, l->key.index, &dir);
-    if (!p)
-        l->state = LOSS_ENDED;
-    struct loss next = {.state = l->state, .adoption = l->adoption};
-    if (l->state == LOSS_ENDED || !begin_step(g, dir)) {
-        partition_unref(p);
-        return true;
-    }
-    next.state = partition_adoption_advance(p, next.state, &next.adoption);
-    partition_unref(p);
-    if (!stall_guard_leave(&g->guard))
-        return false;
-    if (l->state == LOSS_REFUSED && !l->unheard) { // only now, since that step may have added a loss
-        l->unheard = true;
-        (void)atomic_fetch_sub(&r->losses_count, 1);
-    }
-    l->state = next.state;
-    l->adoption = next.adoption;
-    l->sent = l->state == LOSS_DUE;
-    if (l->sent)
-        r->out.adoptions[r->out.adoptions_count++] = l->adoption;
-    return true;
-}
-
-static bool gather_entry(struct gathering *g, struct loss *l)
-{
-    if (l->is_adoption)
-        return gather_adoption(g, l);
-    return l->is_removal ? gather_removal(g, l) : gather_loss(g, l);
-}
-
-static bool gather_losses(struct gathering *g)
+static bool gather_reports(struct gathering *g)
 {
     struct log_reports *r = g->owner;
     r->out.losses = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.losses);
@@ -224,8 +164,7 @@ static bool gather_losses(struct gathering *g)
     r->out.adoptions = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.adoptions);
     LIST_FOR_EACH(node, &r->round)
     {
-        struct loss *l = LIST_ENTRY(node, struct loss, link);
-        if (!gather_entry(g, l))
+        if (!gather_report(g, LIST_ENTRY(node, struct entry, link)))
             return false;
     }
     struct replica_manager *m = r->broker->replicas;
@@ -242,9 +181,9 @@ static bool gather_losses(struct gathering *g)
 static bool gather_log(struct gathering *g, wanted_log w)
 {
     struct log_reports *r = g->owner;
-    struct log_dir *dir;
-    struct partition *p = find_online(r, w.topic_id, w.partition_index, &dir);
-    if (!p || !begin_step(g, dir)) {
+    struct partition *p = replica_manager_find(r->broker->replicas, &w.topic_id, w.partition_index);
+    struct log_dir *dir = online_dir(p);
+    if (!dir || !begin_step(g, dir)) {
         partition_unref(p);
         return true;
     }
@@ -272,7 +211,7 @@ static void gather(struct node_job *job)
     struct log_reports *r = g->owner;
     arena_reset(&r->arena);
     kp_report_logs_request_init(&r->out);
-    if (!list_is_empty(&r->round) && !gather_losses(g))
+    if (!list_is_empty(&r->round) && !gather_reports(g))
         return;
     r->out.logs = arena_alloc(&r->arena, (size_t)r->wanted_count * sizeof *r->out.logs + 1);
     mono_us until = node_clock(r->broker->node) + (mono_us)LOADING_MS_MAX * 1000;
@@ -301,23 +240,27 @@ static int encode(struct channel_request *request, int16_t version, struct arena
     return kp_report_logs_request_encode(&r->out, out, version);
 }
 
-// `in` NULL: the controller does not serve the API. True: it has taken a loss.
+// `in` NULL: the controller does not serve the API. True: it has taken a report.
 static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_response *in)
 {
     bool progress = false;
-    int32_t i = 0, adoptions = 0;
+    int32_t losses = 0, adoptions = 0;
     LIST_FOR_EACH(node, &r->round)
     {
-        struct loss *l = LIST_ENTRY(node, struct loss, link);
-        if (!l->sent)
+        struct entry *e = LIST_ENTRY(node, struct entry, link);
+        enum report_state *state = &e->report.state;
+        if (!e->sent)
             continue;
-        if (!in || (l->is_adoption && adoptions >= in->adoption_errors_count))
-            l->state = LOSS_REFUSED;
-        else if (l->is_adoption)
-            l->state = in->adoption_errors[adoptions++] == KE_NONE ? LOSS_TAKEN : LOSS_DUE;
-        else if (l->is_removal || (i < in->loss_errors_count && in->loss_errors[i++] == KE_NONE))
-            l->state = LOSS_TAKEN;
-        progress = progress || l->state == LOSS_TAKEN;
+        if (in && e->report.cause == REPORT_LOSS)
+            *state = losses < in->loss_errors_count && in->loss_errors[losses++] == KE_NONE ? REPORT_TAKEN
+                                                                                            : REPORT_DUE;
+        else if (in && e->report.cause < REPORT_EMPTIED)
+            *state = REPORT_TAKEN;
+        else if (in && adoptions < in->adoption_errors_count)
+            *state = in->adoption_errors[adoptions++] == KE_NONE ? REPORT_TAKEN : REPORT_DUE;
+        else
+            *state = REPORT_UNHEARD;
+        progress = progress || *state == REPORT_TAKEN;
     }
     return progress;
 }
@@ -362,11 +305,14 @@ static void end_gathering(struct log_reports *r)
     node_timer_stop(r->loop, &r->watchdog);
     LIST_FOR_EACH_SAFE(node, &r->round)
     {
-        struct loss *l = LIST_ENTRY(node, struct loss, link);
-        if (l->state == LOSS_ENDED) {
+        struct entry *e = LIST_ENTRY(node, struct entry, link);
+        bool unheard = e->ended || (e->sent ? e->report.state == REPORT_UNHEARD : e->unheard);
+        (void)atomic_fetch_add(&r->due_count, (int)e->unheard - (int)unheard);
+        e->unheard = unheard;
+        if (e->ended) {
             list_remove(node);
-            (void)atomic_fetch_sub(&r->losses_count, l->unheard ? 0 : 1);
-            mem_free(l);
+            partition_unref(e->partition);
+            mem_free(e);
             r->woken = true;
         }
     }
@@ -410,7 +356,7 @@ static void start_gathering(struct log_reports *r)
     }
     LIST_FOR_EACH(node, &r->round)
     {
-        LIST_ENTRY(node, struct loss, link)->sent = false;
+        LIST_ENTRY(node, struct entry, link)->sent = false;
     }
     r->running = g;
     node_timer_start(r->loop, &r->watchdog, WATCHDOG_TICK_MS);
@@ -434,15 +380,15 @@ static void start_round(struct node_timer *timer)
     unsigned count = 0;
     LIST_FOR_EACH_SAFE(node, &r->round)
     {
-        if (LIST_ENTRY(node, struct loss, link)->unheard) { // it must not keep the others waiting
+        if (LIST_ENTRY(node, struct entry, link)->unheard) { // it must not keep the others waiting
             list_remove(node);
-            list_add_tail(&r->losses, node);
+            list_add_tail(&r->waiting, node);
         } else {
             count++;
         }
     }
-    for (; count < LOG_SURVEY_BATCH_MAX && !list_is_empty(&r->losses); count++)
-        list_add_tail(&r->round, list_pop(&r->losses));
+    for (; count < LOG_SURVEY_BATCH_MAX && !list_is_empty(&r->waiting); count++)
+        list_add_tail(&r->round, list_pop(&r->waiting));
     if (count > 0 || r->wanted_count > 0) {
         r->busy = true;
         start_gathering(r);
@@ -467,40 +413,22 @@ void log_reports_wake(struct log_reports *r)
 
 static void arrive(struct node_task *task)
 {
-    struct loss *l = LIST_ENTRY(task, struct loss, hop);
-    list_add_tail(&l->owner->losses, &l->link);
-    log_reports_wake(l->owner);
+    struct entry *e = LIST_ENTRY(task, struct entry, hop);
+    list_add_tail(&e->owner->waiting, &e->link);
+    log_reports_wake(e->owner);
 }
 
-static void add(struct log_reports *r, struct loss loss)
+void log_reports_add(struct log_reports *r, struct partition *p)
 {
-    struct loss *l = mem_alloc(sizeof *l);
-    *l = loss;
-    l->hop.run = arrive;
-    l->owner = r;
-    (void)atomic_fetch_add(&r->losses_count, 1);
-    node_loop_post(r->loop, &l->hop);
+    struct entry *e = mem_alloc(sizeof *e);
+    *e = (struct entry){.hop.run = arrive, .owner = r, .partition = partition_ref(p)};
+    (void)atomic_fetch_add(&r->due_count, 1);
+    node_loop_post(r->loop, &e->hop);
 }
 
-void log_reports_add_loss(struct log_reports *r, struct uuid topic_id, partition_id index)
+bool log_reports_are_due(const struct log_reports *r)
 {
-    add(r, (struct loss){.key = {topic_id, index}});
-}
-
-void log_reports_add_removal(struct log_reports *r, struct uuid topic_id, partition_id index,
-                             const struct removal *removal)
-{
-    add(r, (struct loss){.key = {topic_id, index}, .is_removal = true, .removal = *removal});
-}
-
-void log_reports_add_adoption(struct log_reports *r, struct uuid topic_id, partition_id index)
-{
-    add(r, (struct loss){.key = {topic_id, index}, .is_adoption = true});
-}
-
-bool log_reports_has_losses(const struct log_reports *r)
-{
-    return atomic_load(&r->losses_count) > 0;
+    return atomic_load(&r->due_count) > 0;
 }
 
 struct log_reports *log_reports_start(struct broker *b, struct node_loop *loop, struct controller_channel *ch,
@@ -514,7 +442,7 @@ struct log_reports *log_reports_start(struct broker *b, struct node_loop *loop, 
     r->timer.fire = start_round;
     r->watchdog.fire = watchdog_cb;
     list_init(&r->abandoned);
-    list_init(&r->losses);
+    list_init(&r->waiting);
     list_init(&r->round);
     arena_init(&r->arena);
     return r;
@@ -531,9 +459,12 @@ void log_reports_free(struct log_reports *r)
 {
     if (!r)
         return;
-    list_splice_tail(&r->losses, &r->round);
-    for (struct list_node *node; (node = list_pop(&r->losses)) != NULL;)
-        mem_free(LIST_ENTRY(node, struct loss, link));
+    list_splice_tail(&r->waiting, &r->round);
+    for (struct list_node *node; (node = list_pop(&r->waiting)) != NULL;) {
+        struct entry *e = LIST_ENTRY(node, struct entry, link);
+        partition_unref(e->partition);
+        mem_free(e);
+    }
     arena_fini(&r->arena);
     mem_free(r->wanted);
     mem_free(r);

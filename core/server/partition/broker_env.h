@@ -20,7 +20,6 @@ struct budget_share;
 struct kp_create_topics_request_creatable_topic;
 struct log_dir;
 struct partition;
-struct removal;
 struct request;
 struct server_config;
 struct vfs;
@@ -87,14 +86,9 @@ struct broker_ops {
     // thread, with or without the partition's lock.
     void (*assign_replica_dir)(struct broker *b, const struct uuid *topic_id, partition_id partition,
                                const struct uuid *dir);
-    // A replica has lost committed records (partition_loss.h). Any thread, with the partition's lock held.
-    void (*report_loss)(struct broker *b, const struct uuid *topic_id, partition_id partition);
-    // Committed records are gone for good (partition_loss.h). Any thread, with the partition's lock held.
-    void (*report_removal)(struct broker *b, const struct uuid *topic_id, partition_id partition,
-                           const struct removal *removal);
-    // The controller must learn of an adopted log (partition_adoption.h). Any thread, with the partition's
-    // lock held.
-    void (*report_adoption)(struct broker *b, const struct uuid *topic_id, partition_id partition);
+    // Starts the rounds of a replica's report (partition_report.h). Any thread, with the partition's lock
+    // held.
+    void (*report_log)(struct broker *b, struct partition *p);
     // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
     // Tells the controller that the replica's log is intact. Any thread, with the partition's lock held.

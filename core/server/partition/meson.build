@@ -20,6 +20,7 @@ server_sources += files(
   'partition_read_ahead.c',
   'partition_retry.c',
   'partition_realign.c',
+  'partition_report.c',
   'partition_restrictions.c',
   'partition_search.c',
   'partition_tier.c',

@@ -467,10 +467,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
             partition_mirror_resign_locked(p);
         }
     }
-    partition_loss_rejoined_locked(p);
-    if (change == PARTITION_CHANGE_LEADER) {
-        partition_loss_elected_locked(p);
-    }
+    partition_review_loss_locked(p, change == PARTITION_CHANGE_LEADER);
     partition_review_adoption_locked(p);
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.

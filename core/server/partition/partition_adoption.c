@@ -2,32 +2,27 @@
 // The states of an adopted log, from its load until the metadata has the controller's decision.
 #include "core/server/partition/partition_adoption.h"
 
+#include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/topic_name.h"
-#include "core/protocol/gen/report_logs_request.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_unreported.h"
 #include "storage/repair/log_verify.h"
 
-#define APART_UNLISTED (-1) // as an id: no controller has stored it
-
-static bool is_due(const struct partition *p)
+// A log is set aside only for an entry in the metadata, and that entry's end or successor ends its report.
+static void set_divergence(struct partition *p, enum divergence to, log_offset apart_id)
 {
-    const struct partition_adoption *a = &p->adoption;
-    return p->log != NULL && !p->deleted &&
-           (a->copy == COPY_DUE || a->copy == COPY_UNHEARD || a->emptied_due ||
-            (a->epochs_due && partition_epoch_is_low(p)));
-}
-
-static void report(struct partition *p)
-{
-    const struct broker_env *env = p->env;
-    if (p->adoption.queued || p->state.epoch < 0 || (!is_due(p) && !partition_void_transaction_locked(p)))
-        return;
-    p->adoption.queued = true;
-    env->ops->report_adoption(env->broker, &p->topic_id, p->index);
+    struct partition_adoption *a = &p->adoption;
+    MUST((apart_id == 0) == (to == DIVERGED_NOT || to == DIVERGED_UNLISTED));
+    MUST(to != DIVERGED_EMPTIED || apart_id == a->apart_id);
+    if (a->apart_id != 0 && a->apart_id != apart_id) {
+        partition_report_move_locked(p, REPORT_EMPTIED, REPORT_NONE);
+        partition_drop_removal_locked(p, REPORT_EMPTIED);
+    }
+    a->divergence = to;
+    a->apart_id = apart_id;
 }
 
 // The checksum of a batch covers its records and their times. 0 if it cannot be read.
@@ -54,103 +49,100 @@ static int64_t fingerprint_of(struct partition_log *log, const struct plog_adopt
                                digest_at(log, found->end - 1, found->highest_epoch));
 }
 
-static void require_epoch(struct partition *p, leader_epoch highest, bool above)
+static void require_epoch(struct partition *p, enum report_cause cause, leader_epoch highest, bool above)
 {
     if (highest > ADOPTED_EPOCH_MAX) {
         log_warn(p->env->log, "log", "the log has a leader epoch that no leader can have had; it is ignored",
                  "log=%s-%d epoch=%d", plog_topic(p->log), p->index, highest);
     } else if (highest + above > p->adoption.least_epoch) {
         p->adoption.least_epoch = highest + above;
-        p->adoption.epochs_due = true;
-        p->adoption.only_as_leader = false;
+        partition_report_move_locked(p, REPORT_LAST_EPOCH, REPORT_NONE);
+        partition_report_move_locked(p, cause, REPORT_DUE);
     }
-}
-
-static bool can_report(const struct partition *p)
-{
-    return p->log != NULL && p->env != NULL && p->env->ops != NULL && p->env->ops->report_adoption != NULL;
 }
 
 // A recovery may have taken a flipped bit for the last epoch, which other replicas can repair.
 void partition_note_epochs_locked(struct partition *p, bool older_metadata, bool alone)
 {
     MUST_HOLD(&p->lock);
-    if (can_report(p))
-        require_epoch(p, older_metadata || alone ? plog_last_epoch(p->log) : plog_confirmed_epoch(p->log),
+    if (partition_can_report(p))
+        require_epoch(p, REPORT_EPOCHS,
+                      older_metadata || alone ? plog_last_epoch(p->log) : plog_confirmed_epoch(p->log),
                       older_metadata);
 }
 
 void partition_note_adoption_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    if (!can_report(p))
+    if (!partition_can_report(p))
         return;
     struct partition_adoption *a = &p->adoption;
     struct plog_adoption found = plog_adoption(p->log);
-    if (found.kind == PLOG_NOT_ADOPTED || a->noted) {
-        report(p);
-        return;
-    }
-    a->noted = true;
     bool is_copy = found.kind == PLOG_COPIED_IN && found.start < found.end;
-    require_epoch(p, found.highest_epoch, is_copy);
-    if (is_copy) {
-        a->copy = COPY_DUE;
+    if (found.kind != PLOG_NOT_ADOPTED && a->fingerprint == 0)
+        require_epoch(p, REPORT_EPOCHS, found.highest_epoch, is_copy);
+    if (is_copy && a->fingerprint == 0) {
+        partition_report_move_locked(p, REPORT_COPY, REPORT_DUE);
         a->copy_end = found.end;
         a->fingerprint = fingerprint_of(p->log, &found);
-    } else if (found.kind == PLOG_COPIED_IN) {
+    } else if (!is_copy) {
         plog_copy_reported(p->log);
     }
-    report(p);
+    partition_report_queue_locked(p);
 }
 
 // No follower could copy a batch of a later epoch than its leader's, whatever has put it there. Once this
 // replica follows, that batch is truncated or repaired.
 static void review_last_epoch(struct partition *p)
 {
-    struct partition_adoption *a = &p->adoption;
     bool leads = p->state.role == REPLICA_LEADER;
-    if (a->only_as_leader && !leads) {
-        a->least_epoch = 0;
-        a->epochs_due = a->only_as_leader = false;
-    }
-    if (leads && can_report(p) && !partition_epoch_is_low(p) && plog_last_epoch(p->log) > p->state.epoch) {
-        require_epoch(p, plog_last_epoch(p->log), false);
-        a->only_as_leader = true;
-    }
+    if (p->report.states[REPORT_LAST_EPOCH] != REPORT_NONE && !leads)
+        p->adoption.least_epoch = 0;
+    if (leads && partition_can_report(p) && !partition_epoch_is_low(p) &&
+        plog_last_epoch(p->log) > p->state.epoch)
+        require_epoch(p, REPORT_LAST_EPOCH, plog_last_epoch(p->log), false);
 }
 
 void partition_review_adoption_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    struct partition_adoption *a = &p->adoption;
-    if (a->copy == COPY_TAKEN && p->state.partition_epoch > a->taken_epoch)
-        a->copy = COPY_NONE;
-    if (a->apart_id == APART_UNLISTED && p->state.role == REPLICA_LEADER && !p->resigned)
-        a->apart_id = 0;
+    if (p->report.states[REPORT_COPY] == REPORT_TAKEN && p->state.partition_epoch > p->report.taken_epoch)
+        partition_report_move_locked(p, REPORT_COPY, REPORT_NONE);
+    if (p->adoption.divergence == DIVERGED_UNLISTED && p->state.role == REPLICA_LEADER && !p->resigned)
+        set_divergence(p, DIVERGED_NOT, 0);
     review_last_epoch(p);
-    report(p);
+    partition_report_queue_locked(p);
 }
 
-void partition_set_apart(struct partition *p, log_offset id, bool may_repair)
+// Whether the log of a replica that is apart passes for an earlier state of the leader's.
+static bool passes_for_earlier(const struct restore *apart, bool is_held)
 {
-    mutex_lock(&p->lock);
-    p->adoption.may_repair = may_repair;
-    if (id != 0 || p->adoption.apart_id != APART_UNLISTED)
-        p->adoption.apart_id = id;
-    mutex_unlock(&p->lock);
+    if (apart->state == RESTORE_REPLACED)
+        return restored_log_is_current(&apart->log);
+    return apart->log.end <= apart->log.former_end && !is_held;
 }
 
 // A copy that ends where the log before it did lacks no marker, so the coordinator still ends its
 // transactions. The coordinators also have those of their own topics in memory.
-void partition_note_restore(struct partition *p, const struct restored_log *copy)
+void partition_set_restores(struct partition *p, const struct image *image)
 {
+    struct partition_adoption *a = &p->adoption;
+    struct restore own, held;
+    bool is_apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &own);
+    bool is_held = restore_find_held(image, p->topic_id, p->index, &held);
     mutex_lock(&p->lock);
-    bool aborts = !restored_log_is_current(copy) && can_report(p) &&
-                  !topic_name_is_internal(slice_str(plog_topic(p->log)));
-    p->adoption.copy_end = copy->end;
-    p->adoption.abort_below = aborts ? copy->next_epoch : 0;
-    report(p);
+    if (is_held) {
+        bool aborts = !restored_log_is_current(&held.log) && partition_can_report(p) &&
+                      !topic_name_is_internal(slice_str(plog_topic(p->log)));
+        a->copy_end = held.log.end;
+        a->abort_below = aborts ? held.log.next_epoch : 0;
+    }
+    log_offset id = is_apart ? own.id : 0;
+    if (id == 0 && a->divergence != DIVERGED_UNLISTED)
+        set_divergence(p, DIVERGED_NOT, 0);
+    else if (id != 0 && (id != a->apart_id || a->divergence != DIVERGED_EMPTIED))
+        set_divergence(p, passes_for_earlier(&own, is_held) ? DIVERGED_EARLIER : DIVERGED_FOREIGN, id);
+    partition_report_queue_locked(p);
     mutex_unlock(&p->lock);
 }
 
@@ -173,56 +165,41 @@ const struct producer_entry *partition_void_transaction_locked(struct partition 
 bool partition_has_diverged_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return p->adoption.apart_id != 0 && p->state.role != REPLICA_LEADER;
+    return p->adoption.divergence != DIVERGED_NOT && p->state.role != REPLICA_LEADER;
 }
 
 void partition_emptied_locked(struct partition *p, log_offset start, log_offset end)
 {
     MUST_HOLD(&p->lock);
-    struct partition_adoption *a = &p->adoption;
-    a->copy = COPY_NONE;
-    a->epochs_due = false;
+    log_offset id = p->adoption.apart_id;
+    partition_report_move_locked(p, REPORT_COPY, REPORT_NONE);
     plog_copy_reported(p->log);
-    a->least_epoch = 0;
-    if (a->apart_id == APART_UNLISTED) {
-        a->apart_id = 0;
-        return;
-    }
-    a->emptied_id = a->apart_id;
-    a->emptied_start = start;
-    a->emptied_end = end;
-    a->emptied_due = true;
-    report(p);
+    p->adoption.least_epoch = 0;
+    set_divergence(p, id != 0 ? DIVERGED_EMPTIED : DIVERGED_NOT, id);
+    if (id != 0)
+        partition_report_removal_locked(p, REPORT_EMPTIED, start, start < end ? end : 0);
 }
 
 // ---- the report -----------------------------------------------------------------------------------------
-static void note_taken(struct partition *p, const struct kp_report_logs_request_adoption *sent)
+void partition_copy_answered_locked(struct partition *p, const struct log_report *sent)
 {
-    struct partition_adoption *a = &p->adoption;
-    if (sent->kind == ADOPTION_EMPTIED) {
-        a->emptied_due = a->emptied_due && sent->apart_id != a->emptied_id;
+    MUST_HOLD(&p->lock);
+    if (sent->state == p->report.states[REPORT_COPY])
         return;
-    }
-    a->epochs_due = a->epochs_due && sent->highest_epoch < a->least_epoch - 1;
-    if (sent->kind != ADOPTION_EPOCHS && a->copy != COPY_NONE && p->log != NULL) {
+    partition_report_move_locked(p, REPORT_COPY, sent->state);
+    if (sent->state == REPORT_TAKEN) {
         plog_copy_reported(p->log);
-        a->copy = COPY_TAKEN;
-        a->taken_epoch = sent->partition_epoch;
-        a->apart_id = a->apart_id == APART_UNLISTED ? 0 : a->apart_id;
+        p->report.taken_epoch = sent->facts.partition_epoch;
+        if (p->adoption.divergence == DIVERGED_UNLISTED)
+            set_divergence(p, DIVERGED_NOT, 0);
         partition_review_adoption_locked(p); // the metadata may have overtaken the response
-    }
-}
-
-static void note_unheard(struct partition *p)
-{
-    if (p->adoption.copy != COPY_DUE || p->log == NULL)
         return;
-    p->adoption.copy = COPY_UNHEARD;
+    }
     log_warn(p->env->log, "log",
              "the controller cannot store a restore; nothing expires from this log until it runs Kraft 0.4",
              "log=%s-%d", plog_topic(p->log), p->index);
     if (p->state.replicas_count > 1) {
-        p->adoption.apart_id = APART_UNLISTED;
+        set_divergence(p, DIVERGED_UNLISTED, 0);
         partition_report_loss_locked(p, p->state.log_end);
     }
 }
@@ -239,47 +216,26 @@ static int64_t next_producer_id(struct partition_log *log)
     return next;
 }
 
-static struct kp_report_logs_request_adoption describe(const struct partition *p)
+void partition_describe_adoption_locked(const struct partition *p, struct log_report *report)
 {
+    MUST_HOLD(&p->lock);
     const struct partition_adoption *a = &p->adoption;
-    struct kp_report_logs_request_adoption out = {.topic_id = p->topic_id,
-                                                  .partition_index = p->index,
-                                                  .partition_epoch = p->state.partition_epoch,
-                                                  .kind = ADOPTION_EPOCHS,
-                                                  .highest_epoch = a->least_epoch - 1};
-    if (a->copy == COPY_DUE || a->copy == COPY_UNHEARD) {
+    struct kp_report_logs_request_adoption *out = &report->facts;
+    out->kind = ADOPTION_EPOCHS;
+    out->highest_epoch = a->least_epoch - 1;
+    if (report->cause == REPORT_COPY) {
         struct plog_adoption found = plog_adoption(p->log);
-        out.kind = a->copy == COPY_UNHEARD && a->apart_id == 0 ? ADOPTION_SERVED : ADOPTION_COPY;
-        out.start_offset = found.start;
-        out.end_offset = found.end;
-        out.former_start = found.former_start;
-        out.former_end = found.former_end;
-        out.fingerprint = a->fingerprint;
-        out.other_topic = found.other_topic;
-        out.next_producer_id = next_producer_id(p->log);
-    } else if (a->emptied_due) {
-        out.kind = ADOPTION_EMPTIED;
-        out.apart_id = a->emptied_id;
-        out.start_offset = a->emptied_start;
-        out.end_offset = a->emptied_end;
+        bool has_served = report->state == REPORT_UNHEARD && a->divergence == DIVERGED_NOT;
+        out->kind = has_served ? ADOPTION_SERVED : ADOPTION_COPY;
+        out->start_offset = found.start;
+        out->end_offset = found.end;
+        out->former_start = found.former_start;
+        out->former_end = found.former_end;
+        out->fingerprint = a->fingerprint;
+        out->other_topic = found.other_topic;
+        out->next_producer_id = next_producer_id(p->log);
+    } else if (report->cause == REPORT_EMPTIED) {
+        out->kind = ADOPTION_EMPTIED;
+        out->apart_id = a->apart_id;
     }
-    return out;
-}
-
-enum loss_state partition_adoption_advance(struct partition *p, enum loss_state state,
-                                           struct kp_report_logs_request_adoption *report)
-{
-    mutex_lock(&p->lock);
-    if (state == LOSS_TAKEN)
-        note_taken(p, report);
-    else if (state == LOSS_REFUSED)
-        note_unheard(p);
-    bool due = p->adoption.queued = is_due(p);
-    if (due)
-        *report = describe(p);
-    bool aborts = partition_void_transaction_locked(p) != NULL;
-    mutex_unlock(&p->lock);
-    if (aborts)
-        partition_abort_void_transactions(p, node_wall(p->env->node));
-    return due ? LOSS_DUE : LOSS_ENDED;
 }

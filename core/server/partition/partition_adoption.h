@@ -15,8 +15,7 @@
 
 #include "core/server/partition/partition_loss.h"
 
-struct kp_report_logs_request_adoption;
-struct restored_log;
+struct image;
 
 // Call it when the partition is created. `older_metadata`: the broker was told to accept metadata that its
 // logs may be ahead of. `alone`: it is the only replica.
@@ -25,11 +24,8 @@ void partition_note_epochs_locked(struct partition *p, bool older_metadata, bool
 void partition_note_adoption_locked(struct partition *p);
 // The assignment has changed.
 void partition_review_adoption_locked(struct partition *p);
-// Takes the lock. `id` is that of the entry that calls the replica apart; 0 none. `may_repair`: its log
-// passes for an earlier state of the leader's, so a damaged replica may still read it.
-void partition_set_apart(struct partition *p, log_offset id, bool may_repair);
-// Takes the lock. The partition goes on from this copy.
-void partition_note_restore(struct partition *p, const struct restored_log *copy);
+// Takes the lock. Reads whether the replica has diverged, and from which copy the partition goes on.
+void partition_set_restores(struct partition *p, const struct image *image);
 // The oldest transaction that was open in that copy and that this leader has yet to abort; NULL none. The
 // partition takes no other batch before, since its producer's next marker would decide it too.
 const struct producer_entry *partition_void_transaction_locked(struct partition *p);
@@ -41,9 +37,9 @@ bool partition_has_diverged_locked(const struct partition *p);
 // The diverged log was set aside. It had the committed records [start, end).
 void partition_emptied_locked(struct partition *p, log_offset start, log_offset end);
 
-// For whoever carries the reports (broker_ops.report_adoption). Takes the lock and makes the next step from
-// `state`; *report is what was or is to be sent. Returns LOSS_DUE or LOSS_ENDED. Blocks.
-enum loss_state partition_adoption_advance(struct partition *p, enum loss_state state,
-                                           struct kp_report_logs_request_adoption *report);
+// Completes the report of a copy, of epochs or of a log that was set aside.
+void partition_describe_adoption_locked(const struct partition *p, struct log_report *report);
+// The controller has taken the report of the copy, or is too old for it.
+void partition_copy_answered_locked(struct partition *p, const struct log_report *sent);
 
 #endif

@@ -5,6 +5,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_prefix.h"
 
 static int copy_removed(struct partition *p, struct partition_cut *cut, struct errmsg *why)
@@ -13,6 +14,8 @@ static int copy_removed(struct partition *p, struct partition_cut *cut, struct e
     mutex_unlock(&p->lock);
     if (err == 0)
         err = plog_keep_run(&cut->keep, why);
+    if (err == 0)
+        log_dir_write_losses(cut->keep.dir);
     mutex_lock(&p->lock);
     return err != 0 ? err : cut->recheck(cut->data, why);
 }

@@ -146,7 +146,7 @@ static bool is_compacted_away(const struct partition *p, const struct follower_a
            a->epoch >= p->loss.whole_since && a->offset >= high_watermark;
 }
 
-static void report_truncation(const struct partition *p, const struct follower_action *a,
+static void report_truncation(struct partition *p, const struct follower_action *a,
                               const struct partition_cut *cut)
 {
     const struct partition_state *s = &p->state;
@@ -165,7 +165,7 @@ static void report_truncation(const struct partition *p, const struct follower_a
               plog_topic(p->log), p->index, s->leader, s->epoch, (long long)cut->old_end,
               (long long)s->log_end, (long long)committed_end);
     if (committed)
-        partition_report_truncation_locked(p, committed_end);
+        partition_report_removal_locked(p, REPORT_TRUNCATED, s->log_end, committed_end);
 }
 
 // The loss is reported after the cut, so that a report that is still unsent ends when the log has been
@@ -209,6 +209,16 @@ static int check_still_following(void *data, struct errmsg *why)
     return 0;
 }
 
+// Once the log is cut, nothing else tells a later start which committed records it had.
+static void store_removal(struct partition *p, const struct follower_action *a, const struct plog_keep *keep)
+{
+    log_offset start = p->state.log_start, end = p->state.high_watermark;
+    if (start < end && keep->whole && p->adoption.apart_id != 0)
+        partition_store_removal_locked(p, REPORT_EMPTIED, start, end);
+    else if (start < end && !keep->restart && keep->offset < end && !is_compacted_away(p, a, end))
+        partition_store_removal_locked(p, REPORT_TRUNCATED, keep->offset, end);
+}
+
 static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
 {
     struct partition *p = f->p;
@@ -229,11 +239,13 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
     }
     cut->keeps = keep->whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, keep)) ||
                  must_keep(p, a, keep->offset, &keep->reason);
+    store_removal(p, a, keep);
     int err = partition_cut_locked(p, cut, f->wl, why);
     if (cut->was_tried && a->start_over != NULL)
         report_resync(p, a, cut);
     else if (cut->was_tried)
         report_truncation(p, a, cut);
+    partition_drop_removal_locked(p, REPORT_TRUNCATED); // if the cut was given up
     if (err == 0 && keep->whole)
         partition_emptied_locked(p, cut->old_start, cut->old_high_watermark);
     return err;

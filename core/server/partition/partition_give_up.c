@@ -49,7 +49,7 @@ static int16_t load(struct partition *p)
 static bool is_bound_by_ranges_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return !partition_needs_load(p) && p->adoption.copy == COPY_NONE && p->adoption.apart_id == 0;
+    return !partition_needs_load(p) && partition_is_settled(p);
 }
 
 void partition_condemn_given_up(struct partition *p)

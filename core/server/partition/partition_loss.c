@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// The states of a replica's loss: pending, known to the controller, and made good.
+// The states of a replica's loss: due, known to the controller, and made good.
 #include "core/server/partition/partition_loss.h"
 
 #include "core/controller/log_survey.h"
 #include "core/metadata/metadata_version.h"
-#include "core/protocol/gen/report_logs_request.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_witness.h"
 
-bool partition_has_successor_locked(const struct partition *p)
+// Whether another replica is known to hold every committed record.
+static bool has_successor(const struct partition *p)
 {
-    MUST_HOLD(&p->lock);
     return partition_state_others_in_elr(&p->state) ||
            p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
 }
@@ -20,9 +19,7 @@ bool partition_has_successor_locked(const struct partition *p)
 void partition_report_loss_locked(struct partition *p, log_offset end)
 {
     MUST_HOLD(&p->lock);
-    const struct broker_env *env = p->env;
-    if (env == NULL || env->ops == NULL || env->ops->report_loss == NULL || p->log == NULL || end <= 0 ||
-        p->state.replicas_count == 1) {
+    if (!partition_can_report(p) || end <= 0 || p->state.replicas_count == 1) {
         return;
     }
     p->lost_end = end > p->lost_end ? end : p->lost_end;
@@ -32,10 +29,8 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
     p->loss.unrefilled = true;
     p->resigned = p->resigned || p->state.role == REPLICA_LEADER;
     log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);
-    if (!p->loss.pending) {
-        p->loss.pending = true;
-        env->ops->report_loss(env->broker, &p->topic_id, p->index);
-    }
+    partition_report_move_locked(p, REPORT_LOSS, REPORT_DUE);
+    partition_report_queue_locked(p);
 }
 
 void partition_clear_loss_locked(struct partition *p)
@@ -50,24 +45,22 @@ void partition_clear_loss_locked(struct partition *p)
 static bool is_readmitted(const struct partition *p)
 {
     const struct partition_state *s = &p->state;
-    return p->loss.unrefilled && s->partition_epoch > p->loss.taken_epoch + 1 && !s->recovering &&
+    return p->loss.unrefilled && s->partition_epoch > p->report.taken_epoch + 1 && !s->recovering &&
            partition_state_in_isr(s, s->self);
 }
 
-void partition_loss_rejoined_locked(struct partition *p)
+void partition_review_loss_locked(struct partition *p, bool is_elected)
 {
     MUST_HOLD(&p->lock);
-    if (!p->loss.pending && is_readmitted(p)) {
+    if (!partition_must_report(p, REPORT_LOSS) && is_readmitted(p)) {
         partition_report_loss_locked(p, p->loss.former_end);
     }
-}
-
-void partition_loss_elected_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
+    if (!is_elected) {
+        return;
+    }
     if (partition_loss_is_due_locked(p)) {
         p->resigned = true;
-    } else if (p->lost_end > 0 && !p->resigned && partition_has_successor_locked(p)) {
+    } else if (p->lost_end > 0 && !p->resigned && has_successor(p)) {
         partition_report_loss_locked(p, p->lost_end); // a directory assignment is not tied to an epoch
     } else if (!p->resigned) {
         partition_clear_loss_locked(p); // nobody is known to have more
@@ -78,147 +71,72 @@ bool partition_loss_is_due_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     if (p->log == NULL || (p->loss.was_short && p->lost_end == 0 && !p->resigned)) {
-        p->loss.pending = false;
+        partition_report_move_locked(p, REPORT_LOSS, REPORT_NONE);
     }
-    return p->loss.pending;
-}
-
-struct loss_report partition_loss_report_locked(const struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    const struct partition_state *s = &p->state;
-    return (struct loss_report){.count = p->loss.count,
-                                .partition_epoch = s->partition_epoch,
-                                .was_last = s->isr_count == 1 && partition_state_in_isr(s, s->self)};
+    return partition_must_report(p, REPORT_LOSS);
 }
 
 // The controller knew of the loss in every election since. The metadata may have overtaken its response.
-void partition_loss_taken_locked(struct partition *p, const struct loss_report *report)
+void partition_loss_taken_locked(struct partition *p, const struct log_report *sent)
 {
     MUST_HOLD(&p->lock);
-    if (report->count != p->loss.count) {
+    if (sent->loss_count != p->loss.count) {
         return;
     }
-    p->loss.taken_epoch = report->partition_epoch;
-    p->loss.unrefilled = p->loss.unrefilled && !report->was_last;
+    p->report.taken_epoch = sent->facts.partition_epoch;
+    p->loss.unrefilled = p->loss.unrefilled && !sent->was_last;
     if (is_readmitted(p)) {
         partition_report_loss_locked(p, p->loss.former_end);
         return;
     }
     p->loss.unrefilled = p->loss.unrefilled && p->state.role != REPLICA_LEADER;
-    p->loss.pending = false;
+    partition_report_move_locked(p, REPORT_LOSS, REPORT_NONE);
     p->lost_end = 0;
-    if (p->state.partition_epoch > report->partition_epoch || p->state.replicas_count == 1) {
+    if (p->state.partition_epoch > p->report.taken_epoch || p->state.replicas_count == 1) {
         p->resigned = false;
     }
 }
 
 // Any controller removes a replica that is assigned to the LOST directory, and elects another leader.
-void partition_loss_assign_locked(struct partition *p)
+bool partition_loss_assign_locked(struct partition *p, int version)
 {
     MUST_HOLD(&p->lock);
+    if (version == 0) {
+        return false;
+    }
+    partition_report_move_locked(p, REPORT_LOSS, REPORT_NONE);
+    p->loss.unrefilled = false;
+    if (version <
+        METADATA_VERSION_DIRECTORIES) { // nobody can be told, so the replica goes on with what it has
+        p->lost_end = 0;
+        p->resigned = false;
+        return false;
+    }
     struct broker_env *env = p->env;
     struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
     env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &lost);
     env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &dir);
-    p->loss.pending = p->loss.unrefilled = false;
+    // No log end would ever clear this, and the broker is fenced until the controller knows.
     if (p->lost_end == LOG_LOST_WHOLE && !p->resigned) {
-        p->lost_end =
-            0; // no log end would ever clear it, and the broker is fenced until the controller knows
+        p->lost_end = 0;
     }
-}
-
-// The controller cannot be told in any way, so the replica goes on with what it has.
-static void partition_loss_abandon_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    p->loss.pending = false;
-    partition_clear_loss_locked(p);
-    p->resigned = false;
-}
-
-void partition_loss_unstore_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    const struct broker_env *env = p->env;
-    for (unsigned i = 0; i < env->settings->log_dirs_count && p->log != NULL && !p->loss.pending; i++) {
-        if (env->dirs[i].dir != NULL) {
-            log_dir_clear_loss(env->dirs[i].dir, plog_topic(p->log), p->index);
-        }
-    }
-}
-
-static enum loss_state advance_locked(struct partition *p, enum loss_state state, struct loss_report *report,
-                                      int version, bool assigning)
-{
-    MUST_HOLD(&p->lock);
-    if (state == LOSS_TAKEN)
-        partition_loss_taken_locked(p, report);
-    if (version > 0 && version < METADATA_VERSION_DIRECTORIES)
-        partition_loss_abandon_locked(p);
-    if (!partition_loss_is_due_locked(p)) {
-        if (assigning)
-            return LOSS_ASSIGNED;
-        partition_loss_unstore_locked(p);
-        return LOSS_ENDED;
-    }
-    if (version > 0) {
-        partition_loss_assign_locked(p);
-        return LOSS_ASSIGNED;
-    }
-    *report = partition_loss_report_locked(p);
-    return LOSS_DUE;
-}
-
-enum loss_state partition_loss_advance(struct partition *p, enum loss_state state, struct loss_report *report,
-                                       int version, bool assigning)
-{
-    mutex_lock(&p->lock);
-    state = advance_locked(p, state, report, version, assigning);
-    mutex_unlock(&p->lock);
-    return state;
-}
-
-static void report_removal(const struct partition *p, bool truncated, log_offset from, log_offset to)
-{
-    const struct broker_env *env = p->env;
-    struct removal removal = {.truncated = truncated, .from = from, .to = to};
-    if (env != NULL && env->ops != NULL && env->ops->report_removal != NULL)
-        env->ops->report_removal(env->broker, &p->topic_id, p->index, &removal);
+    return true;
 }
 
 void partition_report_only_loss_locked(struct partition *p, log_offset end)
 {
     MUST_HOLD(&p->lock);
     log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, end);
-    report_removal(p, false, plog_end_offset(p->log), end == LOG_LOST_WHOLE ? -1 : end);
+    partition_report_removal_locked(p, REPORT_MISSING, plog_end_offset(p->log), end);
 }
 
-void partition_report_doubt(struct partition *p)
-{
-    mutex_lock(&p->lock);
-    report_removal(p, false, plog_end_offset(p->log), plog_end_offset(p->log));
-    mutex_unlock(&p->lock);
-}
-
-void partition_report_truncation_locked(const struct partition *p, log_offset high_watermark)
+void partition_report_missing_locked(struct partition *p, log_offset from, log_offset to)
 {
     MUST_HOLD(&p->lock);
-    report_removal(p, true, plog_end_offset(p->log), high_watermark);
-}
-
-void partition_report_missing_locked(const struct partition *p, log_offset from, log_offset to)
-{
-    MUST_HOLD(&p->lock);
-    if (from < to)
-        report_removal(p, false, from, to);
-}
-
-void partition_removal_reported(struct partition *p)
-{
-    mutex_lock(&p->lock);
-    partition_loss_unstore_locked(p);
-    mutex_unlock(&p->lock);
+    if (from < to) {
+        partition_report_removal_locked(p, REPORT_MISSING, from, to);
+        log_dir_write_losses(plog_dir(p->log)); // the log's own files may store its new start at any time
+    }
 }
 
 // `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.

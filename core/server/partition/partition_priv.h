@@ -9,44 +9,43 @@
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/partition_report.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_presence.h"
+
+// What the controller has yet to learn about the log (partition_report.h).
+struct partition_report {
+    uint8_t states[REPORT_CAUSES]; // enum report_state
+    int32_t taken_epoch;           // partition epoch of the last loss or copy that the controller took
+    bool queued;                   // its rounds are under way
+};
 
 // Committed records that a replica has lost (partition_loss.h).
 struct partition_loss {
     log_offset former_end;    // where the log ended before the last loss; 0 none
-    uint32_t count;           // of reports so far
-    int32_t taken_epoch;      // partition epoch of the last report that the controller took
+    uint32_t count;           // of losses so far
     leader_epoch whole_since; // as in partition_assignment
-    bool pending;             // the controller may not know yet
     bool was_short;           // the log was cut already when the loss was reported
     bool unrefilled;          // no fetch has reached the high watermark since the loss
 };
 
-// How far the report of a copy has got.
-enum copy_state {
-    COPY_NONE,
-    COPY_DUE,     // the controller may not know yet
-    COPY_TAKEN,   // its decision is on the way
-    COPY_UNHEARD, // it is too old to store a copy
+// How a replica's log relates to that of a restored leader. The metadata calls a diverged replica "apart".
+enum divergence {
+    DIVERGED_NOT,
+    DIVERGED_UNLISTED, // the log is a copy that the controller is too old to store
+    DIVERGED_FOREIGN,  // the log is of another history
+    DIVERGED_EARLIER,  // the log passes for an earlier state of the leader's, so a repair may read it
+    DIVERGED_EMPTIED,  // the log was set aside, and the metadata does not show that yet
 };
 
 // A log that was not written under this metadata (partition_adoption.h).
 struct partition_adoption {
-    leader_epoch least_epoch;              // with a lower one, a leader must not write
-    int32_t taken_epoch;                   // partition epoch of the report that the controller took
-    int64_t fingerprint;                   // of the copy
-    log_offset apart_id;                   // of the entry that calls this replica apart; 0 none
-    log_offset emptied_id;                 // of the one for which the log was set aside
-    log_offset emptied_start, emptied_end; // its committed records
-    log_offset copy_end;                   // the batches below it may be of another cluster
-    leader_epoch abort_below;              // transactions that began in the copy, in a lower epoch, are void
-    enum copy_state copy;
-    bool may_repair;              // although it is apart
-    bool only_as_leader;          // `least_epoch` holds only while it leads
-    bool noted;                   // the log's adoption was seen
-    bool epochs_due, emptied_due; // to be reported
-    bool queued;                  // a report is under way
+    enum divergence divergence;
+    leader_epoch least_epoch; // with a lower one, a leader must not write
+    leader_epoch abort_below; // transactions that began in the copy, in a lower epoch, are void
+    int64_t fingerprint;      // of the copy; 0: this process has found none
+    log_offset apart_id;      // of the metadata's entry about the divergence; 0 none
+    log_offset copy_end;      // the batches below it may be of another cluster
 };
 
 // What a partition knows of its move to another log directory. Guarded by its lock.
@@ -93,7 +92,8 @@ struct partition {
     bool copying;                // as of the assignment in `state`, until it has caught up
     log_offset sync_below;       // it fetches only once this is synced, since joining the ISR can end a move
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
-    struct partition_loss loss;  // the report of that
+    struct partition_loss loss;
+    struct partition_report report;
     struct partition_adoption adoption;
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
@@ -131,7 +131,25 @@ static inline bool partition_epoch_is_low(const struct partition *p)
 // With the lock. Its log is a copy, and the metadata does not say yet what becomes of it.
 static inline bool partition_awaits_decision(const struct partition *p)
 {
-    return p->adoption.copy == COPY_DUE || p->adoption.copy == COPY_TAKEN;
+    return p->report.states[REPORT_COPY] == REPORT_DUE || p->report.states[REPORT_COPY] == REPORT_TAKEN;
+}
+
+// With the lock. Its log is neither a copy without a decision nor diverged.
+static inline bool partition_is_settled(const struct partition *p)
+{
+    return p->report.states[REPORT_COPY] == REPORT_NONE && p->adoption.divergence == DIVERGED_NOT;
+}
+
+// With the lock. The controller has yet to take this cause.
+static inline bool partition_must_report(const struct partition *p, enum report_cause cause)
+{
+    return p->report.states[cause] == REPORT_DUE || p->report.states[cause] == REPORT_UNHEARD;
+}
+
+// With the lock. It has a log, and a broker that carries reports.
+static inline bool partition_can_report(const struct partition *p)
+{
+    return p->log != NULL && p->env != NULL && p->env->ops != NULL && p->env->ops->report_log != NULL;
 }
 
 // For those who only look at it. False: not locked.

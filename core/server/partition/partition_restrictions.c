@@ -6,14 +6,15 @@
 
 static restriction_set adoption_restrictions(const struct partition *p)
 {
-    const struct partition_adoption *a = &p->adoption;
+    enum divergence d = p->adoption.divergence;
     bool has_diverged = partition_has_diverged_locked(p);
     return restriction_if(RESTRICTION_RESTORED, partition_awaits_decision(p)) |
            restriction_if(RESTRICTION_UNSETTLED,
-                          a->copy != COPY_NONE || a->apart_id != 0 || partition_is_outdated_locked(p)) |
+                          !partition_is_settled(p) || partition_is_outdated_locked(p)) |
            restriction_if(RESTRICTION_DIVERGED, has_diverged) |
-           restriction_if(RESTRICTION_FOREIGN, has_diverged && !a->may_repair) |
-           restriction_if(RESTRICTION_EMPTIED, has_diverged && a->emptied_id == a->apart_id);
+           restriction_if(RESTRICTION_FOREIGN,
+                          has_diverged && d != DIVERGED_EARLIER && d != DIVERGED_EMPTIED) |
+           restriction_if(RESTRICTION_EMPTIED, has_diverged && d == DIVERGED_EMPTIED);
 }
 
 restriction_set partition_restrictions_locked(const struct partition *p)

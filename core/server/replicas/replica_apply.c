@@ -84,8 +84,7 @@ static void mark_deleted(struct applying *a, const struct delta_partition *d)
     mutex_lock(&p->lock);
     p->deleted = true;
     p->moved = d->after != NULL;
-    p->loss.pending = false;
-    partition_loss_unstore_locked(p);
+    partition_report_deleted_locked(p);
     if (p->log != NULL && plog_high_watermark(p->log) > 0) {
         plog_set_high_watermark(p->log, 0);
         a->cleared = true;
@@ -407,7 +406,7 @@ static void set_given_up(struct applying *a, struct partition *p)
 
 static void set_apart(struct applying *a, struct partition *p)
 {
-    replica_set_apart(a->image, p);
+    partition_set_restores(p, a->image);
 }
 
 // Calls `set` for each replica whose section of this kind has changed, or whose topic's section has.

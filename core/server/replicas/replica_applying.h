@@ -37,8 +37,7 @@ unsigned replica_find_dir(const struct replica_manager *m, struct uuid id); // d
 // Puts the partition into the table. NULL: the walk was abandoned.
 struct partition *replica_create(struct applying *a, const struct delta_partition *d,
                                  struct topic_rules *rules);
-// These tell the partition its part in a mirror, and in a restore.
+// Tells the partition its part in a mirror.
 void replica_set_mirror(const struct image *image, struct partition *p);
-void replica_set_apart(const struct image *image, struct partition *p);
 
 #endif

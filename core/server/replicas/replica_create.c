@@ -269,47 +269,41 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
 
 static void report_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
 {
-    mutex_lock(&p->lock);
-    if (p->log != NULL && former_end == LOG_LOST_WHOLE) {
+    if (former_end == LOG_LOST_WHOLE) {
         log_warn(m->env->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
                  plog_topic(p->log), p->index);
-    } else if (p->log != NULL && p->state.log_end >= former_end) {
+    } else if (p->state.log_end >= former_end) {
         log_warn(m->env->log, "log", "log was about to be copied again, and counts as out of sync",
                  "log=%s-%d", plog_topic(p->log), p->index);
-    } else if (p->log != NULL) {
+    } else {
         log_warn(m->env->log, "log", "log is shorter than it was and will be copied from the leader",
                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
                  (long long)p->state.log_end, (long long)former_end);
     }
     partition_report_loss_locked(p, former_end);
-    mutex_unlock(&p->lock);
 }
 
 static void report_only_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
 {
-    mutex_lock(&p->lock);
-    if (p->log != NULL) {
-        log_error(m->env->log, "log",
-                  "the only replica has lost records, and will give out their offsets again",
-                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
-                  (long long)p->state.log_end, former_end == LOG_LOST_WHOLE ? -1 : (long long)former_end);
-        partition_report_only_loss_locked(p, former_end);
-    }
-    mutex_unlock(&p->lock);
+    log_error(m->env->log, "log", "the only replica has lost records, and will give out their offsets again",
+              "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
+              (long long)p->state.log_end, former_end == LOG_LOST_WHOLE ? -1 : (long long)former_end);
+    partition_report_only_loss_locked(p, former_end);
 }
 
-// `former_end` and `cut_end` are those of loss_at_start.
+// With the lock, for a replica that has a log. `former_end` and `cut_end` are those of loss_at_start.
 static void report_at_start(struct replica_manager *m, struct partition *p, bool alone, log_offset former_end,
                             log_offset cut_end)
 {
     const struct partition_log *log = p->log;
     log_offset from = 0, end = 0;
-    if (alone && log != NULL && journal_replay_missed(log, &from, &end) && from < plog_end_offset(log)) {
-        mutex_lock(&p->lock); // other records have taken their offsets
-        partition_report_missing_locked(p, from, end);
-        mutex_unlock(&p->lock);
-    } else if (alone && former_end == 0 && cut_end > 0 && log != NULL && log_synced_kept_promise(log)) {
-        partition_report_doubt(p); // as far as is known, the batches were not acknowledged
+    if (!m->seen_image) {
+        partition_resume_removals_locked(p);
+    }
+    if (alone && journal_replay_missed(log, &from, &end) && from < plog_end_offset(log)) {
+        partition_report_missing_locked(p, from, end); // other records have taken their offsets
+    } else if (alone && former_end == 0 && cut_end > 0 && log_synced_kept_promise(log)) {
+        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(log), LOG_LOST_WHOLE);
     } else if (alone && (former_end > 0 || cut_end > 0)) {
         report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
     } else if (former_end > 0) {
@@ -341,26 +335,6 @@ void replica_set_mirror(const struct image *image, struct partition *p)
         struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
         partition_set_mirror(p, &role);
     }
-}
-
-// Whether the log of a replica that is apart passes for an earlier state of the leader's.
-static bool passes_for_earlier(const struct restore *apart, bool is_restored)
-{
-    if (apart->state == RESTORE_REPLACED)
-        return restored_log_is_current(&apart->log);
-    return apart->log.end <= apart->log.former_end && !is_restored;
-}
-
-void replica_set_apart(const struct image *image, struct partition *p)
-{
-    struct restore r;
-    bool apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &r);
-    struct restore held;
-    bool is_restored = restore_find_held(image, p->topic_id, p->index, &held);
-    if (is_restored) {
-        partition_note_restore(p, &held.log);
-    }
-    partition_set_apart(p, apart ? r.id : 0, apart && passes_for_earlier(&r, is_restored));
 }
 
 struct partition *replica_create(struct applying *a, const struct delta_partition *d,
@@ -418,12 +392,16 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     partition_note_adoption_locked(p);
     mutex_unlock(&p->lock);
     replica_set_mirror(a->image, p);
-    replica_set_apart(a->image, p);
+    partition_set_restores(p, a->image);
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
     mutex_unlock(&m->lock);
-    report_at_start(m, p, alone, former_end, cut_end);
+    mutex_lock(&p->lock);
+    if (p->log != NULL) {
+        report_at_start(m, p, alone, former_end, cut_end);
+    }
+    mutex_unlock(&p->lock);
     return p;
 }
 

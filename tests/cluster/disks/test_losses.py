@@ -10,6 +10,7 @@ from pathlib import Path
 import guarded
 import kraft
 import pytest
+import releases
 import replicated
 import txn_wire
 import wire
@@ -266,6 +267,34 @@ def test_missing_segments_of_an_only_replica_are_listed(cluster):
     node.start()
     brokers.produce('t', wire.batch())
     wait_losses(node, ('t-0', 'log_lost', 1, 0, 1))
+
+
+def store_a_truncation(node):
+    """Also a removal of another topic."""
+    node.stop()
+    own = Path(node.data, 't-0', 'partition.metadata').read_text().split()[-1]
+    stored = Path(node.data, '.kraft-lost-logs')
+    stored.write_text(f'0\n3\n#truncated-from:{own} 0 3\n#truncated-to:{own} 0 5\n#missing-to:{kraft.random_uuid()} 0 9\n')
+    return stored
+
+
+def test_a_start_reports_the_stored_truncation_of_its_own_topic(cluster):
+    node, _ = one_node(cluster)
+    stored = store_a_truncation(node)
+    node.start()
+    wait_losses(node, ('t-0', 'truncated', 1, 3, 5))
+    kraft.wait_for('the end of the report', lambda: not stored.exists())
+
+
+@pytest.mark.slow
+def test_release_0_4_drops_a_stored_truncation(cluster):
+    node, brokers = one_node(cluster)
+    stored = store_a_truncation(node)
+    node.program = str(releases.release_tools(releases.FIFTH_RELEASE) / 'kraft-server')
+    node.start()
+    kraft.wait_for('the removal of the file', lambda: not stored.exists())
+    brokers.produce('t', wire.batch())
+    assert losses(node) == []
 
 
 def test_an_unclean_election_is_listed_and_so_is_the_later_truncation(cluster):

@@ -549,7 +549,7 @@ void run_damage_tick(struct run *r)
         const struct partition *p =
             d->was_adopted ? sim_node_replica(d->node, d->partition->topic_id, d->partition->partition)
                            : NULL;
-        if (p && d->node->running && plog_is_loaded(p->log) && p->adoption.copy == COPY_NONE)
+        if (p && d->node->running && plog_is_loaded(p->log) && p->report.states[REPORT_COPY] == REPORT_NONE)
             d->looks_restored = false;
         if (d->first < 0 || d->was_healed)
             continue;

@@ -28,6 +28,7 @@ groups = [
   'broker_power',
   'broker_remote_reads',
   'broker_repair',
+  'broker_reports',
   'broker_unpack',
   'broker_write_behind',
   'dead_letters',

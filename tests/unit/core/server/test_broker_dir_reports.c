@@ -29,9 +29,9 @@ static void on_report(struct broker *b, const struct uuid *topic, partition_id i
     reported = *dir;
 }
 
-static void on_loss(struct broker *b, const struct uuid *topic, partition_id index)
+static void on_loss(struct broker *b, struct partition *p)
 {
-    losses += uuid_equal(*topic, id);
+    losses += uuid_equal(p->topic_id, id) && partition_must_report(p, REPORT_LOSS);
 }
 
 static void add_topic(struct record_list *l)
@@ -48,7 +48,7 @@ static void add_topic(struct record_list *l)
     p->isr_count = p->leader = 1;
     p->partition_id = p->leader_epoch = p->partition_epoch = 0;
     f.ops.assign_replica_dir = on_report; // each start resets it just before this call
-    f.ops.report_loss = on_loss;
+    f.ops.report_log = on_loss;
 }
 
 static void remove_topic(struct record_list *l)
@@ -115,11 +115,9 @@ static void a_topic_that_was_recreated_during_a_crash_is_not_lost(void **state)
 static void acknowledge(void)
 {
     struct partition *p = replica_manager_find(f.broker.replicas, &id, 0);
-    mutex_lock(&p->lock);
-    struct loss_report report = partition_loss_report_locked(p);
-    partition_loss_taken_locked(p, &report);
-    partition_loss_unstore_locked(p);
-    mutex_unlock(&p->lock);
+    struct log_report report = {.state = REPORT_NONE};
+    while (partition_report_advance(p, &report, 0, false))
+        report.state = REPORT_TAKEN;
     assert_int_equal(log_dir_save_losses(p->dir, NULL), 0);
     partition_unref(p);
 }

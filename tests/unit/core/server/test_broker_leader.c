@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
@@ -95,7 +96,7 @@ static void move_away(struct record_list *l)
     p->replicas_count = p->isr_count = 1;
 }
 
-static const struct partition *partition(partition_id index)
+static struct partition *partition(partition_id index)
 {
     return replica_table_get(&f.broker.replicas->topics, TOPIC_ID, index);
 }
@@ -561,19 +562,33 @@ static void count_loss(struct broker *b, const struct uuid *topic, partition_id 
     losses_reported += uuid_equal(*dir, UUID_DIR_LOST);
 }
 
-// As under a controller that does not serve ReportLogs.
-static void assign_loss(struct broker *b, const struct uuid *topic, partition_id index)
+static unsigned reports_begun;
+
+static void count_report(struct broker *b, struct partition *p)
 {
-    struct partition *p = replica_manager_find(b->replicas, topic, index);
-    partition_loss_assign_locked(p);
-    partition_unref(p);
+    reports_begun++;
 }
 
-static void take_loss(struct partition *p, const struct loss_report *report)
+// One round of the report of partition 0, after the answer in report->state. True: a loss is due.
+static bool advance(struct log_report *report)
 {
-    mutex_lock(&p->lock);
-    partition_loss_taken_locked(p, report);
-    mutex_unlock(&p->lock);
+    (void)partition_report_advance(partition(0), report, METADATA_VERSION_DIRECTORIES, false);
+    return report->state == REPORT_DUE && report->cause == REPORT_LOSS;
+}
+
+// As under a controller that does not serve ReportLogs.
+static void assign_loss(void)
+{
+    struct log_report report = {.state = REPORT_NONE};
+    assert_true(advance(&report));
+    report.state = REPORT_UNHEARD;
+    assert_false(advance(&report));
+}
+
+static void take_loss(struct log_report *report)
+{
+    report->state = REPORT_TAKEN;
+    (void)advance(report);
 }
 
 // Leaves partition 0 unloaded, with its second record cut short.
@@ -591,8 +606,8 @@ static void restart_with_damage(void)
     assert_int_equal(fs->ops->truncate(file, size - 1), 0);
     vfs_file_unref(file);
     f.ops.assign_replica_dir = count_loss;
-    f.ops.report_loss = assign_loss;
-    losses_reported = 0;
+    f.ops.report_log = count_report;
+    losses_reported = reports_begun = 0;
     client = fixture_connect(&f, 0);
 }
 
@@ -606,8 +621,10 @@ static void a_follower_that_found_damage_does_not_serve_when_elected(void **stat
     restart_with_damage();
     fixture_change(&f, hand_over);
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
+    assign_loss();
     assert_int_equal(losses_reported, 1);
     fixture_change(&f, lead_again);
+    assign_loss();
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(losses_reported, 2);
 }
@@ -616,14 +633,10 @@ static void a_damaged_leader_does_not_serve_when_elected_again(void **state)
 {
     restart_with_damage();
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
+    assign_loss();
     fixture_change(&f, hand_over);
     fixture_change(&f, lead_again);
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
-}
-
-static void count_report(struct broker *b, const struct uuid *topic, partition_id index)
-{
-    losses_reported++;
 }
 
 static void set_isr(struct kp_partition_change_record *p, broker_id first, broker_id second)
@@ -693,26 +706,23 @@ static void a_replica_that_is_back_in_the_isr_without_its_records_reports_again(
         assert_int_equal(teardown(state), 0);
         assert_int_equal(setup(state), 0);
         restart_with_damage();
-        f.ops.report_loss = count_report;
         fixture_change(&f, c->before);
         assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
-        assert_int_equal(losses_reported, 1);
-        struct partition *p = replica_manager_find(f.broker.replicas, &TOPIC_ID, 0);
-        struct loss_report report = WITH_LOCK(p, partition_loss_report_locked(p));
+        assert_int_equal(reports_begun, 1);
+        struct log_report report = {.state = REPORT_NONE};
+        assert_true(advance(&report));
         if (!c->response_is_late)
-            take_loss(p, &report);
+            take_loss(&report);
         fixture_change(&f, c->after);
         if (c->response_is_late)
-            take_loss(p, &report);
-        assert_int_equal(WITH_LOCK(p, partition_loss_is_due_locked(p)), c->due_again);
+            take_loss(&report);
+        assert_int_equal(advance(&report), c->due_again);
         assert_int_equal(try_produce(), c->serves ? KE_NONE : KE_NOT_LEADER_OR_FOLLOWER);
         if (c->after == leave_and_rejoin) { // the leader may act on the same old fetch any number of times
-            report = WITH_LOCK(p, partition_loss_report_locked(p));
-            take_loss(p, &report);
+            take_loss(&report);
             fixture_change(&f, leave_and_rejoin);
-            assert_true(WITH_LOCK(p, partition_loss_is_due_locked(p)));
+            assert_true(advance(&report));
         }
-        partition_unref(p);
     }
 }
 
@@ -760,7 +770,9 @@ static void a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_electio
     restart_with_damage();
     fixture_change(&f, hand_over);
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER); // loads the log
+    assign_loss();
     fixture_change(&f, lead_with_an_eligible_replica);
+    assign_loss();
     assert_int_equal(try_produce(), KE_NOT_LEADER_OR_FOLLOWER);
     fixture_change(&f, elect_uncleanly);
     assert_int_equal(try_produce(), KE_NONE);
