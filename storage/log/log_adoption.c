@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells a copy from the broker's own files, and derives a log's notes from the copy.
+// Derives a log's offsets, gaps and epochs from a copy.
 //
 // A copy whose `checksums` file lists its segments as they are keeps its side files. Of any other only the
 // batches count: they are read once, and the side files are removed, so that the load makes them anew.
@@ -19,34 +19,9 @@ static log_offset higher(log_offset a, log_offset b)
     return a > b ? a : b;
 }
 
-// ---- noticing a copy --------------------------------------------------------------------------------------
-struct log_notes plog__notes(const struct partition_log *log)
-{
-    const struct log_loaded *l = log->loaded;
-    if (!l)
-        return log->notes;
-    return (struct log_notes){.stamp = l->checksums.written,
-                              .first = l->count ? l->segments[0]->base : -1,
-                              .end = plog_end_offset(log),
-                              .size = log->size,
-                              .exact = true};
-}
-
 static const struct checksums_segment *line_of(const struct partition_log *log, const struct segment *s)
 {
     return checksums_find(&log->loaded->checksums.recorded, s->base);
-}
-
-// Whether `checksums` was written for the segments that are there. It may list more.
-static bool lists_every_segment(const struct partition_log *log)
-{
-    const struct log_loaded *l = log->loaded;
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct checksums_segment *line = line_of(log, l->segments[i]);
-        if (!line || line->size != l->segments[i]->size)
-            return false;
-    }
-    return true;
 }
 
 static bool has_file(const struct partition_log *log, const char *name)
@@ -58,99 +33,10 @@ static bool has_file(const struct partition_log *log, const char *name)
     return !layout_join(path, dir, name) || fs->ops->stat(fs, path, &st) != ERR_NOTFOUND;
 }
 
-// After a clean stop `checksums` lists every segment, and the last one to its end.
-static bool exceeds_list(const struct partition_log *log)
-{
-    const struct log_loaded *l = log->loaded;
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct checksums_segment *line = line_of(log, l->segments[i]);
-        if (!line || (i + 1 == l->count && l->segments[i]->size > line->size))
-            return true;
-    }
-    return false;
-}
-
-// The manifests of older releases have no stamp, and the log end takes its place.
-static bool is_other_list(const struct partition_log *log)
-{
-    const struct log_checksums *c = &log->loaded->checksums;
-    if (log->notes.stamp != LOG_STAMP_UNKNOWN)
-        return c->written != log->notes.stamp;
-    return c->recorded.count > 0 && c->recorded.segments[c->recorded.count - 1].end != log->notes.end;
-}
-
-bool plog__is_copied_in(const struct partition_log *log, const struct log_files *files, bool clean)
-{
-    const struct log_loaded *l = log->loaded;
-    const struct log_notes *notes = &log->notes;
-    if (log->no_producers || log->size == 0)
-        return false;
-    if (notes->unexpected)
-        return true;
-    if (!notes->exact)
-        return false;
-    if (l->segments[0]->base < notes->first && l->segments[0]->size > 0)
-        return true;
-    if (l->checksums.found)
-        return is_other_list(log) || (clean && exceeds_list(log));
-    if (notes->stamp == LOG_STAMP_NONE)
-        return l->count > 1 || l->segments[0]->base != notes->first;
-    bool removed = notes->stamp >= 0 && l->checksums.written == CHECKSUM_UNKNOWN;
-    if (!clean) // on a full disk, a load removes the file that it cannot mark as outdated
-        return removed && files->retired < 0;
-    return log->size > notes->size ||
-           (removed && (log->size < notes->size || !has_file(log, EPOCH_CACHE_NAME)));
-}
-
-bool plog__is_declared_a_copy(const struct partition_log *log, const struct log_files *files)
-{
-    return files->has_restored && !log->no_producers && log->size > 0 && log->adoption.kind != PLOG_COPIED_IN;
-}
-
-// Whether these are the log's own files, of which the last ones are gone or empty.
-static bool has_lost_last_segments(const struct partition_log *log)
-{
-    const struct log_loaded *l = log->loaded;
-    unsigned whole = 0;
-    for (unsigned i = 0; i < l->count; i++) {
-        const struct checksums_segment *line = line_of(log, l->segments[i]);
-        if (line && line->size == l->segments[i]->size)
-            whole++;
-        else if (l->segments[i]->size > 0)
-            return false;
-    }
-    return log->notes.exact && l->checksums.found && !is_other_list(log) &&
-           whole < l->checksums.recorded.count;
-}
-
-// A power failure can leave such a log too, but not a complete one that ends below its recovery point.
-bool plog__is_copied_in_below_start(const struct partition_log *log)
-{
-    const struct log_loaded *l = log->loaded;
-    if (log->no_producers || log->size == 0)
-        return false;
-    if (has_lost_last_segments(log))
-        return false;
-    return (log->notes.exact && plog_end_offset(log) < log->notes.end) ||
-           (l->checksums.recorded.count == l->count && lists_every_segment(log) &&
-            plog_end_offset(log) < plog__load(&log->recovery_on_disk));
-}
-
-// Damage cannot raise an epoch both in its file and in the batches.
-bool plog__is_copied_in_with_later_epoch(struct partition_log *log)
-{
-    const struct log_loaded *l = log->loaded;
-    leader_epoch last = epoch_cache_at(&l->epochs, plog_end_offset(log) - 1);
-    if (log->no_producers || log->size == 0 || !log->notes.exact || log->notes.stamp < 0 ||
-        l->checksums.found)
-        return false;
-    return last > log->last_epoch && last <= l->filed_epoch &&
-           plog__epoch_before(log, plog_end_offset(log)) == last;
-}
-
 // ---- reading the batches ----------------------------------------------------------------------------------
 struct survey {
     struct partition_log *log;
+    unsigned found; // the findings of its load
     struct segment_place at;
     log_offset held_from, held_to; // the offsets that this replica had before
     log_offset end;                // of the segments that were read
@@ -353,9 +239,9 @@ static bool has_same_bounds(const struct survey *v)
 {
     const struct partition_log *log = v->log;
     const struct log_loaded *l = log->loaded;
-    return !has_file(log, LOG_RESTORED_NAME) && l->segments[0]->base == log->notes.first &&
-           v->end == log->notes.end &&
-           (l->checksums.found ? !is_other_list(log) : has_file(log, EPOCH_CACHE_NAME));
+    return !has_file(log, LOG_RESTORED_NAME) && l->segments[0]->base == log->expected.first &&
+           v->end == log->expected.end &&
+           (l->checksums.found ? !(v->found & FOUND_OTHER_STAMP) : has_file(log, EPOCH_CACHE_NAME));
 }
 
 // A start below the first segment makes the load report the segments in between as lost.
@@ -370,11 +256,11 @@ static log_offset start_of(const struct survey *v, bool is_listed)
     return is_listed ? l->checksums.recorded.segments[0].base : first;
 }
 
-static int derive_notes(struct survey *v, log_offset *start, struct errmsg *msg)
+static int derive_offsets(struct survey *v, log_offset *start, struct errmsg *msg)
 {
     struct partition_log *log = v->log;
     const struct log_loaded *l = log->loaded;
-    if (lists_every_segment(log)) {
+    if (v->found & FOUND_LISTED) {
         v->end = line_of(log, plog__active(log))->end;
         *start = start_of(v, true);
         return l->gap_limit >= 0 ? plog__gap_limit_write(log, v->end, true, msg) : 0;
@@ -405,19 +291,24 @@ static int check_topic(struct partition_log *log, const char *dir, struct errmsg
     return rc ? rc : ERR_INVALID;
 }
 
-int plog__adopt(struct partition_log *log, struct errmsg *msg)
+int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES];
     struct survey v = {.log = log,
-                       .held_from = higher(plog_start_offset(log), log->notes.first),
-                       .held_to = log->notes.end,
+                       .found = found,
+                       .held_from = higher(plog_start_offset(log), log->expected.first),
+                       .held_to = log->expected.end,
                        .epoch = -1,
                        .highest = -1};
     plog__place(log, dir, &v.at);
     log_offset start = 0;
+    if (log->notes.first != log->expected.first || log->notes.end != log->expected.end ||
+        plog__lists_every_segment(log) != ((found & FOUND_LISTED) != 0))
+        (void)log_verdict__compare("former-log", log, found, LOG_COPIED, true, false);
     int rc = check_topic(log, dir, msg);
     if (rc == ERR_INVALID) {
-        log->on_disk = log->metadata_written = false;
+        log->on_disk = false;
+        log->metadata = METADATA_MISSING;
         log_witness__stamp(log, LOG_STAMP_NONE);
         rc = 0;
     } else if (rc == 0) {
@@ -426,15 +317,17 @@ int plog__adopt(struct partition_log *log, struct errmsg *msg)
         v.ends = mem_calloc(log->loaded->count, sizeof *v.ends);
         bool again = has_file(log, LOG_RESTORED_NAME) && has_file(log, LOG_UNREPORTED_NAME);
         rc = again ? plog__unreported_load(log, msg)
-                   : plog__unreported_note(log, v.held_from, log->notes.end, msg);
-        rc = rc ? rc : derive_notes(&v, &start, msg);
+                   : plog__unreported_note(log, v.held_from, log->expected.end, msg);
+        rc = rc ? rc : derive_offsets(&v, &start, msg);
         mem_free(v.ends);
     }
     if (rc)
         return rc;
     log->adoption.kind = log->on_disk ? PLOG_COPIED_IN : PLOG_NOT_ADOPTED;
     log->adoption.highest_epoch = v.highest;
+    log->expected.certainty = EXPECTED_AT_LEAST; // a copy that ends below the former end is short
     log->notes = LOG_NOTES_NONE;
+    log->expected.stamp = LOG_STAMP_UNKNOWN;
     log->changed = true;
     log->size = 0;
     plog__store(&log->start, start);
@@ -452,5 +345,5 @@ void plog_adoption_save(struct partition_log *log)
     if (log_dir_checkpoint(log->dir, NULL) != 0)
         return;
     log->stamp_held = false;
-    log_witness__stamp(log, plog__notes(log).stamp);
+    log_witness__stamp(log, plog__expected(log).stamp);
 }

@@ -42,7 +42,8 @@ struct uuid log_dir_id(const struct log_dir *d)
 }
 bool log_dir_was_clean(const struct log_dir *d)
 {
-    return d->was_clean;
+    return d->origin == ORIGIN_KRAFT_STOPPED || d->origin == ORIGIN_UNCLEAR ||
+           d->origin == ORIGIN_OTHER_STOPPED;
 }
 broker_epoch log_dir_previous_epoch(const struct log_dir *d)
 {
@@ -332,10 +333,13 @@ static int take_mark(struct log_dir *d, struct errmsg *msg)
         struct clean_mark mark;
         rc = clean_mark_parse(slice_of(text, len), &mark, &why);
         mem_free(text);
+        if (rc == 0)
+            d->origin = d->origin == ORIGIN_OTHER ? ORIGIN_OTHER_STOPPED
+                                                  : ORIGIN_UNCLEAR; // until the manifest is read
         d->was_clean = rc == 0;
         d->previous = mark.epoch;
         d->intact = d->last_epoch = mark.epoch >= 0 ? mark.epoch : mark.last_epoch;
-        if (d->was_clean && !d->metadata_only)
+        if (rc == 0 && !d->metadata_only)
             log_witness__take_over_mark(d);
         if (rc)
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
@@ -359,13 +363,12 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     s->manifest = true;
     s->topic_id = e->topic_id;
     s->start = e->start;
-    s->end = e->end;
     s->watermark = e->watermark;
     s->recovery = e->recovery;
-    s->size = e->size;
-    s->last_epoch = e->last_epoch;
-    s->stamp = d->used_by_others ? LOG_STAMP_UNKNOWN : e->stamp; // this start has removed `checksums`
-    s->first = e->first;
+    s->expected =
+        (struct log_expected){EXPECTED_AFTER_STOP, e->last_epoch, e->stamp, e->first, e->end, e->size};
+    if (log_origin_is_other(d->origin)) // this start has removed `checksums`
+        s->expected.stamp = LOG_STAMP_UNKNOWN;
     return 0;
 }
 
@@ -387,6 +390,8 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
     if (d->was_clean && !d->checkpoint_bad) {
         rc = manifest_parse(slice_of(text, len), sums, note_manifest, d, &why);
         d->has_manifest = rc == 0;
+        if (rc == 0 && d->origin == ORIGIN_UNCLEAR)
+            d->origin = ORIGIN_KRAFT_STOPPED;
         if (rc == ERR_STATE && !d->warning.text[0])
             (void)err_set(&d->warning, rc,
                           "the checkpoint files of %s differ from those of its clean shutdown: another "
@@ -436,6 +441,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->files = opts->files;
     d->id = opts->id;
     d->metadata_only = opts->metadata_only;
+    d->origin = ORIGIN_KRAFT_CRASHED; // until the checkpoints, the mark and the manifest say otherwise
     d->intact = d->last_epoch = -1;
     d->offline = opts->offline;
     d->space_changed = opts->space_changed;
@@ -472,7 +478,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         rc = log_dir__read_checkpoints(d, &sums);
     if (rc == 0)
         rc = log_tiered__hold(d, opts->tiering, msg);
-    if (rc == 0 && d->used_by_others)
+    if (rc == 0 && log_origin_is_other(d->origin))
         rc = log_dir__forget_checksums(d, msg);
     if (rc == 0)
         rc = take_mark(d, msg);
@@ -486,7 +492,15 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         dir_free(d);
         return rc;
     }
+    if (never_locked && d->origin == ORIGIN_KRAFT_CRASHED && d->saved.count == 0)
+        d->origin = ORIGIN_NONE;
     d->was_blank = never_locked && !d->was_clean && d->saved.count == 0;
+    bool same = d->was_clean == log_dir_was_clean(d) && d->was_blank == (d->origin == ORIGIN_NONE) &&
+                d->used_by_others == log_origin_is_other(d->origin) &&
+                (d->has_manifest || d->was_blank) == log_origin_lists_all(d->origin);
+    log_verdict__record("%sopen origin=%d clean=%d blank=%d manifest=%d bad=%d others=%d\n",
+                        same ? "" : "DIFFERENCE ", d->origin, d->was_clean, d->was_blank, d->has_manifest,
+                        d->checkpoint_bad, d->used_by_others);
     (void)d->fs->ops->stat(d->fs, d->path, &st);
     d->device = st.fs;
     log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
@@ -555,14 +569,10 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->topic_id = log->topic_id;
         s->start = good ? plog__load(&log->start) : log_journal__cap_start(log, plog__load(&log->start));
         s->first_base = plog__load(&log->first_base);
-        s->end = plog__load(&log->end);
         s->watermark = plog__load(&log->watermark);
         s->recovery = plog__load(&log->recovery);
         s->clean_offset = plog__load(&log->clean_offset);
-        s->size = log->size;
-        s->stamp = plog__notes(log).stamp;
-        s->first = plog__notes(log).first;
-        s->last_epoch = log->loaded ? epoch_cache_last(&log->loaded->epochs) : log->last_epoch;
+        s->expected = plog__expected(log);
     }
     mutex_unlock(&d->mutex);
 }
@@ -576,18 +586,19 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&d->closed, &at)) != NULL) {
         const struct log_dir_saved *s = slot->value;
-        log_offset recovery = s->damaged ? s->end - 1 : s->recovery; // makes plog_open load the log
+        const struct log_expected *e = &s->expected;
+        log_offset recovery = s->damaged ? e->end - 1 : s->recovery; // makes plog_open load the log
         manifest_add(&w, &(struct manifest_entry){.topic = slice_of(s->name, s->topic_len),
                                                   .partition = s->partition,
                                                   .topic_id = s->topic_id,
                                                   .start = s->start,
-                                                  .end = s->end,
+                                                  .end = e->end,
                                                   .watermark = s->watermark,
                                                   .recovery = recovery,
-                                                  .size = s->size,
-                                                  .last_epoch = s->last_epoch,
-                                                  .stamp = s->stamp,
-                                                  .first = s->first});
+                                                  .size = e->size,
+                                                  .last_epoch = e->last_epoch,
+                                                  .stamp = e->stamp,
+                                                  .first = e->first});
     }
     struct strbuf text;
     manifest_end(&w, sums, &text);
@@ -609,7 +620,7 @@ static int sync_closed(struct log_dir *d, struct errmsg *msg)
     while (rc == 0 && (slot = hmap_next(&d->closed, &at)) != NULL) {
         struct log_dir_saved *s = slot->value;
         if (s->manifest)
-            s->recovery = s->end;
+            s->recovery = s->expected.end;
     }
     return rc;
 }

@@ -20,7 +20,6 @@ struct log_dir_saved *log_dir__obtain(struct hmap *map, const char *name, size_t
     s->topic_len = topic_len;
     s->partition = partition;
     s->recovery = s->watermark = s->start = s->first_base = -1;
-    s->last_epoch = -1;
     (void)hmap_put(map, slice_str(s->name), s);
     return s;
 }
@@ -47,8 +46,7 @@ void log_dir__saved(struct log_dir *d, const char *topic, partition_id partition
     if (s)
         *out = *s;
     else
-        *out = (struct log_dir_saved){
-            .recovery = -1, .watermark = -1, .start = -1, .first_base = -1, .last_epoch = -1};
+        *out = (struct log_dir_saved){.recovery = -1, .watermark = -1, .start = -1, .first_base = -1};
     mutex_unlock(&d->mutex);
 }
 
@@ -120,6 +118,8 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         struct reading r = {d, field};
         *sum = crc32c(text, len);
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
+        if (rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER)
+            d->origin = ORIGIN_OTHER;
         d->used_by_others |= rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER;
         mem_free(text);
     } else if (rc != ERR_IO) {

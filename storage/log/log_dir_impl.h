@@ -9,6 +9,8 @@
 #include "core/base/list.h"
 #include "core/base/mutex.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_origin.h"
+#include "storage/log/log_verdict.h"
 #include "storage/layout.h"
 #include "storage/format/manifest.h"
 
@@ -28,12 +30,8 @@ struct log_dir_saved {
     bool manifest;                         // the rest is known as well
     bool changed;                          // written to since the directory was opened
     struct uuid topic_id;                  // zero: not known
-    log_offset end;
-    log_offset first_base; // -1 not known
-    uint64_t size;
-    leader_epoch last_epoch;
-    int64_t stamp;    // as in the manifest
-    log_offset first; // as in the manifest
+    log_offset first_base;                 // -1 not known
+    struct log_expected expected;          // as in the manifest
 };
 
 // A log that was retired: its entries stay in the checkpoint files until they are written next.
@@ -52,32 +50,29 @@ struct log_dir {
     void (*space_changed)(void *data, struct log_dir *dir);
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
-    struct mutex mutex;         // around the lists and maps below
-    struct list logs;           // open logs
-    struct hmap saved;          // name -> struct log_dir_saved: as read at the start
-    struct hmap closed;         // the same, as logs were closed
-    struct hmap held;           // the same, of partitions that stay untouched; constant after the start
-    struct hmap gone;           // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap stamps;         // of the previous process, until all logs are open (log_witness.c)
-    struct hmap losses;         // name -> a log that lost records (log_dir_losses.c)
-    bool losses_changed;        // since their file was written
-    bool rewritten;             // the checkpoint files are no longer those of the start
-    bool metadata_only;         // see log_dir_options
-    bool was_clean;             // the clean-stop mark was there
-    bool was_blank;             // no server had used it before this start
-    bool has_manifest;          // `saved` has what its partitions hold: no need to look at them
-    bool in_doubt;              // the page cache may hold what the disk never got
-    bool checkpoint_bad;        // the recovery points could not be read
-    bool used_by_others;        // Kafka or an older release has written a checkpoint
-    bool loaded;                // log_dir_loaded was called
-    bool close_unsynced;        // closed logs wrote files that were not synced
-    bool close_failed;          // a log was not closed cleanly
-    struct mutex writer;        // held by the thread that writes checkpoints; taken before `mutex`
-    bool has_cleaner_file;      // a cleaner checkpoint may exist; under `writer`
-    broker_epoch previous;      // of the mark; -1 none
-    broker_epoch intact;        // see log_witness_intact_epoch
-    broker_epoch last_epoch;    // this process's registration, or until then `intact`
-    struct synced_file *synced; // log_synced.h
+    struct mutex mutex;     // around the lists and maps below
+    struct list logs;       // open logs
+    struct hmap saved;      // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;     // the same, as logs were closed
+    struct hmap held;       // the same, of partitions that stay untouched; constant after the start
+    struct hmap gone;       // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap stamps;     // of the previous process, until all logs are open (log_witness.c)
+    struct hmap losses;     // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;    // since their file was written
+    bool rewritten;         // the checkpoint files are no longer those of the start
+    bool metadata_only;     // see log_dir_options
+    enum log_origin origin; // of this start; constant after log_dir_open
+    bool was_clean, was_blank, has_manifest, checkpoint_bad, used_by_others; // the former judges' view
+    bool in_doubt;                         // the page cache may hold what the disk never got
+    bool loaded;                           // log_dir_loaded was called
+    bool close_unsynced;                   // closed logs wrote files that were not synced
+    bool close_failed;                     // a log was not closed cleanly
+    struct mutex writer;                   // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;                 // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;                 // of the mark; -1 none
+    broker_epoch intact;                   // see log_witness_intact_epoch
+    broker_epoch last_epoch;               // this process's registration, or until then `intact`
+    struct synced_file *synced;            // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
     bool journal_was_incomplete;           // see journal_replay.h; constant once all logs are open
@@ -140,7 +135,7 @@ int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uui
 int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); // a directory with its files
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
 int log_dir__read_checkpoints(struct log_dir *d,
-                              struct manifest_sums *sums); // into `saved`; sets warning and checkpoint_bad
+                              struct manifest_sums *sums); // into `saved`; sets warning and origin
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);

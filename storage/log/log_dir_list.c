@@ -85,7 +85,13 @@ static int list_one(void *data, const char *name, bool is_dir)
         struct log_dir_saved saved;
         log_dir__saved(d, e.topic, e.partition, &saved);
         // Kraft leaves no clean mark without a manifest, so such a mark may be that of an earlier stop.
-        e.clean = d->was_clean && !d->checkpoint_bad && (d->has_manifest || d->used_by_others);
+        e.clean =
+            d->origin == ORIGIN_KRAFT_STOPPED || (d->origin == ORIGIN_OTHER_STOPPED && saved.recovery >= 0);
+        bool by_old = d->was_clean && !d->checkpoint_bad && (d->has_manifest || d->used_by_others);
+        if (e.clean != by_old)
+            log_verdict__record("DIFFERENCE clean old=%d log=%s origin=%d recovery=%lld\n", by_old, name,
+                                d->origin, (long long)saved.recovery);
+        e.clean = by_old;
         e.high_watermark = saved.watermark > 0 ? saved.watermark : 0;
     }
     return l->each(l->data, &e);
@@ -115,7 +121,7 @@ static int list(struct listing *l)
     struct log_dir *d = l->d;
     if (l->msg)
         l->msg->text[0] = 0;
-    int rc = d->fs->ops->list(d->fs, d->path, d->has_manifest ? list_known : list_one, l);
+    int rc = d->fs->ops->list(d->fs, d->path, list_known, l);
     if (rc && l->msg && !l->msg->text[0])
         (void)err_set(l->msg, rc, "cannot list %s: %s", d->path, err_text(rc));
     return rc;

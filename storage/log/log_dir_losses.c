@@ -133,7 +133,7 @@ void log_dir_find_losses(struct log_dir *d)
 {
     struct hmap open;
     hmap_init(&open, HMAP_SLICE);
-    bool urgent = d->was_blank; // the lock file has erased the evidence, or the next notes will
+    bool urgent = d->origin == ORIGIN_NONE; // the lock file has erased the evidence, or the next notes will
     mutex_lock(&d->mutex);
     LIST_FOR_EACH(it, &d->logs)
     {
@@ -151,17 +151,21 @@ void log_dir_find_losses(struct log_dir *d)
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&d->saved, &at)) != NULL;) {
         const struct log_dir_saved *s = slot->value;
-        const struct partition_log *log = hmap_get(&open, slice_str(s->name));
+        struct partition_log *log = hmap_get(&open, slice_str(s->name));
         struct slice topic = slice_of(s->name, s->topic_len);
         log_offset former_end = former_end_of(s, log ? plog_end_offset(log) : 0);
         // A checkpoint may lie above a log that was truncated. The table of log ends follows each truncation.
-        bool is_whole = log && log_witness__reaches_noted_end(log);
+        bool is_whole = log && plog__verdict(log, &log->expected, 0) != LOG_SHORT;
+        if (log)
+            is_whole = !log_verdict__compare("loss", log, 0, plog__verdict(log, &log->expected, 0),
+                                             former_end > 0 && !log_witness__reaches_noted_end(log),
+                                             former_end > 0 && !is_whole);
         if (former_end > 0 && !is_whole && !slice_equal_str(topic, "__cluster_metadata")) {
             (void)add(d, topic, s->partition, former_end);
             urgent = true;
         }
     }
-    if (d->was_blank)
+    if (d->origin == ORIGIN_NONE)
         (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, LOG_LOST_WHOLE);
     mutex_unlock(&d->mutex);
     hmap_fini(&open);

@@ -41,7 +41,7 @@ int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg)
     size_t at = 0;
     for (const struct hmap_slot *slot; rc == 0 && (slot = hmap_next(&d->closed, &at));) {
         const struct log_dir_saved *s = slot->value;
-        if (s->manifest && (s->changed || s->recovery < s->end))
+        if (s->manifest && (s->changed || s->recovery < s->expected.end))
             rc = sync_partition(d, s->name);
     }
     if (rc == 0)

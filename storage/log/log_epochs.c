@@ -116,7 +116,7 @@ static bool falls_at(struct partition_log *log, const struct epoch_entry *entry)
         epoch_beside(log, entry->start, true) <= entry->epoch)
         return false;
     leader_epoch behind = epoch_beside(log, entry->start, false);
-    return behind == entry->epoch || (behind < 0 && log->dir->used_by_others);
+    return behind == entry->epoch || (behind < 0 && log_origin_is_other(log->dir->origin));
 }
 
 // Apache Kafka records no limit, but its file has an entry where the epoch fell.

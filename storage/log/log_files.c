@@ -8,6 +8,7 @@
 #include "storage/log/log_files.h"
 #include <stdlib.h>
 #include "core/base/mem.h"
+#include "storage/format/epoch_cache.h"
 #include "storage/log/segment_reader.h"
 #include "storage/small_file.h"
 
@@ -18,18 +19,20 @@ struct found {
 struct listing {
     struct found *list; // every file of a segment, whatever its state
     unsigned count, cap;
-    bool has_gap_limit, has_epoch_limit, has_damage, has_unreported, has_restored, unsettled;
+    struct log_files *out; // takes the files that count by their presence
+    bool unsettled;
 };
 
 static int collect(void *data, const char *name, bool is_dir)
 {
     struct listing *l = data;
     struct layout_name what = layout_parse(name);
-    l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
-    l->has_epoch_limit |= strcmp(name, LOG_EPOCH_LIMIT_NAME) == 0;
-    l->has_damage |= strcmp(name, LOG_DAMAGE_NAME) == 0;
-    l->has_restored |= strcmp(name, LOG_RESTORED_NAME) == 0;
-    l->has_unreported |= strcmp(name, LOG_UNREPORTED_NAME) == 0;
+    l->out->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
+    l->out->has_epoch_limit |= strcmp(name, LOG_EPOCH_LIMIT_NAME) == 0;
+    l->out->has_damage |= strcmp(name, LOG_DAMAGE_NAME) == 0;
+    l->out->has_restored |= strcmp(name, LOG_RESTORED_NAME) == 0;
+    l->out->has_unreported |= strcmp(name, LOG_UNREPORTED_NAME) == 0;
+    l->out->has_epochs |= strcmp(name, EPOCH_CACHE_NAME) == 0;
     l->unsettled |= strcmp(name, LOG_UNSETTLED_NAME) == 0;
     if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
         return 0;
@@ -218,7 +221,7 @@ static struct log_file_set *find_set(struct log_files *f, log_offset base)
 int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struct errmsg *msg)
 {
     *out = (struct log_files){.orphan = INT64_MAX};
-    struct listing l = {0};
+    struct listing l = {.out = out};
     int rc = fs->ops->list(fs, dir, collect, &l);
     if (rc)
         rc = err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
@@ -226,11 +229,6 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
         rc = note_retired(fs, dir, &l, out, msg);
     if (rc == 0)
         rc = clear_up(fs, dir, &l, &out->changed, msg);
-    out->has_gap_limit = l.has_gap_limit;
-    out->has_epoch_limit = l.has_epoch_limit;
-    out->has_damage = l.has_damage;
-    out->has_restored = l.has_restored;
-    out->has_unreported = l.has_unreported;
     out->sets = mem_calloc(l.count + 1, sizeof(*out->sets));
     out->snapshots = mem_calloc(l.count + 1, sizeof(*out->snapshots));
     for (unsigned i = 0; i < l.count; i++) {

@@ -34,6 +34,7 @@ struct log_files {
     bool changed;         // something was removed or renamed: the directory is not synced
     bool has_gap_limit;   // there is a LOG_GAP_LIMIT_NAME
     bool has_epoch_limit; // there is a LOG_EPOCH_LIMIT_NAME
+    bool has_epochs;      // there is an EPOCH_CACHE_NAME
     bool has_restored;    // there is a LOG_RESTORED_NAME
     bool has_unreported;  // there is a LOG_UNREPORTED_NAME
     bool has_damage;      // there is a LOG_DAMAGE_NAME

@@ -93,7 +93,7 @@ static struct plog_changes changes_of(const struct partition_log *log)
 {
     const struct log_loaded *l = log->loaded;
     return (struct plog_changes){l->cuts, l->small_written, l->names_changed, atomic_load(&l->marks_changed),
-                                 log->metadata_unsynced};
+                                 log->metadata == METADATA_UNSYNCED};
 }
 
 static bool is_later(uint32_t count, uint32_t than)
@@ -106,7 +106,7 @@ static void note_changes_synced(struct partition_log *log, const struct plog_cha
 {
     struct log_loaded *l = log->loaded;
     if (c->metadata)
-        log->metadata_unsynced = false;
+        log->metadata = METADATA_SYNCED;
     if (l && is_later(c->small, l->small_synced))
         l->small_synced = c->small;
     if (!l || !with_names)

@@ -24,7 +24,7 @@
 struct inspection {
     struct vfs *fs;
     const char *dir;              // the log directory, or a partition's
-    enum log_origin origin;       // of the log directory; if Kafka, a version is believed without a checksum
+    enum log_origin origin;       // of the log directory; ORIGIN_OTHER_STOPPED vouches for a version
     bool converting;              // old messages and wide segments pass
     struct errmsg *msg;           // takes the first finding
     struct segment_list segments; // of a partition
@@ -60,7 +60,7 @@ static int check_text_version(const struct inspection *in, const char *name, con
     char *text = dir_file_read(in->fs, in->dir, name, &len);
     bool newer = text && len > at + 1 && memcmp(text, prefix, at) == 0 && text[at] >= '1' &&
                  text[at] <= '9' && (text[at + 1] == '\n' || text[at + 1] == '\r');
-    if (newer && in->origin != ORIGIN_KAFKA) {
+    if (newer && in->origin != ORIGIN_OTHER_STOPPED) {
         text[at] = '0';
         newer = !is_good(slice_of(text, len));
     }
@@ -87,7 +87,7 @@ static int check_binary_version(const struct inspection *in, const char *name, u
 {
     char path[LAYOUT_PATH_BYTES];
     uint8_t version[2];
-    bool newer = in->origin == ORIGIN_KAFKA && layout_join(path, in->dir, name) &&
+    bool newer = in->origin == ORIGIN_OTHER_STOPPED && layout_join(path, in->dir, name) &&
                  read_edge(in->fs, path, false, version, sizeof version) && bytes_load_be16(version) > known;
     return newer ? found(in, FOREIGN_NEWER_FORMAT, name) : 0;
 }
@@ -119,7 +119,7 @@ static bool is_newer_batch(const struct inspection *in, const struct segment_vie
     if (size > s->size - pos || size > UNKNOWN_BATCH_BYTES_MAX || batch_base_offset(head) < next ||
         batch_base_offset(head) >= s->next_base || batch_base_offset(head) - s->base > INT32_MAX)
         return false;
-    if (in->origin == ORIGIN_KAFKA || size < BATCH_HEADER_BYTES)
+    if (in->origin == ORIGIN_OTHER_STOPPED || size < BATCH_HEADER_BYTES)
         return true;
     uint8_t *batch = mem_alloc(size);
     bool newer = read_at(s, batch, size, pos) && batch_check_crc(batch, NULL) != 0;
@@ -258,7 +258,7 @@ static int check_directory(struct vfs *fs, const char *path, bool converting, st
                                               CHECKPOINT_LOG_START, CHECKPOINT_CLEANER};
     struct inspection in = {
         .fs = fs, .dir = path, .origin = log_origin_of(fs, path), .converting = converting, .msg = msg};
-    if (in.origin == ORIGIN_KRAFT)
+    if (log_origin_is_kraft(in.origin))
         return 0;
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < sizeof checkpoints / sizeof *checkpoints; i++)

@@ -249,7 +249,7 @@ static log_offset former_start(const struct partition_log *log, const struct log
     log_offset base = first;
     if (continues(log, first))
         base = recorded->segments[0].base;
-    else if (recorded->count == 0 && !log->dir->used_by_others)
+    else if (recorded->count == 0 && !log_origin_is_other(log->dir->origin))
         base = files->orphan;
     if (base >= first || files->retired >= base)
         return first;

@@ -17,6 +17,7 @@
 #include "storage/log/log_loan.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_synced.h"
+#include "storage/log/log_verdict_old.h"
 #include "storage/log/segment.h"
 #include "storage/format/txn_index.h"
 
@@ -135,23 +136,22 @@ struct partition_log {
     log_offset unreplayed_from, unreplayed_end; // see journal_replay_missed
     log_offset flushes_each_from;               // the log end when flush.messages last became 1
     struct witness_slot *stamp;                 // notes its stamp; may be NULL
-    bool stamp_held;               // that keeps the old one until the checkpoints know of an adoption
-    struct list_node link;         // in the directory's list
-    struct log_notes notes;        // until it is loaded
+    bool stamp_held;       // that keeps the old one until the checkpoints know of an adoption
+    struct list_node link; // in the directory's list
+    struct log_notes notes;
+    struct log_expected expected;  // of its files, at its next or last load
     struct plog_adoption adoption; // zero unless this process has adopted it
-    leader_epoch last_epoch;       // while not loaded: of the manifest
-    time_ms rests_until;           // while not loaded: retention takes nothing before; 0 not known
-    leader_epoch epoch_due;        // begun at the end while the log was not loaded; -1 none
-    _Atomic bool on_disk;          // the partition's directory exists
-    _Atomic bool damaged;          // some segment has a hole above the log start (log_holes.h)
-    bool appends_held;             // see plog_hold_appends
+    enum { METADATA_MISSING, METADATA_UNSYNCED, METADATA_SYNCED } metadata; // its partition.metadata
+    time_ms rests_until;    // while not loaded: retention takes nothing before; 0 not known
+    leader_epoch epoch_due; // begun at the end while the log was not loaded; -1 none
+    _Atomic bool on_disk;   // the partition's directory exists
+    _Atomic bool damaged;   // some segment has a hole above the log start (log_holes.h)
+    bool appends_held;      // see plog_hold_appends
     bool may_promise;       // it has led or followed in this process, or has kept the last one's promise
     bool kept_promise;      // see log_synced_kept_promise; constant once all logs are open
     bool future;            // a copy that is not complete yet (log_future.h)
     bool no_producers;      // metadata log: no producer ids
     bool changed;           // differs from what the manifest or the last close said
-    bool metadata_written;  // partition.metadata is there
-    bool metadata_unsynced; // and need not be on disk
 };
 
 // ---- log_loan.c -------------------------------------------------------------------------------------------
@@ -382,8 +382,9 @@ int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg
 // ---- recovery (log_recover.c, log_load.c) -----------------------------------------------------------------
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg);
-// ERR_STATE: the directory was copied in (log_adoption.h), and its segments are listed.
-int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
+// ERR_STATE: the directory was copied in. Its segments are listed, and *found has the findings
+// (log_verdict.h).
+int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
                      struct plog_recovery *report, struct errmsg *msg);
 
 // ---- gaps between segments (log_gaps.c) -------------------------------------------------------------------

@@ -249,7 +249,8 @@ static enum journal_step add_entry(struct log_journal *j, struct partition_log *
                                    uint64_t pos)
 {
     const struct segment *s = plog__active(log);
-    struct journal_entry e = entry_of(log, log->metadata_unsynced ? JOURNAL_FIRST_BATCHES : JOURNAL_BATCHES);
+    struct journal_entry e =
+        entry_of(log, log->metadata == METADATA_UNSYNCED ? JOURNAL_FIRST_BATCHES : JOURNAL_BATCHES);
     e.epoch_before = epoch_cache_at(&log->loaded->epochs, from - 1);
     e.batches.len = s->size - pos;
     uint64_t owed = j->owed + (has_entries(j, log) ? 0 : bytes_to_void(log));

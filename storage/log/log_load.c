@@ -107,9 +107,9 @@ static int continue_at_start(struct partition_log *log, struct plog_recovery *re
     return rc;
 }
 
-// ERR_STATE: the files are not those that the broker's notes were written for.
-static int load_notes(struct partition_log *log, const struct log_files *files, bool clean,
-                      struct errmsg *msg)
+// ERR_STATE: the files are a copy.
+static int compare_files(struct partition_log *log, const struct log_files *files, bool clean,
+                         unsigned *found, struct errmsg *msg)
 {
     int rc = plog__checksums_load(log, files, clean, msg);
     if (rc == 0 && files->has_gap_limit)
@@ -118,12 +118,31 @@ static int load_notes(struct partition_log *log, const struct log_files *files, 
         rc = plog__epoch_limit_load(log, msg);
     if (rc == 0 && files->has_restored && log->size == 0)
         rc = plog__remove_file(log, LOG_RESTORED_NAME, msg);
-    if (rc == 0 && (plog__is_declared_a_copy(log, files) || plog__is_copied_in(log, files, clean)))
+    if (rc)
+        return rc;
+    *found = plog__compare_files(log, files);
+    enum log_verdict verdict = log_verdict_of(log->expected.certainty, *found);
+    bool is_copy = plog__is_declared_a_copy(log, files) || plog__is_copied_in(log, files, clean);
+    if ((is_copy || verdict == LOG_COPIED) &&
+        log_verdict__compare("load", log, *found, verdict, is_copy, verdict == LOG_COPIED))
         return ERR_STATE;
-    return rc == 0 && files->has_unreported ? plog__unreported_load(log, msg) : rc;
+    return files->has_unreported ? plog__unreported_load(log, msg) : 0;
 }
 
-int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
+// The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be an
+// earlier one.
+static int complete_epochs(struct partition_log *log, bool clean, struct errmsg *msg)
+{
+    const struct log_loaded *l = log->loaded;
+    log_offset end = plog_end_offset(log), start = plog_start_offset(log);
+    log_offset proven_from = start > l->epoch_limit ? start : l->epoch_limit;
+    int rc = 0;
+    if (end > proven_from && (l->epochs.count == 0 || l->epochs.list[0].start > proven_from))
+        rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
+    return rc ? rc : plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
+}
+
+int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
                      struct plog_recovery *report, struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES];
@@ -134,13 +153,14 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         return rc;
     for (enum small_file_kind kind = 0; kind < SMALL_FILES && !clean; kind++)
         plog__note_written(log->loaded, kind);
-    log->metadata_unsynced = log->metadata_unsynced || (!clean && log->metadata_written);
+    if (!clean && log->metadata == METADATA_SYNCED)
+        log->metadata = METADATA_UNSYNCED;
     log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
     uint32_t names = log->loaded->names_changed;
     bool plain = !clean && !files.changed && !files.has_damage && files.retired < 0;
     rc = add_segments(log, &files, clean, report, msg);
     if (rc == 0)
-        rc = load_notes(log, &files, clean, msg);
+        rc = compare_files(log, &files, clean, found, msg);
     struct log_loaded *l = log->loaded;
     l->history_below = 0;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;
@@ -175,24 +195,19 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     for (unsigned i = 0; i < l->count; i++)
         log->size += l->segments[i]->size;
     log_offset end = plog__load(&log->end), start = plog__load(&log->start);
-    if (end < start)
-        return !report->cut && plog__is_copied_in_below_start(log) ? ERR_STATE
-                                                                   : continue_at_start(log, report, msg);
-    if (plog__load(&log->recovery) > end || l->count == 0)
+    if (end >= start && (plog__load(&log->recovery) > end || l->count == 0))
         plog__store(&log->recovery, end);
     if (l->count == 0)
         plog__snapshots_drop_stale(log);
-    // The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be
-    // an earlier one.
-    log_offset proven_from = start > l->epoch_limit ? start : l->epoch_limit;
-    if (end > proven_from && (l->epochs.count == 0 || l->epochs.list[0].start > proven_from))
-        rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
-    if (rc == 0)
-        rc = plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
-    if (rc)
+    if (end >= start && (rc = complete_epochs(log, clean, msg)) != 0)
         return rc;
-    if (clean && plog__is_copied_in_with_later_epoch(log))
+    enum log_verdict verdict = plog__verdict(log, &log->expected, *found | (report->cut ? FOUND_CUT : 0));
+    bool is_copy = end < start ? !report->cut && plog__is_copied_in_below_start(log)
+                               : clean && plog__is_copied_in_with_later_epoch(log);
+    if (log_verdict__compare("load", log, *found, verdict, is_copy, verdict == LOG_COPIED))
         return ERR_STATE;
+    if (end < start)
+        return continue_at_start(log, report, msg);
     epoch_cache_truncate_end(&l->epochs, end);
     epoch_cache_truncate_start(&l->epochs, start);
     l->history_below = INT64_MAX;
@@ -200,7 +215,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
     // Older releases did not record the gaps that Kafka had left, and noted no stamp.
-    if (rc == 0 && (!l->checksums.found || (clean && log->notes.stamp == LOG_STAMP_UNKNOWN)))
+    if (rc == 0 && (!l->checksums.found || (clean && log->expected.stamp == LOG_STAMP_UNKNOWN)))
         rc = plog__gaps_find(log, msg);
     bool postponed = false;
     if (rc == 0 && l->patched.to > 0 && l->count)

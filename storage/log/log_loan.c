@@ -16,6 +16,7 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     plog__store(&to->clean_offset, plog__load(&from->clean_offset));
     plog__store(&to->first_base, plog__load(&from->first_base));
     to->notes = from->notes;
+    to->expected = from->expected;
     to->adoption = from->adoption;
     to->stamp = from->stamp;
     to->stamp_held = from->stamp_held;
@@ -23,8 +24,7 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     to->size = from->size;
     to->loaded = from->loaded;
     to->damaged = from->damaged;
-    to->metadata_written = from->metadata_written;
-    to->metadata_unsynced = from->metadata_unsynced;
+    to->metadata = from->metadata;
 }
 
 struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, struct log_loan *loan)
@@ -38,7 +38,6 @@ struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, 
                                        .config = log_config_ref(log->config),
                                        .watermark = plog__load(&log->watermark),
                                        .recovery_on_disk = plog__load(&log->recovery_on_disk),
-                                       .last_epoch = log->last_epoch,
                                        .epoch_due = -1,
                                        .future = log->future,
                                        .no_producers = log->no_producers},
@@ -91,12 +90,13 @@ bool plog__give_back(struct partition_log *log, struct log_loan *loan)
 
 void plog__rest(struct partition_log *log, struct plog_idle idle)
 {
-    if (idle.epoch_due < 0)
-        log->last_epoch = epoch_cache_last(&log->loaded->epochs);
+    struct log_expected next = plog__expected(log);
+    if (idle.epoch_due >= 0) // an epoch without records
+        next.last_epoch = log->expected.last_epoch;
     log->epoch_due = idle.epoch_due;
-    struct log_notes notes = plog__notes(log);
-    log->changed = idle.changed || (log->notes.stamp != notes.stamp && log->changed);
-    log->notes = notes;
+    log->changed = idle.changed || (log->expected.stamp != next.stamp && log->changed);
+    log->notes = plog__notes(log);
+    log->expected = next;
     plog__unload(log);
 }
 

@@ -89,7 +89,7 @@ struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args
     log->dir = dir;
     log->config = log_config_ref(args->config);
     log->notes = LOG_NOTES_NONE;
-    log->last_epoch = -1;
+    log->expected = LOG_EXPECTED(EXPECTED_AT_LEAST);
     log->epoch_due = -1;
     plog__store(&log->first_base, -1);
     plog__store(&log->start_ceiling, INT64_MAX);
@@ -131,7 +131,7 @@ static int check_metadata(struct partition_log *log, bool clean, struct plog_rec
         if (uuid_is_zero(log->topic_id))
             return 0;
         rc = partition_metadata_write(log_dir_fs(log->dir), dir, log->topic_id, true, msg);
-        log->metadata_written = rc == 0;
+        log->metadata = rc == 0 ? METADATA_SYNCED : METADATA_MISSING;
         return rc == ERR_NOSPACE ? 0 : rc;
     }
     if (rc)
@@ -144,7 +144,7 @@ static int check_metadata(struct partition_log *log, bool clean, struct plog_rec
                        "%s belongs to topic id %s, not %s: it is left over from a deleted topic", dir, a, b);
     }
     log->topic_id = found;
-    log->metadata_written = true;
+    log->metadata = METADATA_SYNCED;
     if (!clean && (log->dir->in_doubt || log->no_producers))
         write_id_again(log_dir_fs(log->dir), dir);
     return 0;
@@ -158,7 +158,6 @@ static int flush_copy(struct partition_log *log, struct errmsg *msg)
         l->segments[i]->synced = 0;
         l->segments[i]->sides_unsynced = SIDES_ALL;
     }
-    log->metadata_unsynced = log->metadata_written;
     return plog_flush_all(log, msg);
 }
 
@@ -177,11 +176,12 @@ void plog__describe_adoption(struct partition_log *log)
 static int load_files(struct partition_log *log, bool clean, log_offset intact_below,
                       struct plog_recovery *report, struct errmsg *msg)
 {
-    int rc = plog__load_files(log, clean, intact_below, report, msg);
-    if (rc == ERR_STATE && (rc = plog__adopt(log, msg)) == 0) {
+    unsigned found = 0;
+    int rc = plog__load_files(log, clean, intact_below, &found, report, msg);
+    if (rc == ERR_STATE && (rc = plog__adopt(log, found, msg)) == 0) {
         plog__unload(log);
         log->loaded = loaded_new();
-        rc = log->on_disk ? plog__load_files(log, false, -1, report, msg) : 0;
+        rc = log->on_disk ? plog__load_files(log, false, -1, &found, report, msg) : 0;
         if (rc == 0)
             rc = flush_copy(log, msg);
     }
@@ -191,11 +191,24 @@ static int load_files(struct partition_log *log, bool clean, log_offset intact_b
     return rc;
 }
 
-// What the start of the log directory has read about the partition's files.
+// Merges the manifest and the checkpoints. The shared memory may then say more (log_witness__claim).
+static struct log_expected expected_of(const struct log_dir *dir, const struct log_dir_saved *saved,
+                                       bool clean)
+{
+    if (clean && saved->manifest)
+        return saved->expected;
+    struct log_expected e = LOG_EXPECTED(EXPECTED_AT_LEAST);
+    e.end = saved->recovery > saved->watermark ? saved->recovery : saved->watermark;
+    if (e.end < 0 && log_origin_lists_all(dir->origin))
+        e.certainty = EXPECTED_NOTHING;
+    return e;
+}
+
 static struct log_notes notes_of(const struct log_dir *dir, const struct log_dir_saved *saved, bool clean)
 {
     if (clean && saved->manifest)
-        return (struct log_notes){saved->stamp, saved->first, saved->end, saved->size, .exact = true};
+        return (struct log_notes){saved->expected.stamp, saved->expected.first, saved->expected.end,
+                                  saved->expected.size, .exact = true};
     struct log_notes notes = LOG_NOTES_NONE;
     notes.end = saved->recovery > saved->watermark ? saved->recovery : saved->watermark;
     notes.unexpected = notes.end < 0 && (dir->has_manifest || dir->was_blank);
@@ -228,21 +241,22 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     if (args->existing) {
         log->on_disk = true;
         log->notes = notes_of(dir, &saved, args->clean);
-        log_witness__claim(log);
-        if (dir->used_by_others && !log->no_producers)
+        log->expected = expected_of(dir, &saved, args->clean);
+        if (log_origin_is_other(dir->origin) && !log->no_producers)
             log->adoption = (struct plog_adoption){.kind = PLOG_TAKEN_OVER, .highest_epoch = -1};
         plog__store(&log->start, saved.start > 0 ? saved.start : 0);
         plog__store(&log->recovery, saved.recovery > 0 ? saved.recovery : 0);
         plog__store(&log->recovery_on_disk, plog__load(&log->recovery));
         plog__store(&log->clean_offset, saved.clean_offset > 0 ? saved.clean_offset : 0);
-        if (args->clean && saved.manifest) {
-            plog__store(&log->end, saved.end);
-            log->size = saved.size;
-            log->last_epoch = saved.last_epoch;
-            log->metadata_written = true;
-            if (saved.recovery < saved.end) // marks a damaged log; an error comes again with its first use
+        if (log->expected.certainty == EXPECTED_AFTER_STOP) {
+            plog__store(&log->end, log->expected.end);
+            log->size = log->expected.size;
+            log->metadata = METADATA_SYNCED;
+            if (saved.recovery <
+                log->expected.end) // marks a damaged log; an error comes again with its first use
                 (void)plog_load(log, NULL);
         } else {
+            log_witness__claim(log);
             rc = check_metadata(log, args->clean, report, msg);
             if (rc == 0) {
                 log_synced__claim(log);
@@ -289,11 +303,15 @@ static int load_or_restore(struct partition_log *log, bool clean, struct plog_re
     // Nobody has written since a clean stop: what is missing now was on disk, and may be there again when it
     // is read once more.
     struct log_notes notes = log->notes;
+    struct log_expected expected = log->expected;
     uint64_t size = log->size;
-    plog__store(&log->recovery, end); // a lower one only marks the log as damaged
+    plog__store(&log->recovery, end);                        // a lower one only marks the log as damaged
+    if (!clean && expected.certainty == EXPECTED_AFTER_STOP) // the manifest has proved wrong
+        log->expected.certainty = EXPECTED_AFTER_KILL;
     int rc = load_files(log, clean, clean ? end : -1, report, msg);
     if (rc) {
         log->notes = notes;
+        log->expected = expected;
         log->size = size;
         plog__unload(log);
         plog__store(&log->start, start);
@@ -395,6 +413,7 @@ static int adopt_for_topic(struct partition_log *log, struct uuid topic_id, stru
     log->topic_id = topic_id;
     log->notes = LOG_NOTES_NONE;
     log->notes.unexpected = true;
+    log->expected = LOG_EXPECTED(EXPECTED_NOTHING);
     plog__store(&log->start, 0);
     plog__store(&log->end, 0);
     plog__store(&log->recovery, 0);
@@ -418,7 +437,7 @@ int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct er
     char dir[LAYOUT_PATH_BYTES];
     plog__dir(log, dir);
     int rc = partition_metadata_write(log_dir_fs(log->dir), dir, topic_id, true, msg);
-    log->metadata_written = rc == 0;
+    log->metadata = rc == 0 ? METADATA_SYNCED : METADATA_MISSING;
     return rc ? plog__failed(log, rc, msg, "cannot write partition.metadata") : 0;
 }
 

@@ -125,7 +125,7 @@ int plog__create_files(struct partition_log *log, time_ms now, struct mutex *loc
     char dir[LAYOUT_PATH_BYTES];
     struct segment_place at;
     plog__place(log, dir, &at);
-    bool with_id = !log->metadata_written && !uuid_is_zero(log->topic_id);
+    bool with_id = log->metadata == METADATA_MISSING && !uuid_is_zero(log->topic_id);
     int64_t reserve = bytes_to_reserve(log);
     struct segment *first = NULL;
 
@@ -139,8 +139,7 @@ int plog__create_files(struct partition_log *log, time_ms now, struct mutex *loc
     if (has_dir) {
         log->on_disk = true;
         log->changed = true;
-        log->metadata_written |= with_id;
-        log->metadata_unsynced |= with_id;
+        log->metadata = with_id ? METADATA_UNSYNCED : log->metadata;
         log->loaded->names_changed++;
     }
     if (first)

@@ -10,7 +10,7 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     r->end = is_loading && i + 1 == l->count ? -1 : plog__segment_end(log, i);
     r->compacted = plog__may_be_compacted(log);
     // Apache Kafka takes a base offset as it finds it.
-    r->vouched = log->dir->used_by_others ? INT64_MAX : plog_recovery_point(log);
+    r->vouched = log_origin_is_other(log->dir->origin) ? INT64_MAX : plog_recovery_point(log);
     r->synced = is_loading && !log->no_producers ? plog_recovery_point(log) : -1;
     const struct checksums_segment *line =
         r->synced >= 0 ? checksums_find(&l->checksums.recorded, l->segments[i]->base) : NULL;

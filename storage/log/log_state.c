@@ -219,7 +219,7 @@ void plog__hints_clear(struct partition_log *log)
 // ---- leader epochs ----------------------------------------------------------------------------------------
 leader_epoch plog_last_epoch(struct partition_log *log)
 {
-    leader_epoch idle = log->epoch_due >= 0 ? log->epoch_due : log->last_epoch;
+    leader_epoch idle = log->epoch_due >= 0 ? log->epoch_due : log->expected.last_epoch;
     leader_epoch last = log->loaded ? epoch_cache_last(&log->loaded->epochs) : idle;
     if (last >= 0)
         return last;

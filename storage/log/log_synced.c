@@ -243,8 +243,8 @@ int log_synced__open(struct log_dir *d, struct errmsg *msg)
     log_dir__path(d, LOG_SYNCED_NAME, path);
     char *bytes = NULL;
     size_t len = 0;
-    bool kept =
-        !d->used_by_others && small_file_read(d->fs, path, &bytes, &len, NULL) == 0 && len >= SLOT_BYTES;
+    bool kept = !log_origin_is_other(d->origin) && small_file_read(d->fs, path, &bytes, &len, NULL) == 0 &&
+                len >= SLOT_BYTES;
     int rc = kept ? keep_old_file(d, path, (uint8_t *)bytes, len) : 0;
     mem_free(bytes);
     if (!kept || rc == ERR_NOSPACE)

@@ -97,7 +97,7 @@ static int list_tiered_cb(void *data, const char *name, bool is_dir)
 
 int log_tiered_list(struct vfs *fs, const char *path, void (*each)(void *data, const char *name), void *data)
 {
-    if (log_origin_of(fs, path) == ORIGIN_KRAFT)
+    if (log_origin_is_kraft(log_origin_of(fs, path)))
         return 0;
     struct tiered_listing l = {.fs = fs, .path = path, .each = each, .data = data};
     hmap_init(&l.starts, HMAP_SLICE);
@@ -169,7 +169,7 @@ int log_tiered__hold(struct log_dir *d, bool tiering, struct errmsg *msg)
     } else if (rc == ERR_NOTFOUND) {
         rc = 0;
     }
-    if (rc == 0 && tiering && log_origin_of(d->fs, d->path) != ORIGIN_KRAFT)
+    if (rc == 0 && tiering && !log_origin_is_kraft(log_origin_of(d->fs, d->path)))
         rc = d->fs->ops->list(d->fs, d->path, hold_cb, d);
     if (rc)
         return err_set(msg, rc, "cannot look for tiered partitions in %s: %s", d->path, err_text(rc));

@@ -21,7 +21,7 @@ struct witness_slot {
     uint32_t next_free;         // in a free slot, the number of the next one, from 1; 0 none
 };
 
-// Each log has a second slot for its stamp (log_adoption.h). Its key is 0, so release 0.3.0 skips it. `topic`
+// Each log has a second slot for its stamp (log_verdict.h). Its key is 0, so release 0.3.0 skips it. `topic`
 // is a digest of the log's name, `epoch` the stamp, `end` the base offset of the first segment or else
 // LOG_STAMP_UNKNOWN or LOG_STAMP_NONE, and `next_free` the number of the log's other slot.
 
@@ -71,6 +71,48 @@ static bool is_table(const struct vfs_memory *memory)
 }
 
 // ---- the previous process ----
+static uint64_t identity_of(uint64_t key, uint64_t topic)
+{
+    return key ^ topic;
+}
+
+// A copy in the same topic is reported by itself. One of another topic may be of an older disk.
+static bool has_all_writes(struct partition_log *log, const struct witness_slot *noted)
+{
+    struct log_expected e = {.certainty = EXPECTED_AFTER_KILL, .last_epoch = noted->epoch, .end = noted->end};
+    enum log_verdict verdict = plog__verdict(log, &e, 0);
+    (void)log_verdict__compare("writes", log, 0, verdict, true, true);
+    return (verdict != LOG_SHORT && verdict != LOG_DAMAGED) ||
+           (log->adoption.kind == PLOG_COPIED_IN && noted->topic != 0);
+}
+
+static const char *compare_logs(struct log_dir *d, struct witness_table *t)
+{
+    struct hmap slots;
+    hmap_init(&slots, HMAP_U64);
+    unsigned missing = 0; // slots with records that no log has taken
+    for (struct witness_slot *s = t->slots; s < t->slots + t->count; s++) {
+        if (s->key != 0)
+            (void)hmap_put_u64(&slots, identity_of(s->key, s->topic), s);
+        missing += s->key != 0 && s->end != 0;
+    }
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        const struct witness_slot *s = hmap_remove_u64(&slots, identity_of(key_of(log), topic_of(log)));
+        s = s ? s : hmap_remove_u64(&slots, identity_of(key_of(log), 0));
+        missing -= s && s->end != 0;
+        if (s && !d->doubt.text[0] && !has_all_writes(log, s))
+            (void)err_set(&d->doubt, ERR_CORRUPT,
+                          "%s-%d is damaged, or differs from what the last process wrote", log->topic,
+                          (int)log->partition);
+    }
+    hmap_fini(&slots);
+    if (!d->doubt.text[0] && missing == 0)
+        return NULL;
+    return d->doubt.text[0] ? d->doubt.text : "a log is missing, or differs from what the last process wrote";
+}
+
 struct keyed_log {
     const struct partition_log *log;
     struct keyed_log *next; // with the same key
@@ -104,7 +146,7 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
 }
 
-static const char *compare_logs(struct log_dir *d, const struct witness_table *t)
+static const char *compare_logs_old(struct log_dir *d, const struct witness_table *t)
 {
     struct hmap logs;
     hmap_init(&logs, HMAP_U64);
@@ -137,14 +179,18 @@ static const char *compare_logs(struct log_dir *d, const struct witness_table *t
 
 static const char *check(struct log_dir *d, const struct vfs_memory *memory)
 {
-    const struct witness_table *t = memory->base;
+    struct witness_table *t = memory->base;
     if (!is_table(memory))
         return "the machine or container was restarted";
     if (t->is_void || d->in_doubt) {
         log_synced__distrust_promises(d);
         return "a write or sync had failed";
     }
-    return compare_logs(d, t);
+    bool by_new = compare_logs(d, t) != NULL;
+    const char *by_old = compare_logs_old(d, t);
+    log_verdict__record("%sdoubt old=%d new=%d\n", by_new == (by_old != NULL) ? "" : "DIFFERENCE ",
+                        by_old != NULL, by_new);
+    return by_old;
 }
 
 static leader_epoch last_batch_epoch(const struct partition_log *log)
@@ -189,7 +235,7 @@ void log_witness__take_over_mark(struct log_dir *d)
 
 void log_witness_recall(struct log_dir *d)
 {
-    if (d->was_clean || d->used_by_others || d->in_doubt)
+    if (log_dir_was_clean(d) || log_origin_is_other(d->origin) || d->in_doubt)
         return;
     d->witness_early = open_table(d);
     struct witness_table *t = d->witness_early && is_table(d->witness_early) ? d->witness_early->base : NULL;
@@ -200,21 +246,27 @@ void log_witness_recall(struct log_dir *d)
     }
 }
 
+void log_witness__claim(struct partition_log *log)
+{
+    const struct witness_slot *s = log->stamp = hmap_get_u64(&log->dir->stamps, name_of(log));
+    if (!s)
+        return;
+    const struct witness_table *t = log->dir->witness_early->base;
+    struct log_expected *e = &log->expected;
+    e->end = t->slots[s->next_free - 1].end;
+    e->last_epoch = t->slots[s->next_free - 1].epoch;
+    if (s->end == LOG_STAMP_UNKNOWN)
+        return;
+    e->certainty = EXPECTED_AFTER_KILL;
+    e->stamp = s->end < 0 ? LOG_STAMP_NONE : (int64_t)(uint32_t)s->epoch;
+    e->first = s->end < 0 ? 0 : s->end;
+    log->notes = (struct log_notes){.stamp = e->stamp, .first = e->first, .end = e->end, .exact = true};
+}
+
 static log_offset noted_end(const struct partition_log *log)
 {
     const struct witness_table *t = log->dir->witness_early->base;
     return t->slots[log->stamp->next_free - 1].end;
-}
-
-void log_witness__claim(struct partition_log *log)
-{
-    struct witness_slot *s = log->stamp = hmap_get_u64(&log->dir->stamps, name_of(log));
-    if (!s || s->end == LOG_STAMP_UNKNOWN)
-        return;
-    log->notes = (struct log_notes){.stamp = s->end < 0 ? LOG_STAMP_NONE : (int64_t)(uint32_t)s->epoch,
-                                    .first = s->end < 0 ? 0 : s->end,
-                                    .end = noted_end(log),
-                                    .exact = true};
 }
 
 bool log_witness__reaches_noted_end(const struct partition_log *log)
@@ -228,11 +280,11 @@ const char *log_witness_start(struct log_dir *d)
     struct vfs_memory *memory = d->witness_early ? d->witness_early : open_table(d);
     d->witness_early = NULL;
     if (!memory)
-        return d->was_clean ? NULL : "/dev/shm cannot be used";
+        return log_dir_was_clean(d) ? NULL : "/dev/shm cannot be used";
     struct witness_table *t = memory->base;
-    const char *doubt = d->was_clean ? NULL : check(d, memory);
+    const char *doubt = log_dir_was_clean(d) ? NULL : check(d, memory);
     (void)log_synced__settle_promises(d, NULL); // an error takes the directory offline
-    if (!d->was_clean && !doubt)
+    if (!log_dir_was_clean(d) && !doubt)
         d->intact = d->last_epoch = t->epoch;
     empty_table(t, d->intact);
     atomic_store(&d->witness, memory);
@@ -308,7 +360,7 @@ void log_witness__add(struct partition_log *log)
     if (!log->stamp)
         return;
     log->stamp_held = false;
-    log_witness__stamp(log, log->on_disk ? plog__notes(log).stamp : LOG_STAMP_NONE);
+    log_witness__stamp(log, log->on_disk ? plog__expected(log).stamp : LOG_STAMP_NONE);
     log->stamp->next_free = (uint32_t)(log->witness - t->slots) + 1;
     log->stamp->topic = name_of(log);
 }
@@ -334,7 +386,7 @@ void log_witness__stamp(struct partition_log *log, int64_t stamp)
     if (stamp < 0)
         return;
     log->stamp->epoch = (leader_epoch)(uint32_t)stamp;
-    log->stamp->end = plog__notes(log).first;
+    log->stamp->end = plog__expected(log).first;
 }
 
 void log_witness__note(struct partition_log *log, leader_epoch last)

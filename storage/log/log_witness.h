@@ -13,7 +13,7 @@
 
 #include "storage/log/log_dir.h"
 
-// Lets the logs that are opened next find the stamps of the previous process (log_adoption.h).
+// Lets the logs that are opened next find the stamps of the previous process (log_verdict.h).
 void log_witness_recall(struct log_dir *d);
 // Checks the notes of the previous process and starts new ones. Call it once, when all logs are open and
 // before other threads use them. Returns why a crash may have lost records; NULL if it cannot have, or if the
@@ -28,7 +28,7 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 // ---- inside storage/log -----------------------------------------------------------------------------------
 // The clean mark is about to be removed. From now on the notes say what it said.
 void log_witness__take_over_mark(struct log_dir *d);
-// Before a log is recovered: takes over its stamp and end as its notes.
+// Before a log is recovered: its noted stamp and end become what is expected of it.
 void log_witness__claim(struct partition_log *log);
 // After that, and before log_witness_start. False if the previous process has left no note of the log.
 bool log_witness__reaches_noted_end(const struct partition_log *log);

@@ -69,8 +69,8 @@ static void describe(struct plog_patch *p, struct partition_log *log, const stru
     p->sparse = plog__may_be_compacted(log);
     p->may_end_in_gap = hole->end < s->size || (hole->has_all_bytes && s != plog__active(log) &&
                                                 plog__gap_is_valid(log, hole->to - 1, hole->to));
-    p->as_written =
-        log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 && !log->dir->used_by_others;
+    p->as_written = log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 &&
+                    !log_origin_is_other(log->dir->origin);
     p->has_aborted = s->has_aborted || (s == plog__active(log) && log->loaded->aborted.count > 0);
     p->segment_bytes = log->config->segment_bytes;
     p->index_interval = log->config->index_interval_bytes;

@@ -73,7 +73,7 @@ BUGS = [
     Bug('flush-skips-log-name', 'storage/log/log_flush.c', 'file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir))', '0', LOG),
     Bug('flush-is-not-noted', 'storage/log/log_flush.c', 'log_synced__note(log);', '', LOG_SYNCED),
     Bug('lowered-note-not-synced', 'storage/log/log_synced.c', 'rc = log_synced_sync(log->dir, msg);', 'rc = 0;', SYNC_NOTES),
-    Bug('similar-names-share-a-note', 'storage/log/log_witness.c', 'first = first->next;', 'first = NULL;', SIMILAR_NAMES),
+    Bug('similar-names-share-a-note', 'storage/log/log_witness.c', 'return key ^ topic;', 'return key;', SIMILAR_NAMES),
     Bug('recovery-skips-names', 'storage/log/log_load.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
     Bug('salvaged-bytes-not-synced', 'storage/log/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
     Bug('deletion-not-synced', 'storage/log/log_dir_list.c', 'return rc ? rc : log_dir_sync_retired(d, msg);', 'return rc;', LOG),

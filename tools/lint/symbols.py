@@ -21,7 +21,6 @@ TEST_HOOKS = {
     'lock_check_depth': 'shows that no lock is held',
     'lock_check_unwind': 'forgets the locks of a simulated node that crashed',
     'fetch_sessions_busy': 'shows a session that is never given back',
-    'log_dir_was_clean': 'shows how the last stop is judged',
     'mlog_first_index': "shows what the quorum's log has dropped",
     'voter_set_equal_config': "holds the voters against libraft's own decoder",
     'plog_config': "shows a log's settings to its model",

@@ -830,7 +830,7 @@ static void a_crashed_directory_is_still_known_as_krafts(void **unused)
     (void)unused;
     assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
     cut_power();
-    assert_int_equal(log_origin_of(vfs_faulty_fs(s.disk), "/data"), ORIGIN_KRAFT);
+    assert_int_equal(log_origin_of(vfs_faulty_fs(s.disk), "/data"), ORIGIN_KRAFT_CRASHED);
 }
 
 static void a_journal_that_is_deleted_after_the_crash_is_reported(void **unused)
