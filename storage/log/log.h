@@ -168,7 +168,7 @@ struct plog_adoption plog_adoption(const struct partition_log *log);
 // again. Slow.
 void plog_adoption_save(struct partition_log *log);
 // If the log start has moved, writes it into the log's directory, so that a copy from before has another
-// stamp (log_adoption.h). `lock` is as in log_prepare.h. After an error, a checkpoint would store a lower
+// stamp (log_verdict.h). `lock` is as in log_prepare.h. After an error, a checkpoint would store a lower
 // start. Slow.
 int plog_note_start(struct partition_log *log, struct mutex *lock);
 

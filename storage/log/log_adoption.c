@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Derives a log's offsets, gaps and epochs from a copy.
+// Adopts a directory that was copied in (log_verdict.h): derives the log's offsets, gaps and epochs from it.
 //
 // A copy whose `checksums` file lists its segments as they are keeps its side files. Of any other only the
 // batches count: they are read once, and the side files are removed, so that the load makes them anew.
-#include "storage/log/log_adoption.h"
-
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
@@ -302,9 +300,6 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
                        .highest = -1};
     plog__place(log, dir, &v.at);
     log_offset start = 0;
-    if (log->notes.first != log->expected.first || log->notes.end != log->expected.end ||
-        plog__lists_every_segment(log) != ((found & FOUND_LISTED) != 0))
-        (void)log_verdict__compare("former-log", log, found, LOG_COPIED, true, false);
     int rc = check_topic(log, dir, msg);
     if (rc == ERR_INVALID) {
         log->on_disk = false;
@@ -326,7 +321,6 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
     log->adoption.kind = log->on_disk ? PLOG_COPIED_IN : PLOG_NOT_ADOPTED;
     log->adoption.highest_epoch = v.highest;
     log->expected.certainty = EXPECTED_AT_LEAST; // a copy that ends below the former end is short
-    log->notes = LOG_NOTES_NONE;
     log->expected.stamp = LOG_STAMP_UNKNOWN;
     log->changed = true;
     log->size = 0;

@@ -315,7 +315,7 @@ static int make_dirs(struct vfs *fs, const char *path, struct errmsg *msg)
 
 // Reads and deletes the clean-stop mark: whatever happens from now on is no clean stop until it is written
 // again.
-static int take_mark(struct log_dir *d, struct errmsg *msg)
+static int take_mark(struct log_dir *d, bool must_scan, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES], *text;
     size_t len;
@@ -333,10 +333,10 @@ static int take_mark(struct log_dir *d, struct errmsg *msg)
         struct clean_mark mark;
         rc = clean_mark_parse(slice_of(text, len), &mark, &why);
         mem_free(text);
-        if (rc == 0)
-            d->origin = d->origin == ORIGIN_OTHER ? ORIGIN_OTHER_STOPPED
-                                                  : ORIGIN_UNCLEAR; // until the manifest is read
-        d->was_clean = rc == 0;
+        if (rc == 0 && d->origin == ORIGIN_KRAFT_CRASHED)
+            d->origin = ORIGIN_UNCLEAR; // until the manifest is read
+        else if (rc == 0 && !must_scan)
+            d->origin = ORIGIN_OTHER_STOPPED;
         d->previous = mark.epoch;
         d->intact = d->last_epoch = mark.epoch >= 0 ? mark.epoch : mark.last_epoch;
         if (rc == 0 && !d->metadata_only)
@@ -387,9 +387,8 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
-    if (d->was_clean && !d->checkpoint_bad) {
+    if (log_dir_was_clean(d)) {
         rc = manifest_parse(slice_of(text, len), sums, note_manifest, d, &why);
-        d->has_manifest = rc == 0;
         if (rc == 0 && d->origin == ORIGIN_UNCLEAR)
             d->origin = ORIGIN_KRAFT_STOPPED;
         if (rc == ERR_STATE && !d->warning.text[0])
@@ -474,14 +473,15 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
                      path, err_text(rc));
     struct manifest_sums sums;
     struct errmsg why;
+    bool must_scan = false;
     if (rc == 0)
-        rc = log_dir__read_checkpoints(d, &sums);
+        rc = log_dir__read_checkpoints(d, &sums, &must_scan);
     if (rc == 0)
         rc = log_tiered__hold(d, opts->tiering, msg);
     if (rc == 0 && log_origin_is_other(d->origin))
         rc = log_dir__forget_checksums(d, msg);
     if (rc == 0)
-        rc = take_mark(d, msg);
+        rc = take_mark(d, must_scan, msg);
     if (rc == 0)
         rc = take_manifest(d, &sums, msg);
     if (rc == 0)
@@ -494,13 +494,6 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     }
     if (never_locked && d->origin == ORIGIN_KRAFT_CRASHED && d->saved.count == 0)
         d->origin = ORIGIN_NONE;
-    d->was_blank = never_locked && !d->was_clean && d->saved.count == 0;
-    bool same = d->was_clean == log_dir_was_clean(d) && d->was_blank == (d->origin == ORIGIN_NONE) &&
-                d->used_by_others == log_origin_is_other(d->origin) &&
-                (d->has_manifest || d->was_blank) == log_origin_lists_all(d->origin);
-    log_verdict__record("%sopen origin=%d clean=%d blank=%d manifest=%d bad=%d others=%d\n",
-                        same ? "" : "DIFFERENCE ", d->origin, d->was_clean, d->was_blank, d->has_manifest,
-                        d->checkpoint_bad, d->used_by_others);
     (void)d->fs->ops->stat(d->fs, d->path, &st);
     d->device = st.fs;
     log_dir__path(d, LOG_DIR_DOUBT_NAME, path);

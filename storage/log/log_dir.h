@@ -68,20 +68,15 @@ struct log_dir_entry {
     char name[256];  // directory name
     char topic[250]; // for partitions
     partition_id partition;
-    struct uuid topic_id;      // of partition.metadata; zero when that is missing
-    bool metadata_missing;     // there is no partition.metadata
+    struct uuid topic_id;      // zero unless the manifest has it
     bool clean;                // no scan is needed
-    bool from_manifest;        // nothing but the manifest was read for it
+    bool from_manifest;        // the manifest describes it
     log_offset high_watermark; // from the checkpoint; 0 when not in it
 };
-// Calls `each` for every partition directory (the metadata log included). After a clean stop of ours the
-// manifest answers without a look at the partitions that it knows. A non-zero answer ends the walk and is
-// returned. Slow.
+// Calls `each` for every partition directory (the metadata log included), without a look into any. A non-zero
+// answer ends the walk and is returned. Slow.
 int log_dir_list(struct log_dir *d, int (*each)(void *data, const struct log_dir_entry *e), void *data,
                  struct errmsg *msg);
-// The same without reading any partition.metadata: `topic_id` is zero unless the manifest has it.
-int log_dir_list_names(struct log_dir *d, int (*each)(void *data, const struct log_dir_entry *e), void *data,
-                       struct errmsg *msg);
 // Before any log is opened. If `d` does not expect the partition `name` and the manifest of `from` has it, it
 // was moved by hand, and those notes go with it: it opens as after a clean stop, with *topic_id. False: not
 // so.

@@ -120,7 +120,6 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
         if (rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER)
             d->origin = ORIGIN_OTHER;
-        d->used_by_others |= rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER;
         mem_free(text);
     } else if (rc != ERR_IO) {
         return rc == ERR_NOTFOUND ? 0 : rc;
@@ -131,17 +130,16 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
     return 0;
 }
 
-int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums)
+int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan)
 {
     bool bad = false;
     int rc = read_one(d, CHECKPOINT_RECOVERY_POINT, offsetof(struct log_dir_saved, recovery), &sums->recovery,
-                      &bad);
-    if (bad) { // no recovery point can be trusted: everything is read
+                      must_scan);
+    if (*must_scan) { // no recovery point can be trusted: everything is read
         size_t at = 0;
         const struct hmap_slot *slot;
         while ((slot = hmap_next(&d->saved, &at)) != NULL)
             ((struct log_dir_saved *)slot->value)->recovery = -1;
-        d->checkpoint_bad = true;
     }
     if (rc == 0)
         rc = read_one(d, CHECKPOINT_HIGH_WATERMARK, offsetof(struct log_dir_saved, watermark),

@@ -50,35 +50,33 @@ struct log_dir {
     void (*space_changed)(void *data, struct log_dir *dir);
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
-    struct mutex mutex;     // around the lists and maps below
-    struct list logs;       // open logs
-    struct hmap saved;      // name -> struct log_dir_saved: as read at the start
-    struct hmap closed;     // the same, as logs were closed
-    struct hmap held;       // the same, of partitions that stay untouched; constant after the start
-    struct hmap gone;       // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap stamps;     // of the previous process, until all logs are open (log_witness.c)
-    struct hmap losses;     // name -> a log that lost records (log_dir_losses.c)
-    bool losses_changed;    // since their file was written
-    bool rewritten;         // the checkpoint files are no longer those of the start
-    bool metadata_only;     // see log_dir_options
-    enum log_origin origin; // of this start; constant after log_dir_open
-    bool was_clean, was_blank, has_manifest, checkpoint_bad, used_by_others; // the former judges' view
-    bool in_doubt;                         // the page cache may hold what the disk never got
-    bool loaded;                           // log_dir_loaded was called
-    bool close_unsynced;                   // closed logs wrote files that were not synced
-    bool close_failed;                     // a log was not closed cleanly
-    struct mutex writer;                   // held by the thread that writes checkpoints; taken before `mutex`
-    bool has_cleaner_file;                 // a cleaner checkpoint may exist; under `writer`
-    broker_epoch previous;                 // of the mark; -1 none
-    broker_epoch intact;                   // see log_witness_intact_epoch
-    broker_epoch last_epoch;               // this process's registration, or until then `intact`
-    struct synced_file *synced;            // log_synced.h
+    struct mutex mutex;         // around the lists and maps below
+    struct list logs;           // open logs
+    struct hmap saved;          // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;         // the same, as logs were closed
+    struct hmap held;           // the same, of partitions that stay untouched; constant after the start
+    struct hmap gone;           // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap stamps;         // of the previous process, until all logs are open (log_witness.c)
+    struct hmap losses;         // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;        // since their file was written
+    bool rewritten;             // the checkpoint files are no longer those of the start
+    bool metadata_only;         // see log_dir_options
+    enum log_origin origin;     // of this start; constant after log_dir_open
+    bool in_doubt;              // the page cache may hold what the disk never got
+    bool loaded;                // log_dir_loaded was called
+    bool close_unsynced;        // closed logs wrote files that were not synced
+    bool close_failed;          // a log was not closed cleanly
+    struct mutex writer;        // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;      // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;      // of the mark; -1 none
+    broker_epoch intact;        // see log_witness_intact_epoch
+    broker_epoch last_epoch;    // this process's registration, or until then `intact`
+    struct synced_file *synced; // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
     bool journal_was_incomplete;           // see journal_replay.h; constant once all logs are open
     atomic_bool journal_was_damaged;       // see log_journal.h
     struct vfs_memory *witness_early;      // until all logs are open; may be NULL
-    struct errmsg doubt;                   // what log_witness_start has returned
     struct vfs_memory *_Atomic witness;    // may be NULL
     struct errmsg warning;                 // what was wrong with the files at the start; "" nothing
     uint64_t reserve_bytes;                // size of the reserve file; 0 none
@@ -134,8 +132,8 @@ int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uui
                             enum log_dir_kind kind, struct errmsg *msg);
 int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); // a directory with its files
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
-int log_dir__read_checkpoints(struct log_dir *d,
-                              struct manifest_sums *sums); // into `saved`; sets warning and origin
+// Into `saved`; sets `warning` and `origin`. Sets *must_scan if the recovery points cannot be read.
+int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan);
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);

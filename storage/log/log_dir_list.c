@@ -6,7 +6,6 @@
 #include "storage/log/log_aside.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
-#include "storage/format/partition_metadata.h"
 #include "storage/format/text_scan.h"
 
 #define NAME_BYTES_MAX 255 // of a file name, on every file system that is in use
@@ -58,10 +57,10 @@ struct listing {
     struct log_dir *d;
     int (*each)(void *data, const struct log_dir_entry *e);
     void *data;
-    struct errmsg *msg;
-    bool with_ids; // reads partition.metadata
 };
 
+// The names are read even beside a manifest: somebody may have moved or removed partitions since, and a
+// controller's metadata log is never in it.
 static int list_one(void *data, const char *name, bool is_dir)
 {
     struct listing *l = data;
@@ -75,75 +74,29 @@ static int list_one(void *data, const char *name, bool is_dir)
     else if (log_tiered_is_held(d, name))
         e.kind = LOG_DIR_HELD;
     if (e.kind == LOG_DIR_PARTITION) {
-        char path[LAYOUT_PATH_BYTES];
-        struct errmsg why;
-        log_dir__path(d, name, path);
-        int rc = l->with_ids ? partition_metadata_read(d->fs, path, &e.topic_id, &why) : 0;
-        if (rc && rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
-            return err_set(l->msg, rc, "%s", why.text);
-        e.metadata_missing = rc != 0;
         struct log_dir_saved saved;
         log_dir__saved(d, e.topic, e.partition, &saved);
+        e.topic_id = saved.topic_id;
+        e.from_manifest = saved.manifest;
         // Kraft leaves no clean mark without a manifest, so such a mark may be that of an earlier stop.
-        e.clean =
-            d->origin == ORIGIN_KRAFT_STOPPED || (d->origin == ORIGIN_OTHER_STOPPED && saved.recovery >= 0);
-        bool by_old = d->was_clean && !d->checkpoint_bad && (d->has_manifest || d->used_by_others);
-        if (e.clean != by_old)
-            log_verdict__record("DIFFERENCE clean old=%d log=%s origin=%d recovery=%lld\n", by_old, name,
-                                d->origin, (long long)saved.recovery);
-        e.clean = by_old;
+        e.clean = d->origin == ORIGIN_KRAFT_STOPPED || d->origin == ORIGIN_OTHER_STOPPED;
         e.high_watermark = saved.watermark > 0 ? saved.watermark : 0;
     }
     return l->each(l->data, &e);
 }
 
-// What the manifest knows is not looked at. The names are: somebody may have moved or removed partitions
-// since, and a controller's metadata log is never in it.
-static int list_known(void *data, const char *name, bool is_dir)
-{
-    struct listing *l = data;
-    const struct log_dir_saved *s = hmap_get(&l->d->saved, slice_str(name));
-    if (!is_dir || !s || !s->manifest || log_tiered_is_held(l->d, name))
-        return list_one(data, name, is_dir);
-    struct log_dir_entry e = {.kind = LOG_DIR_PARTITION,
-                              .partition = s->partition,
-                              .topic_id = s->topic_id,
-                              .clean = true,
-                              .from_manifest = true,
-                              .high_watermark = s->watermark};
-    (void)snprintf(e.name, sizeof(e.name), "%s", s->name);
-    (void)snprintf(e.topic, sizeof(e.topic), "%.*s", (int)s->topic_len, s->name);
-    return l->each(l->data, &e);
-}
-
-static int list(struct listing *l)
-{
-    struct log_dir *d = l->d;
-    if (l->msg)
-        l->msg->text[0] = 0;
-    int rc = d->fs->ops->list(d->fs, d->path, list_known, l);
-    if (rc && l->msg && !l->msg->text[0])
-        (void)err_set(l->msg, rc, "cannot list %s: %s", d->path, err_text(rc));
-    return rc;
-}
-
 int log_dir_list(struct log_dir *d, int (*each)(void *, const struct log_dir_entry *), void *data,
                  struct errmsg *msg)
 {
-    return list(&(struct listing){d, each, data, msg, true});
-}
-
-int log_dir_list_names(struct log_dir *d, int (*each)(void *, const struct log_dir_entry *), void *data,
-                       struct errmsg *msg)
-{
-    return list(&(struct listing){d, each, data, msg, false});
+    int rc = d->fs->ops->list(d->fs, d->path, list_one, &(struct listing){d, each, data});
+    return rc ? err_set(msg, rc, "cannot list %s: %s", d->path, err_text(rc)) : 0;
 }
 
 bool log_dir_take_notes(struct log_dir *d, const struct log_dir *from, const char *name,
                         struct uuid *topic_id)
 {
     const struct log_dir_saved *noted = hmap_get(&from->saved, slice_str(name));
-    if (!noted || !noted->manifest || !(d->has_manifest || d->was_blank) ||
+    if (!noted || !noted->manifest || !log_origin_lists_all(d->origin) ||
         hmap_get(&d->saved, slice_str(name)))
         return false;
     struct log_dir_saved *own = log_dir__obtain(&d->saved, name, noted->topic_len, noted->partition);

@@ -6,7 +6,6 @@
 #include "core/base/mem.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_witness.h"
 #include "storage/small_file.h"
 
 #define BLANK_TOPIC "*" // no topic has this name; its entry stands for a directory that was found empty
@@ -156,10 +155,6 @@ void log_dir_find_losses(struct log_dir *d)
         log_offset former_end = former_end_of(s, log ? plog_end_offset(log) : 0);
         // A checkpoint may lie above a log that was truncated. The table of log ends follows each truncation.
         bool is_whole = log && plog__verdict(log, &log->expected, 0) != LOG_SHORT;
-        if (log)
-            is_whole = !log_verdict__compare("loss", log, 0, plog__verdict(log, &log->expected, 0),
-                                             former_end > 0 && !log_witness__reaches_noted_end(log),
-                                             former_end > 0 && !is_whole);
         if (former_end > 0 && !is_whole && !slice_equal_str(topic, "__cluster_metadata")) {
             (void)add(d, topic, s->partition, former_end);
             urgent = true;

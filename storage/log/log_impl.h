@@ -9,7 +9,6 @@
 #include "storage/format/epoch_cache.h"
 #include "storage/log/log_journal.h"
 #include "storage/log/log.h"
-#include "storage/log/log_adoption.h"
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_dir.h"
@@ -17,7 +16,7 @@
 #include "storage/log/log_loan.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_synced.h"
-#include "storage/log/log_verdict_old.h"
+#include "storage/log/log_verdict.h"
 #include "storage/log/segment.h"
 #include "storage/format/txn_index.h"
 
@@ -136,9 +135,8 @@ struct partition_log {
     log_offset unreplayed_from, unreplayed_end; // see journal_replay_missed
     log_offset flushes_each_from;               // the log end when flush.messages last became 1
     struct witness_slot *stamp;                 // notes its stamp; may be NULL
-    bool stamp_held;       // that keeps the old one until the checkpoints know of an adoption
-    struct list_node link; // in the directory's list
-    struct log_notes notes;
+    bool stamp_held;               // that keeps the old one until the checkpoints know of an adoption
+    struct list_node link;         // in the directory's list
     struct log_expected expected;  // of its files, at its next or last load
     struct plog_adoption adoption; // zero unless this process has adopted it
     enum { METADATA_MISSING, METADATA_UNSYNCED, METADATA_SYNCED } metadata; // its partition.metadata
@@ -379,13 +377,17 @@ int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errm
 // below `upto`, and rebuilds it if they differ.
 int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
 
-// ---- recovery (log_recover.c, log_load.c) -----------------------------------------------------------------
+// ---- recovery (log_recover.c, log_load.c, log_adoption.c) -------------------------------------------------
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg);
 // ERR_STATE: the directory was copied in. Its segments are listed, and *found has the findings
 // (log_verdict.h).
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
                      struct plog_recovery *report, struct errmsg *msg);
+// Sets the offsets of a copy with these findings, and prepares its directory for a load as after a crash. A
+// directory of another topic is set aside instead, which leaves an empty log without files. Slow.
+int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg);
+void plog__describe_adoption(struct partition_log *log); // gives its plog_adoption the log's offsets
 
 // ---- gaps between segments (log_gaps.c) -------------------------------------------------------------------
 int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg);

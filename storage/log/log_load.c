@@ -121,10 +121,7 @@ static int compare_files(struct partition_log *log, const struct log_files *file
     if (rc)
         return rc;
     *found = plog__compare_files(log, files);
-    enum log_verdict verdict = log_verdict_of(log->expected.certainty, *found);
-    bool is_copy = plog__is_declared_a_copy(log, files) || plog__is_copied_in(log, files, clean);
-    if ((is_copy || verdict == LOG_COPIED) &&
-        log_verdict__compare("load", log, *found, verdict, is_copy, verdict == LOG_COPIED))
+    if (log_verdict_of(log->expected.certainty, *found) == LOG_COPIED)
         return ERR_STATE;
     return files->has_unreported ? plog__unreported_load(log, msg) : 0;
 }
@@ -201,10 +198,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         plog__snapshots_drop_stale(log);
     if (end >= start && (rc = complete_epochs(log, clean, msg)) != 0)
         return rc;
-    enum log_verdict verdict = plog__verdict(log, &log->expected, *found | (report->cut ? FOUND_CUT : 0));
-    bool is_copy = end < start ? !report->cut && plog__is_copied_in_below_start(log)
-                               : clean && plog__is_copied_in_with_later_epoch(log);
-    if (log_verdict__compare("load", log, *found, verdict, is_copy, verdict == LOG_COPIED))
+    if (plog__verdict(log, &log->expected, *found | (report->cut ? FOUND_CUT : 0)) == LOG_COPIED)
         return ERR_STATE;
     if (end < start)
         return continue_at_start(log, report, msg);

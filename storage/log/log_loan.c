@@ -15,7 +15,6 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     plog__store(&to->recovery, plog__load(&from->recovery));
     plog__store(&to->clean_offset, plog__load(&from->clean_offset));
     plog__store(&to->first_base, plog__load(&from->first_base));
-    to->notes = from->notes;
     to->expected = from->expected;
     to->adoption = from->adoption;
     to->stamp = from->stamp;
@@ -95,7 +94,6 @@ void plog__rest(struct partition_log *log, struct plog_idle idle)
         next.last_epoch = log->expected.last_epoch;
     log->epoch_due = idle.epoch_due;
     log->changed = idle.changed || (log->expected.stamp != next.stamp && log->changed);
-    log->notes = plog__notes(log);
     log->expected = next;
     plog__unload(log);
 }

@@ -88,7 +88,6 @@ struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args
     log->topic_id = args->topic_id;
     log->dir = dir;
     log->config = log_config_ref(args->config);
-    log->notes = LOG_NOTES_NONE;
     log->expected = LOG_EXPECTED(EXPECTED_AT_LEAST);
     log->epoch_due = -1;
     plog__store(&log->first_base, -1);
@@ -204,17 +203,6 @@ static struct log_expected expected_of(const struct log_dir *dir, const struct l
     return e;
 }
 
-static struct log_notes notes_of(const struct log_dir *dir, const struct log_dir_saved *saved, bool clean)
-{
-    if (clean && saved->manifest)
-        return (struct log_notes){saved->expected.stamp, saved->expected.first, saved->expected.end,
-                                  saved->expected.size, .exact = true};
-    struct log_notes notes = LOG_NOTES_NONE;
-    notes.end = saved->recovery > saved->watermark ? saved->recovery : saved->watermark;
-    notes.unexpected = notes.end < 0 && (dir->has_manifest || dir->was_blank);
-    return notes;
-}
-
 static int load_now(struct partition_log *log, const struct plog_open_args *args,
                     struct plog_recovery *report, struct errmsg *msg)
 {
@@ -240,7 +228,6 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     int rc = 0;
     if (args->existing) {
         log->on_disk = true;
-        log->notes = notes_of(dir, &saved, args->clean);
         log->expected = expected_of(dir, &saved, args->clean);
         if (log_origin_is_other(dir->origin) && !log->no_producers)
             log->adoption = (struct plog_adoption){.kind = PLOG_TAKEN_OVER, .highest_epoch = -1};
@@ -302,7 +289,6 @@ static int load_or_restore(struct partition_log *log, bool clean, struct plog_re
     log_offset recovery = plog__load(&log->recovery);
     // Nobody has written since a clean stop: what is missing now was on disk, and may be there again when it
     // is read once more.
-    struct log_notes notes = log->notes;
     struct log_expected expected = log->expected;
     uint64_t size = log->size;
     plog__store(&log->recovery, end);                        // a lower one only marks the log as damaged
@@ -310,7 +296,6 @@ static int load_or_restore(struct partition_log *log, bool clean, struct plog_re
         log->expected.certainty = EXPECTED_AFTER_KILL;
     int rc = load_files(log, clean, clean ? end : -1, report, msg);
     if (rc) {
-        log->notes = notes;
         log->expected = expected;
         log->size = size;
         plog__unload(log);
@@ -411,8 +396,6 @@ static bool has_files_of(const struct partition_log *log, struct uuid topic_id)
 static int adopt_for_topic(struct partition_log *log, struct uuid topic_id, struct errmsg *msg)
 {
     log->topic_id = topic_id;
-    log->notes = LOG_NOTES_NONE;
-    log->notes.unexpected = true;
     log->expected = LOG_EXPECTED(EXPECTED_NOTHING);
     plog__store(&log->start, 0);
     plog__store(&log->end, 0);

@@ -7,7 +7,6 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/clean_mark.h"
 #include "storage/log/log_dir_impl.h"
-#include "storage/log/log_verdict_old.h"
 
 // Kafka rewrites this checkpoint every few seconds, without Kraft's checksum.
 static enum checkpoint_author last_author(struct vfs *fs, const char *dir)
@@ -23,7 +22,7 @@ static enum checkpoint_author last_author(struct vfs *fs, const char *dir)
 
 // Kraft writes the manifest and the mark at a clean stop, and removes both at its start. Kafka does so with
 // the mark alone. After a crash on a full disk, the checkpoint is Kraft's only trace.
-static enum log_origin origin_of(struct vfs *fs, const char *dir)
+enum log_origin log_origin_of(struct vfs *fs, const char *dir)
 {
     bool clean = dir_file_exists(fs, dir, CLEAN_MARK_NAME);
     bool manifest = dir_file_exists(fs, dir, MANIFEST_NAME) &&
@@ -37,12 +36,4 @@ static enum log_origin origin_of(struct vfs *fs, const char *dir)
     if (author == CHECKPOINT_BY_OTHER)
         return ORIGIN_OTHER;
     return manifest || clean ? ORIGIN_UNCLEAR : ORIGIN_KRAFT_CRASHED;
-}
-
-enum log_origin log_origin_of(struct vfs *fs, const char *dir)
-{
-    enum log_origin by_old = log_origin_of_old(fs, dir), by_new = origin_of(fs, dir);
-    bool same = by_old == by_new || (log_origin_is_kraft(by_old) && log_origin_is_kraft(by_new));
-    log_verdict__record("%sinspection old=%d new=%d\n", same ? "" : "DIFFERENCE ", by_old, by_new);
-    return by_old;
 }

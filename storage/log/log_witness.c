@@ -3,7 +3,6 @@
 #include "storage/log/log_witness.h"
 
 #include <stdio.h>
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "storage/log/log_impl.h"
@@ -81,12 +80,11 @@ static bool has_all_writes(struct partition_log *log, const struct witness_slot 
 {
     struct log_expected e = {.certainty = EXPECTED_AFTER_KILL, .last_epoch = noted->epoch, .end = noted->end};
     enum log_verdict verdict = plog__verdict(log, &e, 0);
-    (void)log_verdict__compare("writes", log, 0, verdict, true, true);
     return (verdict != LOG_SHORT && verdict != LOG_DAMAGED) ||
            (log->adoption.kind == PLOG_COPIED_IN && noted->topic != 0);
 }
 
-static const char *compare_logs(struct log_dir *d, struct witness_table *t)
+static int compare_logs(struct log_dir *d, struct witness_table *t, struct errmsg *why)
 {
     struct hmap slots;
     hmap_init(&slots, HMAP_U64);
@@ -96,101 +94,33 @@ static const char *compare_logs(struct log_dir *d, struct witness_table *t)
             (void)hmap_put_u64(&slots, identity_of(s->key, s->topic), s);
         missing += s->key != 0 && s->end != 0;
     }
+    int rc = 0;
     LIST_FOR_EACH(it, &d->logs)
     {
         struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
         const struct witness_slot *s = hmap_remove_u64(&slots, identity_of(key_of(log), topic_of(log)));
         s = s ? s : hmap_remove_u64(&slots, identity_of(key_of(log), 0));
         missing -= s && s->end != 0;
-        if (s && !d->doubt.text[0] && !has_all_writes(log, s))
-            (void)err_set(&d->doubt, ERR_CORRUPT,
-                          "%s-%d is damaged, or differs from what the last process wrote", log->topic,
-                          (int)log->partition);
+        if (rc == 0 && s && !has_all_writes(log, s))
+            rc = err_set(why, ERR_CORRUPT, "%s-%d is damaged, or differs from what the last process wrote",
+                         log->topic, (int)log->partition);
     }
     hmap_fini(&slots);
-    if (!d->doubt.text[0] && missing == 0)
-        return NULL;
-    return d->doubt.text[0] ? d->doubt.text : "a log is missing, or differs from what the last process wrote";
+    return rc || missing == 0
+               ? rc
+               : err_set(why, ERR_CORRUPT, "a log is missing, or differs from what the last process wrote");
 }
 
-struct keyed_log {
-    const struct partition_log *log;
-    struct keyed_log *next; // with the same key
-};
-
-// The log that a slot was written for; NULL if it is gone. A slot without a topic id needs a key of its own.
-static const struct partition_log *log_of(const struct keyed_log *first, const struct witness_slot *noted)
-{
-    if (noted->topic == 0)
-        return first && !first->next ? first->log : NULL;
-    while (first && topic_of(first->log) != noted->topic)
-        first = first->next;
-    return first ? first->log : NULL;
-}
-
-// Two logs of one topic that have the same leader epoch at an offset have the same records up to it.
-static bool reaches(const struct partition_log *log, const struct witness_slot *noted)
-{
-    if (!log)
-        return noted->end == 0;
-    // A copy in the same topic is reported by itself. One of another topic may be of an older disk.
-    if (log->adoption.kind == PLOG_COPIED_IN && noted->topic != 0)
-        return true;
-    log_offset end = plog__load(&log->end);
-    if (end < noted->end || atomic_load(&log->damaged))
-        return false;
-    if (noted->end <= plog__load(&log->start) || noted->end <= plog_epoch_limit(log))
-        return true;
-    if (noted->epoch < 0 || !log->loaded)
-        return end == noted->end;
-    return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
-}
-
-static const char *compare_logs_old(struct log_dir *d, const struct witness_table *t)
-{
-    struct hmap logs;
-    hmap_init(&logs, HMAP_U64);
-    struct arena arena;
-    arena_init(&arena);
-    LIST_FOR_EACH(it, &d->logs)
-    {
-        struct keyed_log *k = arena_alloc(&arena, sizeof *k);
-        k->log = LIST_ENTRY(it, struct partition_log, link);
-        k->next = hmap_put_u64(&logs, key_of(k->log), k);
-    }
-    const char *doubt = NULL;
-    for (const struct witness_slot *s = t->slots; !doubt && s < t->slots + t->count; s++) {
-        const struct partition_log *log = log_of(hmap_get_u64(&logs, s->key), s);
-        if (s->key == 0 || reaches(log, s))
-            continue;
-        doubt = "a log is missing, or differs from what the last process wrote";
-        if (log) {
-            (void)err_set(&d->doubt, ERR_CORRUPT,
-                          "%s-%d is damaged, or differs from what the last process wrote", log->topic,
-                          (int)log->partition);
-            doubt = d->doubt.text;
-        }
-        log_synced__distrust_promises(d);
-    }
-    arena_fini(&arena);
-    hmap_fini(&logs);
-    return doubt;
-}
-
-static const char *check(struct log_dir *d, const struct vfs_memory *memory)
+static int check(struct log_dir *d, const struct vfs_memory *memory, struct errmsg *why)
 {
     struct witness_table *t = memory->base;
     if (!is_table(memory))
-        return "the machine or container was restarted";
-    if (t->is_void || d->in_doubt) {
+        return err_set(why, ERR_NOTFOUND, "the machine or container was restarted");
+    int rc = t->is_void || d->in_doubt ? err_set(why, ERR_IO, "a write or sync had failed")
+                                       : compare_logs(d, t, why);
+    if (rc)
         log_synced__distrust_promises(d);
-        return "a write or sync had failed";
-    }
-    bool by_new = compare_logs(d, t) != NULL;
-    const char *by_old = compare_logs_old(d, t);
-    log_verdict__record("%sdoubt old=%d new=%d\n", by_new == (by_old != NULL) ? "" : "DIFFERENCE ",
-                        by_old != NULL, by_new);
-    return by_old;
+    return rc;
 }
 
 static leader_epoch last_batch_epoch(const struct partition_log *log)
@@ -260,31 +190,19 @@ void log_witness__claim(struct partition_log *log)
     e->certainty = EXPECTED_AFTER_KILL;
     e->stamp = s->end < 0 ? LOG_STAMP_NONE : (int64_t)(uint32_t)s->epoch;
     e->first = s->end < 0 ? 0 : s->end;
-    log->notes = (struct log_notes){.stamp = e->stamp, .first = e->first, .end = e->end, .exact = true};
 }
 
-static log_offset noted_end(const struct partition_log *log)
-{
-    const struct witness_table *t = log->dir->witness_early->base;
-    return t->slots[log->stamp->next_free - 1].end;
-}
-
-bool log_witness__reaches_noted_end(const struct partition_log *log)
-{
-    return log->stamp && plog_end_offset(log) >= noted_end(log);
-}
-
-const char *log_witness_start(struct log_dir *d)
+int log_witness_start(struct log_dir *d, struct errmsg *why)
 {
     hmap_clear(&d->stamps);
     struct vfs_memory *memory = d->witness_early ? d->witness_early : open_table(d);
     d->witness_early = NULL;
     if (!memory)
-        return log_dir_was_clean(d) ? NULL : "/dev/shm cannot be used";
+        return log_dir_was_clean(d) ? 0 : err_set(why, ERR_UNSUPPORTED, "/dev/shm cannot be used");
     struct witness_table *t = memory->base;
-    const char *doubt = log_dir_was_clean(d) ? NULL : check(d, memory);
+    int rc = log_dir_was_clean(d) ? 0 : check(d, memory, why);
     (void)log_synced__settle_promises(d, NULL); // an error takes the directory offline
-    if (!log_dir_was_clean(d) && !doubt)
+    if (!log_dir_was_clean(d) && rc == 0)
         d->intact = d->last_epoch = t->epoch;
     empty_table(t, d->intact);
     atomic_store(&d->witness, memory);
@@ -294,7 +212,7 @@ const char *log_witness_start(struct log_dir *d)
     {
         log_witness__add(LIST_ENTRY(it, struct partition_log, link));
     }
-    return doubt;
+    return rc;
 }
 
 broker_epoch log_witness_intact_epoch(const struct log_dir *d)

@@ -16,9 +16,8 @@
 // Lets the logs that are opened next find the stamps of the previous process (log_verdict.h).
 void log_witness_recall(struct log_dir *d);
 // Checks the notes of the previous process and starts new ones. Call it once, when all logs are open and
-// before other threads use them. Returns why a crash may have lost records; NULL if it cannot have, or if the
-// last stop was clean.
-const char *log_witness_start(struct log_dir *d);
+// before other threads use them. An error says why a crash may have lost records.
+int log_witness_start(struct log_dir *d, struct errmsg *why);
 // The broker has registered; the notes stand for this registration from now on. Any thread.
 void log_witness_set_epoch(struct log_dir *d, broker_epoch epoch);
 // The registration whose writes are all known to be in the directory, by its clean mark or by the notes; -1
@@ -30,8 +29,6 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 void log_witness__take_over_mark(struct log_dir *d);
 // Before a log is recovered: its noted stamp and end become what is expected of it.
 void log_witness__claim(struct partition_log *log);
-// After that, and before log_witness_start. False if the previous process has left no note of the log.
-bool log_witness__reaches_noted_end(const struct partition_log *log);
 // The log's `checksums` file has this stamp now. Pass LOG_STAMP_UNKNOWN before the file changes.
 void log_witness__stamp(struct partition_log *log, int64_t stamp);
 void log_witness__add(struct partition_log *log);    // under the directory's mutex

@@ -56,7 +56,6 @@ storage_sources += files(
   'log_unreported.c',
   'log_txn.c',
   'log_verdict.c',
-  'log_verdict_old.c',
   'log_visit.c',
   'log_witness.c',
   'log_write_back.c',

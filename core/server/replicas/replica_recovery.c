@@ -246,11 +246,12 @@ static void finish(struct dir_recovery *d, mono_us began)
     log_dir_find_losses(d->dir);
     if (d->has_copies) // after a crash, the old checkpoints would hide their records again
         (void)log_dir_checkpoint(d->dir, NULL);
-    const char *doubt = log_witness_start(d->dir);
+    struct errmsg doubt;
+    int err = log_witness_start(d->dir, &doubt);
     log_dir_loaded(d->dir);
-    if (d->recovered > 0 && doubt)
+    if (d->recovered > 0 && err != 0)
         log_warn(d->m->env->log, "log", "the last stop may have lost records that were not flushed",
-                 "dir=%s reason=\"%s\"", log_dir_path(d->dir), doubt);
+                 "dir=%s reason=\"%s\"", log_dir_path(d->dir), doubt.text);
     if (d->recovered > 0)
         log_info(d->m->env->log, "log", "recovered a log directory", "dir=%s logs=%u ms=%llu",
                  log_dir_path(d->dir), atomic_load(&d->recovered),
@@ -271,7 +272,7 @@ void replica_recover_all(struct replica_manager *m, struct dir_outcome *outcomes
         if (d->dir)
             log_witness_recall(d->dir);
         struct errmsg why = {""};
-        int err = d->dir ? log_dir_list_names(d->dir, note_entry, d, &why) : 0;
+        int err = d->dir ? log_dir_list(d->dir, note_entry, d, &why) : 0;
         if (err != 0)
             fail(d, err, why.text);
         for (size_t k = 0; d->reads_logs && k < per_dir && k < d->count; k++)

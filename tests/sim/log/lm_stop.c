@@ -4,6 +4,7 @@
 #include <string.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/layout.h"
 #include "storage/log/journal_replay.h"
 #include "storage/small_file.h"
@@ -319,16 +320,23 @@ static void check_clean(struct lm_life *f, int k, const struct plog_recovery *re
 struct listed {
     struct log_dir_entry entries[LM_LOGS];
     bool there[LM_LOGS];
+    bool lacks_id[LM_LOGS]; // neither the manifest nor a partition.metadata has it
+    struct vfs *fs;
 };
 
 static int note_entry(void *data, const struct log_dir_entry *e)
 {
     struct listed *l = data;
-    if (e->kind == LOG_DIR_PARTITION && e->partition < LM_LOGS) {
-        l->entries[e->partition] = *e;
-        l->there[e->partition] = true;
-    }
-    return 0;
+    if (e->kind != LOG_DIR_PARTITION || e->partition >= LM_LOGS)
+        return 0;
+    char path[LAYOUT_PATH_BYTES];
+    struct uuid id;
+    (void)snprintf(path, sizeof(path), "/data/%s", e->name);
+    int rc = e->from_manifest ? 0 : partition_metadata_read(l->fs, path, &id, NULL);
+    l->entries[e->partition] = *e;
+    l->there[e->partition] = true;
+    l->lacks_id[e->partition] = rc != 0;
+    return rc == ERR_NOTFOUND || rc == ERR_CORRUPT ? 0 : rc;
 }
 
 static struct uuid topic_of(const struct lm_life *f, int k, int later)
@@ -377,9 +385,8 @@ static int open_log(struct lm_life *f, int k, const struct listed *l, struct plo
         lm_book_anew(f, k);
     f->deleting[k] = f->deleting[k] && e && f->clean == -1;
     if (e && f->books[k].flushed && vfs_faulty_lost(f->disk) == 0)
-        LM_CHECK(f->run, "topic-id-is-kept", !e->metadata_missing, "log %d was flushed and has no topic id",
-                 k);
-    bool told = e && !e->metadata_missing && !e->from_manifest;
+        LM_CHECK(f->run, "topic-id-is-kept", !l->lacks_id[k], "log %d was flushed and has no topic id", k);
+    bool told = e && !l->lacks_id[k] && !e->from_manifest;
     if (told && lm_one_in(f->run, 4)) {
         int rc = open_as(f, k, e, topic_of(f, k, 1), report, msg);
         LM_CHECK(f->run, "topic-id-is-kept", rc == ERR_INVALID || vfs_faulty_failed(f->disk) > before,
@@ -409,7 +416,7 @@ static int try_start(struct lm_life *f, struct listed *l, struct plog_recovery r
 {
     f->files = file_cache_new(LM_FILES_MAX);
     struct log_dir_options opts = {.fs = vfs_faulty_fs(f->disk), .path = "/data", .files = f->files};
-    memset(l, 0, sizeof(*l));
+    *l = (struct listed){.fs = opts.fs};
     int rc = log_dir_open(&opts, &f->dir, msg);
     if (rc)
         return rc;

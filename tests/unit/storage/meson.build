@@ -36,6 +36,7 @@ groups = [
   'sync_point',
   'synced',
   'txn_sequences',
+  'verdict',
   'vfs',
   'vfs_watch',
 ]

@@ -30,7 +30,6 @@ struct opened {
     char key[300]; // "d1/TOPIC-N"
     char *bytes;   // whole of its segments, from the first one's base on, in order
     size_t len;
-    bool metadata_missing;
 };
 struct world {
     char root[PATH_BYTES]; // extracted here
@@ -77,7 +76,6 @@ static int open_one(void *data, const struct log_dir_entry *e)
     unsigned d = w->dirs[1] ? 1 : 0;
     struct opened *o = &w->logs[w->count++];
     (void)snprintf(o->key, sizeof(o->key), "d%u/%s", d + 1, e->name);
-    o->metadata_missing = e->metadata_missing;
     struct plog_open_args args = {.topic = e->topic,
                                   .partition = e->partition,
                                   .topic_id = e->topic_id,
@@ -285,7 +283,7 @@ static void a_clean_directory_of_kafka_reads_as_kafka_reads_it(void **state)
     assert_int_equal(w.deleted, 3);
     for (unsigned i = 0; i < w.count; i++) {
         assert_false(w.logs[i].report.scanned);
-        assert_false(w.logs[i].metadata_missing);
+        assert_false(w.logs[i].report.metadata_missing);
     }
     assert_int_equal(plog_end_offset(find(&w, "d1/plain-none-0")->log), 1540);
     assert_int_equal(plog_high_watermark(find(&w, "d1/plain-none-0")->log), 1540);
