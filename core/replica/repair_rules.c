@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rules for patching a damaged range from another replica.
 //
+// Two logs with the same leader epoch agree up to the end of that epoch. The search for a shared epoch starts
+// at the good batch behind the range, because the history inside the range may name an epoch without batches.
 // A source's batch is used if:
-// - its checksum is right, and it is below the high watermark of both replicas. A leader's range cannot be
-//   committed while followers fail to read it, and a follower that must start over keeps its old high
-//   watermark. So for a leader it is enough that the epochs agree;
-// - the source has the leader epoch in which the range ends, or else that of the batch behind it. Without the
-//   latter, an epoch that the damaged log does not know is accepted only from the ISR or the ELR;
-// - it leaves no gap, unless the log is compacted.
+// - its epoch is at most the shared one. A history that was rebuilt around the damage lacks an epoch that
+// lies
+//   wholly inside the range; such an epoch is accepted only from the ISR or the ELR;
+// - it is below the high watermark of both replicas. A leader's range cannot be committed while followers
+//   fail to read it, and a follower that must start over keeps its old high watermark. So for a leader it is
+//   enough that the epochs agree;
+// - its checksum is right, and it leaves no gap, unless the log is compacted.
 //
 // Batches that differ from the damaged ones must not bring back a deleted or aborted record. So the damaged
 // log must not have removed a tombstone or marker at or above the start of the range. The same holds for the
@@ -30,46 +33,70 @@ static struct repair_decision refuse(enum repair_verdict verdict, struct errmsg 
     return (struct repair_decision){.verdict = verdict};
 }
 
-// The fetch has shown that both logs have `last_epoch`, so they agree up to its end in the source. An epoch
-// history that was rebuilt around the damage lets the following epoch begin too late, and lacks one that
-// lies wholly inside it. Only a member of the ISR or the ELR is believed about that one.
-static bool is_of_our_history(const struct repair_range *range, const uint8_t *batch, bool committed)
+// A source answers OFFSET_OUT_OF_RANGE to an epoch above its last one, but also to an offset below its start.
+log_offset repair_search(const struct repair_range *range, const struct repair_response *r,
+                         log_offset epoch_start)
+{
+    if (!r->diverged && r->error != KE_OFFSET_OUT_OF_RANGE)
+        return range->agreed;
+    return epoch_start > range->next ? epoch_start : INT64_MAX;
+}
+
+// Whether the source shares the epoch of the good batch behind a leader's range.
+static bool is_proven(const struct repair_range *range)
+{
+    return range->leads && range->epoch >= 0 && range->agreed > range->to;
+}
+
+// The source's high watermark, unless a leader can do without. For uncommitted batches it needs the last
+// epoch.
+static log_offset source_bound(const struct repair_range *range, const struct repair_response *r)
+{
+    bool uncommitted = range->leads && range->to > range->high_watermark;
+    return (uncommitted && range->agreed >= range->to) || is_proven(range) ? INT64_MAX : r->high_watermark;
+}
+
+static bool is_of_our_history(const struct repair_range *range, const struct repair_response *r,
+                              const uint8_t *batch)
 {
     leader_epoch epoch = batch_leader_epoch(batch);
-    if (range->last_epoch >= 0 && (epoch <= range->last_epoch || epoch == range->next_epoch))
+    log_offset end = batch_next_offset(batch);
+    if (range->epoch >= 0 && epoch <= range->epoch)
         return true;
-    return committed && (range->last_epoch < 0 || (range->in_sync && epoch < range->next_epoch));
+    return end <= range->high_watermark && end <= r->high_watermark &&
+           (range->epoch < 0 || (range->in_sync && epoch < range->next_epoch));
 }
 
-// The good batch behind the range confirms the epoch that the source has been asked for.
-bool repair_epochs_prove_source(const struct repair_range *range, leader_epoch asked)
+log_offset repair_usable_end(const struct repair_range *range, const struct repair_response *r)
 {
-    return range->leads && asked >= 0 && asked == range->next_epoch;
+    log_offset end = range->agreed < source_bound(range, r) ? range->agreed : source_bound(range, r);
+    if (!range->leads && range->high_watermark < end)
+        end = range->high_watermark;
+    for (struct batch_iter it = batch_iter_of(r->records); batch_iter_next(&it);) {
+        log_offset base = batch_base_offset(it.batch);
+        if (base < end && base < range->to && batch_next_offset(it.batch) > range->next &&
+            !is_of_our_history(range, r, it.batch))
+            return base;
+    }
+    return end;
 }
 
-// Why a batch cannot follow offset `next`; NULL if it can.
+// Why a batch cannot follow offset `next`; NULL if it can. A batch behind the range shows a gap up to there.
 static const char *find_fault(const struct repair_range *range, const struct repair_response *r,
-                              const uint8_t *batch, log_offset next)
+                              const uint8_t *batch, log_offset next, log_offset usable_end)
 {
-    log_offset base = batch_base_offset(batch);
+    log_offset base = batch_base_offset(batch), bound = source_bound(range, r);
     if (batch_check_crc(batch, NULL) != 0)
         return "its copy fails the checksum";
-    bool uncommitted = range->leads && range->to > range->high_watermark;
-    bool proven = repair_epochs_prove_source(range, range->last_epoch);
-    log_offset bound = uncommitted || proven ? INT64_MAX : r->high_watermark;
-    if (base < 0 || base >= bound || batch_last_offset_delta(batch) >= bound - base)
+    if (base < 0 || base >= bound || batch_last_offset_delta(batch) >= bound - base ||
+        (base >= range->to && range->to > r->high_watermark && !is_proven(range)))
         return "the range is not committed there";
     if (batch_next_offset(batch) <= next || (base < next && next != range->next))
         return "its offsets are out of order";
     if (base > next && !range->compacted)
         return "its log has a gap there";
     log_offset end = base >= range->to ? range->to : batch_next_offset(batch);
-    if (end > range->high_watermark && !range->leads)
-        return "the range is not committed here";
-    bool committed = end <= range->high_watermark && batch_next_offset(batch) <= r->high_watermark;
-    if (base >= range->to)
-        return end <= r->high_watermark || proven ? NULL : "the range is not committed there";
-    return is_of_our_history(range, batch, committed) ? NULL : "its leader epochs differ";
+    return end > usable_end ? "its leader epochs differ, or the range is not committed here" : NULL;
 }
 
 static bool lacks_records(const uint8_t *batch, log_offset next)
@@ -98,9 +125,10 @@ static struct repair_decision judge_records(const struct repair_range *range, co
     struct repair_decision all = {.records.data = r->records.data, .next = range->next}, sure = all;
     const char *fault = NULL;
     bool sparse = false;
+    log_offset usable_end = repair_usable_end(range, r);
     struct batch_iter it = batch_iter_of(r->records);
     while (all.next < range->to && batch_iter_next(&it) &&
-           (fault = find_fault(range, r, it.batch, all.next)) == NULL) {
+           (fault = find_fault(range, r, it.batch, all.next, usable_end)) == NULL) {
         // No checksum covers a base offset, so a batch after a gap waits for its successor or the next fetch.
         bool waits = all.records.len > 0 && batch_base_offset(it.batch) > all.next;
         sparse |= lacks_records(it.batch, all.next);
@@ -171,7 +199,8 @@ bool repair_survey_take(struct repair_survey *s, const struct repair_response *r
                                 .next = s->next,
                                 .to = s->to,
                                 .high_watermark = INT64_MAX,
-                                .last_epoch = -1,
+                                .agreed = INT64_MAX,
+                                .epoch = -1,
                                 .compacted = true};
     struct repair_decision d = repair_judge(&rest, &whole, why);
     if (d.verdict == REPAIR_TAKE)

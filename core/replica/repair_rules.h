@@ -13,12 +13,13 @@ struct kp_unknown_tags;
 #define REPAIR_FETCH_BYTES_MAX (1 << 20) // of one response, unless a single batch is larger
 #define REPAIR_PURGED_UNKNOWN INT64_MAX  // a source that does not say may have purged anything
 
-// A range of the damaged replica.
+// A range of the damaged replica, as one source is asked for it.
 struct repair_range {
     log_offset from, to;       // the damaged offsets; `to` is exclusive
     log_offset next;           // the offset that was fetched
     log_offset high_watermark; // of the damaged replica
-    leader_epoch last_epoch;   // of offset `to` - 1 by the log's epoch history; -1 unknown
+    log_offset agreed;         // the source's history agrees up to here, if the source has `epoch`
+    leader_epoch epoch;        // of offset `agreed` - 1, which the fetch names; -1 unknown
     leader_epoch next_epoch;   // of offset `to`; -1 unknown
     bool in_sync;              // the damaged replica is in the ISR, and the source there or in the ELR
     bool leads;                // the damaged replica leads and could not hand over
@@ -43,7 +44,7 @@ struct repair_source_state {
 // One partition of a Fetch response. Nothing in it is trusted.
 struct repair_response {
     int16_t error;                    // enum kafka_error
-    bool diverged;                    // the source does not have repair_range.last_epoch up to `next`
+    bool diverged;                    // the source does not have repair_range.epoch up to `next`
     log_offset high_watermark;        // the source's
     log_offset log_start;             // the source's
     struct repair_source_state state; // from KP_TAG_REPAIR_SOURCE
@@ -64,14 +65,18 @@ struct repair_decision {
     bool could_revive;           // they may only be used if they are the very bytes that were damaged
 };
 
+// The next step of the search for range->agreed, whose epoch begins at `epoch_start` in the damaged log. A
+// lower offset calls for another fetch. INT64_MAX: no epoch is left, and the search begins anew next time.
+log_offset repair_search(const struct repair_range *range, const struct repair_response *r,
+                         log_offset epoch_start);
+// The offset below which a response's batches may be copied or used for mending. Some may be damaged.
+log_offset repair_usable_end(const struct repair_range *range, const struct repair_response *r);
 // `why` (may be NULL) is set unless the verdict is REPAIR_TAKE.
 struct repair_decision repair_judge(const struct repair_range *range, const struct repair_response *r,
                                     struct errmsg *why);
 // Whether batches that `could_revive` may be used all the same, if one source gives the whole range and
 // purges nothing meanwhile. The log then inherits that source's purged_below.
 bool repair_may_take_whole_range(const struct repair_range *range);
-// Whether a source that has the epoch `asked` can repair the range whatever its high watermark says.
-bool repair_epochs_prove_source(const struct repair_range *range, leader_epoch asked);
 
 // Before a follower gives its log up, it reads the leader's up to its own end.
 struct repair_survey {

@@ -15,6 +15,16 @@ struct repeated_read {
     uint32_t count;    // how often since then; 0: the entry is free
 };
 
+// How the repair of a replica stands. New damage or a new leader makes it REPAIR_EXPECTED again. The states
+// from REPAIR_PARTIAL on say that the last attempt found no good copy of some range.
+enum repair_state {
+    REPAIR_NONE,          // no damage is known
+    REPAIR_EXPECTED,      // no attempt has failed yet
+    REPAIR_PARTIAL,       // the attempt patched something, so the next one may get further
+    REPAIR_AWAITS_SOURCE, // it missed a replica that has not been away for long
+    REPAIR_FAILED,
+};
+
 struct damage_state {
     struct repeated_read reads[DAMAGE_READERS]; // to notice a reader that gets no further
     mono_us quiet_until;                        // suspicions are ignored until then
@@ -23,10 +33,7 @@ struct damage_state {
     leader_epoch epoch;    // in which the repairer last heard of them
     bool suspected;        // a check is queued or running
     int32_t shrink_epoch;  // partition epoch in which a reassignment waits for a check of the log; 0 none
-    bool in_repair;        // the repairer has the partition
-    bool no_good_copy;     // its last attempt found none
-    bool has_shrunk;       // but patched something, so the next one may get further
-    bool awaits_source;    // or missed a replica that has not been away for long
+    enum repair_state state;
 
     struct given_up_range *given_up; // as the metadata has them; owned
     int32_t given_up_count;

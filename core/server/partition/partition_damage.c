@@ -2,6 +2,7 @@
 // Reports the damage of this broker's replicas, and decides which suspicions are worth a check.
 #include "core/server/partition/partition_damage.h"
 
+#include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
@@ -155,7 +156,7 @@ void partition_skip_missing_locked(struct partition *p, log_offset offset)
 bool partition_expects_repair_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return p->state.replicas_count > 1 && !p->damage.no_good_copy;
+    return p->state.replicas_count > 1 && p->damage.state <= REPAIR_EXPECTED;
 }
 
 bool partition_ends_lost_range_locked(const struct partition *p, log_offset offset)
@@ -183,10 +184,14 @@ static void log_damage(struct partition *p, const struct plog_damage *d)
                   (long long)d->from, (long long)d->to - 1);
 }
 
-static void set_no_good_copy(struct partition *p, bool value)
+static void set_state(struct partition *p, enum repair_state state)
 {
-    (void)atomic_fetch_add(&p->env->damage.unrepairable, (int)value - (int)p->damage.no_good_copy);
-    p->damage.no_good_copy = value;
+    struct damage_counts *t = &p->env->damage;
+    enum repair_state old = p->damage.state;
+    MUST((state == REPAIR_NONE) == (p->damage.ranges == 0));
+    (void)atomic_fetch_add(&t->damaged_replicas, (state != REPAIR_NONE) - (old != REPAIR_NONE));
+    (void)atomic_fetch_add(&t->unrepairable, (state > REPAIR_EXPECTED) - (old > REPAIR_EXPECTED));
+    p->damage.state = state;
 }
 
 void partition_wake_repairer_locked(struct partition *p)
@@ -199,9 +204,7 @@ void partition_wake_repairer_locked(struct partition *p)
 
 static void begin_repair(struct partition *p)
 {
-    (void)atomic_fetch_add(&p->env->damage.damaged_replicas, !p->damage.in_repair);
-    p->damage.in_repair = true;
-    set_no_good_copy(p, false);
+    set_state(p, REPAIR_EXPECTED);
     partition_wake_repairer_locked(p);
 }
 
@@ -220,16 +223,12 @@ static void report(struct partition *p, const struct plog_damage *fresh)
             log_damage(p, &ranges[i]);
     mem_free(ranges);
     // A new leader changes what a repair can do, and a damaged one should hand over without a backoff.
-    bool elected = count > 0 && p->damage.in_repair && p->damage.epoch != p->state.epoch;
+    bool elected = count > 0 && p->damage.state != REPAIR_NONE && p->damage.epoch != p->state.epoch;
     p->damage.epoch = p->state.epoch;
-    if (elected) // the verdict may be from a time when the other replicas were down
-        set_no_good_copy(p, false);
-    if (elected && !news)
-        partition_wake_repairer_locked(p);
-    if (!news)
-        return;
-    (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
-    begin_repair(p);
+    if (news)
+        (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
+    if (news || elected) // the last verdict may be from a time when the other replicas were down
+        begin_repair(p);
 }
 
 void partition_note_damage_locked(struct partition *p)
@@ -271,17 +270,13 @@ void partition_request_start_over(struct partition *p, leader_epoch epoch, const
     mutex_unlock(&p->lock);
 }
 
-bool partition_end_repair_locked(struct partition *p, bool no_good_copy)
+bool partition_end_repair_locked(struct partition *p, enum repair_state state)
 {
     MUST_HOLD(&p->lock);
     report(p, NULL);
     bool whole = p->damage.ranges == 0;
-    set_no_good_copy(p, no_good_copy && !whole);
+    set_state(p, whole ? REPAIR_NONE : state);
     partition_tier_note_damage_locked(p);
-    if (whole && p->damage.in_repair) {
-        p->damage.in_repair = false;
-        (void)atomic_fetch_sub(&p->env->damage.damaged_replicas, 1);
-    }
     return whole;
 }
 

@@ -8,6 +8,7 @@
 
 #include "core/replica/follower.h"
 #include "core/replica/repair_rules.h"
+#include "core/server/partition/damage_state.h"
 #include "core/server/partition/partition.h"
 #include "storage/repair/log_check.h"
 
@@ -71,7 +72,7 @@ void damage_listen(struct broker_env *env, struct damage_listener *l); // before
 void damage_count_repair(struct broker_env *env);
 void damage_count_copied(struct broker_env *env, uint64_t bytes);
 bool damage_may_log(struct broker_env *env); // limits the lines of a broker with many damaged replicas
-// Ends an attempt to repair. True: the log has no damage any more, or is gone.
-bool partition_end_repair_locked(struct partition *p, bool no_good_copy);
+// Ends an attempt to repair, in `state` if damage remains. True: the log has no damage any more, or is gone.
+bool partition_end_repair_locked(struct partition *p, enum repair_state state);
 
 #endif

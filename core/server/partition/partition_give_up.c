@@ -96,7 +96,8 @@ static int16_t describe_log_locked(struct partition *p, struct kp_describe_damag
     while (out->damage_count < GIVEN_UP_RANGES_MAX && partition_next_damage_locked(p, d.to, &d))
         out->damage[out->damage_count++] = (struct kp_describe_damage_response_damage){
             .start_offset = d.from, .end_offset = d.to, .bytes = (int64_t)d.bytes};
-    out->repairing = out->damage_count > 0 && (partition_expects_repair_locked(p) || p->damage.has_shrunk);
+    out->repairing =
+        out->damage_count > 0 && (partition_expects_repair_locked(p) || p->damage.state == REPAIR_PARTIAL);
     return KE_NONE;
 }
 

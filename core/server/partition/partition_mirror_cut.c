@@ -82,7 +82,8 @@ static int read_batch_before_locked(struct partition *p, log_offset end, struct 
 bool partition_mirror__may_be_repaired_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return partition_expects_repair_locked(p) || p->damage.awaits_source;
+    return partition_expects_repair_locked(p) || p->damage.state == REPAIR_PARTIAL ||
+           p->damage.state == REPAIR_AWAITS_SOURCE;
 }
 
 // A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.

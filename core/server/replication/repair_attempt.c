@@ -77,7 +77,7 @@ static void skip_missing_locked(struct repair_attempt *a)
         return;
     log_offset start = partition_source_state_locked(p).first_stored;
     for (int32_t i = 0; i < a->sources_count; i++)
-        start = a->sources[i].first_stored < start ? a->sources[i].first_stored : start;
+        start = a->sources[i].state.first_stored < start ? a->sources[i].state.first_stored : start;
     if (a->sources_count == 0 || start <= p->state.high_watermark)
         partition_skip_missing_locked(p, start);
 }
@@ -90,11 +90,11 @@ static void resign_locked(struct repair_attempt *a)
     struct partition *p = a->partition;
     struct plog_damage d;
     bool stuck = a->history->failures > UNCOMMITTED_FAILURES && !a->patched && !a->postponed &&
-                 !a->source_damaged && partition_state_others_in_elr(&p->state) && p->state.isr_count == 1 &&
+                 partition_state_others_in_elr(&p->state) && p->state.isr_count == 1 &&
                  partition_check_locked(p, a->epoch, WORK_LEAD) == KE_NONE &&
                  partition_next_damage_locked(p, 0, &d) && d.from >= p->state.high_watermark;
     for (int32_t i = 0; i < a->sources_count; i++)
-        stuck = stuck && !a->sources[i].unreachable;
+        stuck = stuck && !a->sources[i].unreachable && !a->sources[i].state.damaged;
     if (!stuck)
         return;
     if (damage_may_log(p->env))
@@ -112,15 +112,18 @@ static struct repair_command finish(struct repair_attempt *a)
     mutex_lock(&p->lock);
     skip_missing_locked(a);
     resign_locked(a);
-    p->damage.has_shrunk = a->patched;
     bool failed = !a->postponed || a->history->failures > 2 * UNCOMMITTED_FAILURES;
-    bool whole = partition_end_repair_locked(p, failed) && partition_start_over_reason_locked(p) == NULL;
+    bool awaits =
+        a->awaits_source && (a->history->wait_until == 0 || repair__now(a) < a->history->wait_until);
+    enum repair_state state = awaits ? REPAIR_AWAITS_SOURCE : REPAIR_FAILED;
+    if (a->patched)
+        state = REPAIR_PARTIAL;
+    bool whole = partition_end_repair_locked(p, failed ? state : REPAIR_EXPECTED) &&
+                 partition_start_over_reason_locked(p) == NULL;
     if (whole || a->patched)
         a->history->wait_until = 0;
     else if (failed)
         log_failure_locked(a);
-    p->damage.awaits_source = !whole && a->awaits_source &&
-                              (a->history->wait_until == 0 || repair__now(a) < a->history->wait_until);
     partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);
     wake_list_send(&wl);
@@ -166,7 +169,7 @@ struct repair_command repair__begin_survey(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
     mutex_lock(&p->lock);
-    a->surveying = start_over_reason_locked(a) != NULL;
+    bool starts_over = start_over_reason_locked(a) != NULL;
     bool is_stuck = partition_start_over_reason_locked(p) != NULL;
     // A replica that a move is adding keeps to the move's throttle, unless it may be the only other copy.
     bool is_spare = p->copying && p->state.isr_count > 1;
@@ -178,7 +181,8 @@ struct repair_command repair__begin_survey(struct repair_attempt *a)
                                        .committed = p->state.high_watermark,
                                        .is_stuck = is_stuck};
     mutex_unlock(&p->lock);
-    return a->surveying ? fetch_survey(a, 1) : finish(a);
+    a->phase = PHASE_SURVEY;
+    return starts_over ? fetch_survey(a, 1) : finish(a);
 }
 
 static struct repair_command start_over(struct repair_attempt *a)
@@ -232,7 +236,8 @@ static void list_sources(struct repair_attempt *a)
             broker_id id = s->replicas[i];
             int in_sync_rank = partition_state_in_isr(s, id) ? 1 : 2;
             if (id != s->self && rank == (id == s->leader ? 0 : in_sync_rank))
-                a->sources[a->sources_count++] = (struct other_replica){.id = id, .first_stored = -1};
+                a->sources[a->sources_count++] =
+                    (struct other_replica){.id = id, .state = REPAIR_SOURCE_UNKNOWN};
         }
     }
     mutex_unlock(&a->partition->lock);
@@ -256,7 +261,7 @@ struct repair_command repair_attempt_step(struct repair_attempt *a, const struct
     }
     if (response != NULL)
         damage_count_copied(a->partition->env, response->records.len);
-    return a->surveying ? survey(a, response) : repair__take_response(a, response);
+    return a->phase == PHASE_SURVEY ? survey(a, response) : repair__take_response(a, response);
 }
 
 void repair_attempt_free(struct repair_attempt *a)

@@ -10,22 +10,17 @@
 #define UNCOMMITTED_FAILURES 2 // about 1.5 s for the high watermark to pass a range
 
 struct other_replica {
-    broker_id id;            // another replica
-    bool unreachable;        // it is not asked again in this attempt
-    log_offset first_stored; // as it has told; -1 unknown
+    broker_id id;                     // another replica
+    bool unreachable;                 // it is not asked again in this attempt
+    struct repair_source_state state; // as it has last told
+    log_offset agreed;                // its history agrees at most up to here; found once for each range
 };
 
-// A range is asked of every source in each pass that can help, in this order.
-enum repair_pass {
-    PASS_LAST_EPOCH,       // a source must have the epoch in which the range ends
-    PASS_NEXT_EPOCH,       // or the one behind the range
-    PASS_EACH_EPOCH,       // or that of the next offset, which vouches only for its own batches
-    PASS_REST,             // what that has left, by the epoch behind the range
-    PASS_ONE_SOURCE,       // the beginning of a purged log, all of it from one source
-    PASS_ONE_SOURCE_NEXT,  // the same, by the epoch behind the range
-    PASS_MEND_EACH_EPOCH,  // single good batches, also from among a source's own damage
-    PASS_MEND_LATER_EPOCH, // the same, by the epoch behind the range or else its last
-    PASS_NONE
+// Each range is copied, or else mended. The survey follows the last range.
+enum repair_phase {
+    PHASE_COPY,   // the sources' batches replace the range from its start
+    PHASE_MEND,   // single good batches replace the bad ones, also from among a source's own damage
+    PHASE_SURVEY, // the leader's log is read before a follower starts over
 };
 
 struct repair_attempt {
@@ -34,29 +29,26 @@ struct repair_attempt {
     struct other_replica *sources;  // in the order of asking; NULL before the first step
     int32_t sources_count;          // number of them
     int32_t asked;                  // index of the current source
-    leader_epoch asked_epoch;       // that it must have
-    enum repair_pass pass;          // over the sources
+    enum repair_phase phase;        // what the fetches are for
     broker_id leader;               // at the first step; -1 none
     leader_epoch epoch;             // at the first step
     log_offset cursor;              // the ranges that end at or below it have been tried
     struct plog_damage damage;      // the current range
     struct repair_range range;      // the same, for the rules
-    leader_epoch first_epoch;       // in which it begins
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it
-    log_offset source_purged;       // in PASS_ONE_SOURCE: what its source has told with the first of them
-    bool gives_up;                  // it makes a gap of some offsets
-    struct repair_survey survey;    // of the leader's log
-    bool diverged;         // a source lacks the epoch in which the range ends, or that proves too little
-    bool unsafe;           // a source's batches for it could revive records
-    bool must_restore;     // some of them are in the patch
-    bool source_damaged;   // a source may have batches of it inside its own damage
-    bool wants_whole_copy; // some range could not be patched safely
-    bool patched;          // some range has shrunk or gone
-    bool awaits_source;    // a source was not ready, and may have a good copy
-    bool surveying;        // the ranges are done, and the leader's log is being read
-    bool postponed;        // something is about to change that may make the repair possible
-    struct errmsg why;     // the last reason for not patching
+    int32_t copy_from;              // index of the first source that may still be copied from
+    int32_t first_source;           // index of the source of the patch's first batch
+    log_offset source_purged;    // its purged_below, while all batches are its own; or REPAIR_PURGED_UNKNOWN
+    struct repair_survey survey; // of the leader's log
+    bool gives_up;               // the patch makes a gap of some offsets
+    bool unsafe;                 // a source's batches for the range could revive records
+    bool must_restore;           // some of them are in the patch
+    bool wants_whole_copy;       // some range could not be patched safely
+    bool patched;                // some range has shrunk or gone
+    bool awaits_source;          // a source was not ready, and may have a good copy
+    bool postponed;              // something is about to change that may make the repair possible
+    struct errmsg why;           // the last reason for not patching
 };
 
 mono_us repair__now(const struct repair_attempt *a);

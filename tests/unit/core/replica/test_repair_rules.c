@@ -25,7 +25,8 @@ static void init(struct scene *s, bool compacted)
                                   .next = 10,
                                   .to = 16,
                                   .high_watermark = 30,
-                                  .last_epoch = 4,
+                                  .agreed = 16,
+                                  .epoch = 4,
                                   .next_epoch = 7,
                                   .compacted = compacted},
                         .response = {.high_watermark = 30}};
@@ -50,6 +51,12 @@ static void init_whole(struct scene *s, bool compacted)
     init(s, compacted);
     for (log_offset base = 10; base < 19; base += 3)
         add(s, base, 4, 3);
+}
+
+static void share_next_epoch(struct scene *s)
+{
+    s->range.epoch = s->range.next_epoch;
+    s->range.agreed = s->range.to + 1;
 }
 
 static enum repair_verdict verdict(const struct scene *s)
@@ -106,7 +113,7 @@ static void a_leader_takes_uncommitted_batches_of_its_own_epochs(void **state)
     assert_takes(&s, 2, 16);
     batch_set_leader_epoch(s.bytes[1], 5); // the source may not have truncated it yet
     assert_takes(&s, 1, 13);
-    s.range.last_epoch = -1;
+    s.range.epoch = -1;
     assert_int_equal(verdict(&s), REPAIR_LACKS);
 }
 
@@ -117,7 +124,7 @@ static void a_leader_takes_from_a_stale_source_that_has_the_epoch_behind_the_ran
     s.range.leads = true;
     s.response.high_watermark = 0;
     assert_int_equal(verdict(&s), REPAIR_LACKS);
-    s.range.next_epoch = s.range.last_epoch;
+    share_next_epoch(&s);
     assert_takes(&s, 2, 16);
 }
 
@@ -128,9 +135,71 @@ static void another_epoch_history_is_refused(void **state)
     batch_set_leader_epoch(s.bytes[1], 5); // an epoch that this log never had
     assert_takes(&s, 1, 13);
     batch_set_leader_epoch(s.bytes[1], 7); // the one after the range, which may have begun inside it
+    share_next_epoch(&s);
     assert_takes(&s, 2, 16);
     s.response.diverged = true;
     assert_int_equal(verdict(&s), REPAIR_LACKS);
+}
+
+static log_offset usable_end(const struct scene *s)
+{
+    return repair_usable_end(&s->range, &s->response);
+}
+
+static void the_search_goes_down_one_epoch_for_each_refusal(void **state)
+{
+    struct repair_range range = {.next = 10, .to = 16, .agreed = 17};
+    const struct repair_response refusals[] = {{.diverged = true}, {.error = KE_OFFSET_OUT_OF_RANGE}},
+                                 others[] = {{.error = KE_NONE}, {.error = KE_KAFKA_STORAGE_ERROR}};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(repair_search(&range, &refusals[i], 11), 11);
+        assert_int_equal(repair_search(&range, &refusals[i], 10), INT64_MAX);
+        assert_int_equal(repair_search(&range, &others[i], 11), 17);
+    }
+}
+
+// The source still has records of epoch 4 where this log has epoch 6.
+static void an_earlier_epoch_vouches_only_for_its_own_committed_offsets(void **state)
+{
+    struct scene s;
+    for (int leads = 0; leads < 2; leads++) {
+        init_whole(&s, true);
+        s.range.leads = leads;
+        s.range.high_watermark = leads ? 0 : 30;
+        s.range.agreed = 13;
+        assert_int_equal(usable_end(&s), 13);
+        assert_takes(&s, 1, 13);
+        s.response.high_watermark = 10;
+        assert_int_equal(usable_end(&s), 10);
+        s.response.high_watermark = 30;
+        s.response.records.len = 0;
+        add(&s, 20, 4, 3); // shows no gap either
+        assert_int_equal(verdict(&s), REPAIR_LACKS);
+    }
+}
+
+static void an_unknown_epoch_agrees_only_if_it_is_committed_and_the_source_in_sync(void **state)
+{
+    struct scene s;
+    for (unsigned bits = 0; bits < 8; bits++) {
+        init_whole(&s, false);
+        batch_set_leader_epoch(s.bytes[1], 5);
+        s.range.leads = true;
+        s.range.in_sync = bits & 1;
+        s.range.high_watermark = bits & 2 ? 30 : 13;
+        s.response.high_watermark = bits & 4 ? 30 : 13;
+        assert_int_equal(usable_end(&s), bits == 7 ? 16 : 13);
+    }
+}
+
+static void a_flipped_epoch_in_front_of_the_fetch_offset_does_not_end_the_agreement(void **state)
+{
+    struct scene s;
+    init_whole(&s, false);
+    batch_set_leader_epoch(s.bytes[0], 4 | 1 << 20);
+    assert_int_equal(usable_end(&s), 10);
+    s.range.next = 13;
+    assert_int_equal(usable_end(&s), 16);
 }
 
 static void no_flipped_bit_of_a_base_offset_is_taken(void **state)
@@ -311,6 +380,10 @@ TEST_GROUP("repair_rules")
         cmocka_unit_test(a_leader_takes_uncommitted_batches_of_its_own_epochs),
         cmocka_unit_test(a_leader_takes_from_a_stale_source_that_has_the_epoch_behind_the_range),
         cmocka_unit_test(another_epoch_history_is_refused),
+        cmocka_unit_test(the_search_goes_down_one_epoch_for_each_refusal),
+        cmocka_unit_test(an_earlier_epoch_vouches_only_for_its_own_committed_offsets),
+        cmocka_unit_test(an_unknown_epoch_agrees_only_if_it_is_committed_and_the_source_in_sync),
+        cmocka_unit_test(a_flipped_epoch_in_front_of_the_fetch_offset_does_not_end_the_agreement),
         cmocka_unit_test(no_flipped_bit_of_a_base_offset_is_taken),
         cmocka_unit_test(a_gap_is_taken_only_in_a_compacted_log),
         cmocka_unit_test(a_last_batch_after_a_gap_waits_for_the_next_fetch),

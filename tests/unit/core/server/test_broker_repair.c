@@ -1,8 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // How a broker repairs a damaged replica, or copies it anew.
+#include "core/base/mem.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
+#include "core/record/given_up_range.h"
 #include "tests/unit/core/server/damaged_broker.h"
+
+// Gives the same answer to every fetch of the attempt, which must end after a few.
+static enum repair_command_kind keep_answering(struct repair_response r)
+{
+    struct repair_command c = answer(r);
+    for (int left = 10; c.kind == REPAIR_FETCH; left--) {
+        assert_true(left > 0);
+        c = answer(r);
+    }
+    return c.kind;
+}
 
 static void a_leader_hands_over_once_and_patches_every_range(void **state)
 {
@@ -30,7 +43,7 @@ static void a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it
     assert_int_equal(proposals, 0);
 }
 
-static void a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behind_it(void **state)
+static void a_source_is_asked_for_the_epoch_behind_the_range_and_then_for_the_ranges_own(void **state)
 {
     fixture_change(&f, compact); // there, a divergence alone calls for a whole copy
     fixture_change(&f, lead_again);
@@ -38,13 +51,55 @@ static void a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behi
     fixture_change(&f, follow);
     damage(BATCHES - 1);
     struct repair_response diverged = {.diverged = true, .high_watermark = BATCHES};
-    assert_int_equal(begin_attempt().last_epoch, 0);
-    struct repair_command c = answer(diverged);
-    assert_true(c.kind == REPAIR_FETCH && c.offset == BATCHES - 1 && c.last_epoch == 1);
-    assert_int_equal(answer(diverged).offset, 0); // the survey
+    struct repair_command c = begin_attempt();
+    for (leader_epoch epoch = 1; epoch >= 0; epoch--, c = answer(diverged))
+        assert_true(c.offset == BATCHES - 1 && c.last_epoch == epoch);
+    assert_true(c.kind == REPAIR_FETCH && c.offset == 0); // the survey
+    (void)begin_attempt();
+    assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
+    damage(BATCHES - 1);
     (void)begin_attempt();
     (void)answer(diverged);
     assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
+}
+
+// The range is offsets 5 and 6, of epochs 0 and 1. The source's offset 6 is of a history that has diverged.
+static void a_source_that_lacks_the_last_epoch_gives_only_the_earlier_batches_in_both_passes(void **state)
+{
+    fixture_change(&f, follow);
+    (void)copy_batch(BATCHES, 1);
+    flip(BATCHES, IN_RECORDS, 0);
+    damage(BATCHES - 1);
+    uint8_t *two = arena_dup(&f.arena, good.data, 2 * batch_bytes);
+    memcpy(two, batches(BATCHES - 1, BATCHES).records.data, batch_bytes);
+    batch_set_base_offset(two + batch_bytes, BATCHES);
+    struct repair_response r = {.high_watermark = BATCHES + 1, .records = slice_of(two, 2 * batch_bytes)};
+    assert_int_equal(begin_attempt().last_epoch, 1);
+    assert_int_equal(answer((struct repair_response){.error = KE_OFFSET_OUT_OF_RANGE}).last_epoch, 0);
+    assert_int_equal(answer(r).offset, BATCHES);
+    r.records = slice_of(two + batch_bytes, batch_bytes);
+    struct repair_command c = answer(r);
+    assert_true(c.unverified && c.offset == BATCHES - 1 && c.last_epoch == 0);
+    r.records = slice_of(two, 2 * batch_bytes);
+    assert_int_equal(keep_answering(r), REPAIR_WAIT);
+    struct plog_damage rest;
+    assert_true(WITH_LOCK(partition(), partition_next_damage_locked(partition(), 0, &rest)));
+    assert_true(rest.from == BATCHES && rest.to == BATCHES + 1);
+}
+
+// Behind the gap all sources are asked again, but not one whose batches have been refused.
+static void a_source_that_could_revive_records_behind_a_given_up_range_is_asked_once(void **state)
+{
+    fixture_change(&f, compact);
+    flip(2, IN_RECORDS, 0);
+    damage(1);
+    struct given_up_range range = {.from = 1, .to = 2};
+    partition()->damage.given_up = mem_dup(&range, sizeof range);
+    partition()->damage.given_up_count = 1;
+    struct repair_response r = batches(3, 4);
+    r.state.purged_below = 4;
+    assert_int_equal(begin_attempt().offset, 2);
+    assert_int_equal(keep_answering(r), REPAIR_WAIT);
 }
 
 // A repeated attempt reads the range again. The patch must not take the new part for a compaction gap.
@@ -99,10 +154,10 @@ static void a_source_that_is_restarting_is_an_error_only_after_half_a_minute(voi
     (void)repair_attempt_step(attempt, NULL);
     world_run(f.world, 10000);
     (void)begin_attempt();
-    (void)answer((struct repair_response){.error = KE_NOT_LEADER_OR_FOLLOWER, .high_watermark = -1});
+    (void)keep_answering((struct repair_response){.error = KE_NOT_LEADER_OR_FOLLOWER, .high_watermark = -1});
     world_run(f.world, 10000);
     (void)begin_attempt();
-    (void)answer((struct repair_response){.high_watermark = 1});
+    (void)keep_answering((struct repair_response){.high_watermark = 1});
     assert_true(waits == 1 && errors == 0);
     world_run(f.world, 10000);
     (void)begin_attempt();
@@ -124,8 +179,7 @@ static void a_source_without_a_good_copy_is_an_error_at_once(void **state)
     for (unsigned i = 0; i < sizeof lacking / sizeof *lacking; i++) {
         history = (struct repair_history){0};
         (void)begin_attempt();
-        if (answer(lacking[i]).unverified)
-            (void)answer(lacking[i]);
+        assert_int_equal(keep_answering(lacking[i]), REPAIR_WAIT);
         assert_true(waits == 0 && errors == i + 1 && !expects_copy);
     }
 }
@@ -137,7 +191,7 @@ static void an_attempt_that_patches_something_is_repeated_soon(void **state)
     history.failures = 9;
     (void)begin_attempt();
     (void)answer(batches(1, 2));
-    assert_int_equal(answer(batches(0, 0)).kind, REPAIR_WAIT);
+    assert_int_equal(keep_answering(batches(0, 0)), REPAIR_WAIT);
     assert_int_equal(history.failures, 1);
 }
 
@@ -205,6 +259,8 @@ static void a_leader_mends_uncommitted_records_only_from_a_source_with_their_las
     history.failures = 3;
     assert_int_equal(begin_attempt().last_epoch, 1);
     struct repair_command c = answer((struct repair_response){.diverged = true, .state.damaged = true});
+    assert_true(c.kind == REPAIR_FETCH && c.last_epoch == 0);
+    c = answer(remains);
     assert_true(c.kind == REPAIR_FETCH && c.unverified && c.last_epoch == 0);
     assert_int_equal(answer(remains).kind, REPAIR_WAIT);
     assert_int_equal(stats().repairs, 0);
@@ -469,7 +525,9 @@ TEST_GROUP("broker_repair")
     const struct CMUnitTest tests[] = {
         DAMAGE_TEST(a_leader_hands_over_once_and_patches_every_range),
         DAMAGE_TEST(a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it),
-        DAMAGE_TEST(a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behind_it),
+        DAMAGE_TEST(a_source_is_asked_for_the_epoch_behind_the_range_and_then_for_the_ranges_own),
+        DAMAGE_TEST(a_source_that_lacks_the_last_epoch_gives_only_the_earlier_batches_in_both_passes),
+        DAMAGE_TEST(a_source_that_could_revive_records_behind_a_given_up_range_is_asked_once),
         DAMAGE_TEST(a_range_that_grows_before_its_patch_begins_is_fetched_from_its_new_start),
         DAMAGE_TEST(a_log_with_gaps_is_patched_although_its_topic_is_no_longer_compacted),
         DAMAGE_TEST(a_log_that_has_purged_takes_the_bytes_that_it_had),
