@@ -82,6 +82,16 @@ static void check_comparison(struct elections *e, const struct image *img, const
     }
 }
 
+// Whether the broker's disk shows that this damage has taken no committed batch.
+static bool has_survived(struct elections *e, const struct ledger_partition *p, broker_id id,
+                         enum replica_damage damage)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
+    const struct sim_node *n = sim_broker(e->sim, id);
+    return damage < DAMAGE_OLD_DISK ? sim_ledger_has_kept_end(ledger, p, n)
+                                    : sim_ledger_first_lacking(ledger, p, n) >= p->committed;
+}
+
 static void follow(struct elections *e, const struct image *img, struct uuid topic, partition_id index)
 {
     struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
@@ -107,7 +117,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     // A replica that syncs may prove that it is whole, and a log that continues such a one may lead in its
     // place.
     bool is_whole = v.loss != DAMAGE_NONE && sim_topic_may_sync(e->sim, p->topic) &&
-                    sim_ledger_first_lacking(ledger, p, sim_broker(e->sim, now->leader)) >= p->committed;
+                    has_survived(e, p, now->leader, v.loss);
     if (v.unsafe && is_whole && (v.loss == DAMAGE_UNFLUSHED || (!was_led && !is_asked_for(e, p)))) {
         if (v.loss != DAMAGE_UNFLUSHED)
             p->compared_ms = world_now(e->sim->world) / 1000;
@@ -132,7 +142,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     for (unsigned i = 0; i < now->isr_count && sim_topic_may_sync(e->sim, p->topic); i++) {
         broker_id id = partition_isr(now)[i];
         if (p->replicas.of[id].damage != DAMAGE_NONE &&
-            sim_ledger_first_lacking(ledger, p, sim_broker(e->sim, id)) >= p->committed)
+            sim_ledger_has_kept_end(ledger, p, sim_broker(e->sim, id)))
             replica_set_found_whole(&p->replicas, img, id);
     }
 }

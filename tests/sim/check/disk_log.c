@@ -136,49 +136,73 @@ static void collect_segment(void *data, const char *name)
     s->bases[at] = base;
 }
 
-// Moves *next over the segment's batches. False: it has stopped at one that does not agree.
-static bool walk_segment(const struct vfs_faulty *disk, const struct pick *segment,
-                         const struct ledger_partition *p, bool has_gaps, log_offset *next)
+// A comparison of a replica with the committed batches.
+struct walk {
+    const struct ledger_partition *p;
+    bool has_gaps;      // the log is compacted
+    bool skips_rot;     // bad batches of a rotten segment do not end the walk
+    bool is_behind_rot; // some were skipped since the last batch that agreed
+    log_offset next;    // the end of that batch
+};
+
+// Behind rot, only a committed batch in its own epoch shows that the log goes on.
+static bool agrees(const struct walk *w, struct slice b)
 {
-    struct slice file = vfs_faulty_peek(disk, segment->path, false), b;
-    size_t pos = 0;
-    for (; !slice_is_null(b = batch_at(file, pos)); pos += b.len) {
-        log_offset last = batch_last_offset(b.data);
-        leader_epoch committed = last >= 0 && last < p->committed ? p->commits[last].epoch : -1;
-        if (!is_intact(disk, segment, pos, b) || (batch_base_offset(b.data) > *next && !has_gaps))
-            return false;
-        if (last < *next)
+    log_offset last = batch_last_offset(b.data);
+    if (last < w->next)
+        return true;
+    leader_epoch committed = last < w->p->committed ? w->p->commits[last].epoch : -1;
+    if (w->is_behind_rot)
+        return committed >= 0 && committed == batch_leader_epoch(b.data);
+    return (batch_base_offset(b.data) <= w->next || w->has_gaps) &&
+           (committed < 0 || committed == batch_leader_epoch(b.data));
+}
+
+// Moves w->next over the segment's batches. False: it has stopped at one that does not agree.
+static bool walk_segment(const struct vfs_faulty *disk, const struct pick *segment, struct walk *w)
+{
+    struct slice file = vfs_faulty_peek(disk, segment->path, false);
+    for (size_t pos = 0; pos < file.len;) {
+        struct slice b = batch_at(file, pos);
+        if (slice_is_null(b) || !is_intact(disk, segment, pos, b) || !agrees(w, b)) {
+            if (!w->skips_rot || !vfs_faulty_is_rotten(disk, segment->path))
+                return false;
+            w->is_behind_rot = true;
+            pos = next_to_search(file, pos);
             continue;
-        if (committed >= 0 && committed != batch_leader_epoch(b.data))
-            return false;
-        *next = last + 1;
+        }
+        if (batch_last_offset(b.data) >= w->next) {
+            w->next = batch_last_offset(b.data) + 1;
+            w->is_behind_rot = false;
+        }
+        pos += b.len;
     }
-    return pos == file.len;
+    return true;
 }
 
 log_offset disk_log_agrees_until(const struct sim_node *n, const struct ledger_partition *p, log_offset start,
-                                 bool has_gaps)
+                                 bool has_gaps, bool skips_rot)
 {
     const struct vfs_faulty *disk = world_host_disk(n->host);
     struct segments all = {0};
     char dir[300];
     if (disk_log_dir(n, p, dir, sizeof dir))
         vfs_faulty_peek_names(disk, dir, false, collect_segment, &all);
-    log_offset next = start;
+    struct walk w = {.p = p, .has_gaps = has_gaps, .skips_rot = skips_rot, .next = start};
     if (all.count > 0 && all.bases[0] > start)
-        next = all.bases[0] < p->committed_start ? all.bases[0] : p->committed_start;
-    next = next > start ? next : start;
+        w.next = all.bases[0] < p->committed_start ? all.bases[0] : p->committed_start;
+    w.next = w.next > start ? w.next : start;
     for (size_t i = 0; i < all.count; i++) {
         if (i + 1 < all.count && all.bases[i + 1] <= start)
             continue;
         struct pick segment = {.base = all.bases[i]};
         (void)snprintf(segment.path, sizeof segment.path, "%s/%020lld.log", dir, (long long)segment.base);
-        if ((segment.base > next && (!has_gaps || i == 0)) ||
-            !walk_segment(disk, &segment, p, has_gaps, &next))
+        bool is_missing = segment.base > w.next && !w.is_behind_rot && (!has_gaps || i == 0);
+        if (is_missing || !walk_segment(disk, &segment, &w))
             break;
     }
     free(all.bases);
-    return next;
+    return w.next;
 }
 
 struct newest {

@@ -24,9 +24,10 @@ bool disk_log_is_durable_below(const struct vfs_faulty *disk, const char *dir, l
 // The directory of a node's replica, found by its name and topic id. False: it has none.
 bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size);
 // Walks a node's replica from `start` or its own, and returns the first offset that is missing, damaged or of
-// another epoch than the committed one. `has_gaps`: the log is compacted.
+// another epoch than the committed one. `has_gaps`: the log is compacted. `skips_rot`: bad batches
+// of a rotten segment do not count if a committed one follows them.
 log_offset disk_log_agrees_until(const struct sim_node *n, const struct ledger_partition *p, log_offset start,
-                                 bool has_gaps);
+                                 bool has_gaps, bool skips_rot);
 // End offset of the newest durable snapshot of the metadata log in `dir`; 0: none.
 log_offset disk_log_snapshot(const struct vfs_faulty *disk, const char *dir);
 // Does the metadata log in `dir` hold this batch at `offset`, or a snapshot that reaches beyond it, both

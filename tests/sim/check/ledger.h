@@ -138,6 +138,10 @@ bool sim_ledger_is_named(const struct ledger_partition *p, const char *text);
 // The first offset that the node's disk lacks, or has in another epoch than it was committed in.
 log_offset sim_ledger_first_lacking(struct sim_ledger *l, const struct ledger_partition *p,
                                     const struct sim_node *n);
+// Whether no power cut has taken a committed batch from the node's disk. Batches that have rotted in the
+// middle of the log are not taken: they wait for their repair.
+bool sim_ledger_has_kept_end(struct sim_ledger *l, const struct ledger_partition *p,
+                             const struct sim_node *n);
 void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
                         enum replica_damage damage, bool untraceable);
 // A mirror's cut excuses nothing, but outdates what earlier leaders tell.

@@ -17,13 +17,24 @@ static const struct image *committed_image(const struct sim_ledger *l)
 }
 
 // ---- entering a loss --------------------------------------------------------------------------------------
-log_offset sim_ledger_first_lacking(struct sim_ledger *l, const struct ledger_partition *p,
-                                    const struct sim_node *n)
+static log_offset agrees_until(struct sim_ledger *l, const struct ledger_partition *p,
+                               const struct sim_node *n, bool skips_rot)
 {
     struct remote_head head;
     (void)tier_head_of(committed_image(l), p->topic_id, p->partition, &head);
 
-    return disk_log_agrees_until(n, p, head.end, sim_topic_is_compacted(l->sim, p->topic));
+    return disk_log_agrees_until(n, p, head.end, sim_topic_is_compacted(l->sim, p->topic), skips_rot);
+}
+
+log_offset sim_ledger_first_lacking(struct sim_ledger *l, const struct ledger_partition *p,
+                                    const struct sim_node *n)
+{
+    return agrees_until(l, p, n, false);
+}
+
+bool sim_ledger_has_kept_end(struct sim_ledger *l, const struct ledger_partition *p, const struct sim_node *n)
+{
+    return agrees_until(l, p, n, true) >= p->committed;
 }
 
 static struct ledger_loss *add_loss(struct sim_ledger *l, struct ledger_partition *p, struct ledger_loss loss)

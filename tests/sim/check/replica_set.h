@@ -46,7 +46,7 @@ void replica_set_damage(struct replica_set *r, const struct image *img, broker_i
                         enum replica_damage how);
 // An earlier disk is back, and may hold the log that a wipe took.
 void replica_set_restore(struct replica_set *r, broker_id id);
-// Its disk has every committed record. If it has returned from a power cut, that has taken nothing.
+// Its disk has every committed record, rot aside. If it has returned from a power cut, that took nothing.
 void replica_set_found_whole(struct replica_set *r, const struct image *img, broker_id id);
 // The broker found its damaged log gone altogether: a power loss took a folder that was never synced.
 void replica_set_report_missing(struct replica_set *r, broker_id id);
