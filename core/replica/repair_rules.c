@@ -5,8 +5,7 @@
 // at the good batch behind the range, because the history inside the range may name an epoch without batches.
 // A source's batch is used if:
 // - its epoch is at most the shared one. A history that was rebuilt around the damage lacks an epoch that
-// lies
-//   wholly inside the range; such an epoch is accepted only from the ISR or the ELR;
+//   lies wholly inside the range; such an epoch is accepted only from the ISR or the ELR;
 // - it is below the high watermark of both replicas. A leader's range cannot be committed while followers
 //   fail to read it, and a follower that must start over keeps its old high watermark. So for a leader it is
 //   enough that the epochs agree;

@@ -376,7 +376,8 @@ struct repair_command repair__take_response(struct repair_attempt *a, const stru
     if (!may_patch(a) && healthy && may_cut_uncommitted(a, source->id, r))
         return repair__cut(
             a, (struct follower_action){.step = FOLLOWER_TRUNCATE, .offset = a->range.from, .epoch = -1});
-    a->unsafe |= d.verdict == REPAIR_UNSAFE;
+    // A source that only lacks the epoch behind the range may still have the range's own.
+    a->unsafe |= d.verdict == REPAIR_UNSAFE && source->agreed != a->range.to;
     if (searches)
         return repair__ask_next(a);
     if (d.verdict != REPAIR_TAKE && may_patch(a)) {

@@ -63,6 +63,20 @@ static void a_source_is_asked_for_the_epoch_behind_the_range_and_then_for_the_ra
     assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
 }
 
+static void a_source_that_lacks_only_the_epoch_behind_the_range_causes_no_whole_copy(void **state)
+{
+    fixture_change(&f, compact);
+    fixture_change(&f, lead_again);
+    produce();
+    fixture_change(&f, follow);
+    damage(BATCHES - 1);
+    (void)begin_attempt();
+    (void)answer((struct repair_response){.diverged = true});
+    struct repair_response catching_up = {.high_watermark = 1};
+    assert_int_equal(answer(catching_up).offset, BATCHES - 1); // the survey would begin at 0
+    assert_int_equal(answer(catching_up).kind, REPAIR_WAIT);
+}
+
 // The range is offsets 5 and 6, of epochs 0 and 1. The source's offset 6 is of a history that has diverged.
 static void a_source_that_lacks_the_last_epoch_gives_only_the_earlier_batches_in_both_passes(void **state)
 {
@@ -526,6 +540,7 @@ TEST_GROUP("broker_repair")
         DAMAGE_TEST(a_leader_hands_over_once_and_patches_every_range),
         DAMAGE_TEST(a_leader_does_not_hand_over_to_a_damaged_replica_but_patches_from_it),
         DAMAGE_TEST(a_source_is_asked_for_the_epoch_behind_the_range_and_then_for_the_ranges_own),
+        DAMAGE_TEST(a_source_that_lacks_only_the_epoch_behind_the_range_causes_no_whole_copy),
         DAMAGE_TEST(a_source_that_lacks_the_last_epoch_gives_only_the_earlier_batches_in_both_passes),
         DAMAGE_TEST(a_source_that_could_revive_records_behind_a_given_up_range_is_asked_once),
         DAMAGE_TEST(a_range_that_grows_before_its_patch_begins_is_fetched_from_its_new_start),
