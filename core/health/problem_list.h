@@ -247,7 +247,7 @@ PROBLEM(JOURNAL_NOT_REPLAYED, "journal_not_replayed", WARNING, "disks",
     "a journal of broker {node} had records that do not continue their logs",
     "{count} journals had records that do not continue their logs",
     "'kraft-admin losses' lists what no other replica had, and how to put it back. Check the offsets of your groups; "
-    "the warning ends when the broker restarts")
+    "the warning ends when the directory has no cutoff file of reason recovery left, or when the broker restarts")
 PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "controller {node} has no vote, and the quorum survives no failure",
     "{count} controllers have no vote, and the quorum survives no failure",

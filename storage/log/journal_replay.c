@@ -285,6 +285,11 @@ bool journal_replay_was_incomplete(const struct log_dir *d)
     return d->journal_was_incomplete && !log_journal_was_damaged(d);
 }
 
+void journal_replay_forget_incomplete(struct log_dir *d)
+{
+    d->journal_was_incomplete = false;
+}
+
 // ---- the directory ----------------------------------------------------------------------------------------
 // The log's entries; NULL if it has none.
 static struct journal_log *entries_of(const struct journal_found *f, const struct partition_log *log)

@@ -28,6 +28,7 @@ log_offset journal_replay_missed_end(const struct partition_log *log);
 bool journal_replay_missed(const struct partition_log *log, log_offset *from, log_offset *end);
 // Whether an undamaged journal had batches that did not continue a log. Any thread.
 bool journal_replay_was_incomplete(const struct log_dir *d);
+void journal_replay_forget_incomplete(struct log_dir *d); // once their cutoff files are gone
 
 // ---- inside storage/log -----------------------------------------------------------------------------------
 bool journal_replay__is_due(struct log_dir *d); // the directory has a journal

@@ -74,7 +74,7 @@ struct log_dir {
     struct synced_file *synced; // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
-    bool journal_was_incomplete;           // see journal_replay.h; constant once all logs are open
+    atomic_bool journal_was_incomplete;    // see journal_replay.h
     atomic_bool journal_was_damaged;       // see log_journal.h
     struct vfs_memory *witness_early;      // until all logs are open; may be NULL
     struct vfs_memory *_Atomic witness;    // may be NULL

@@ -15,6 +15,7 @@
 #include "core/server/replicas/replica_held.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/layout.h"
+#include "storage/log/journal_replay.h"
 #include "storage/log/log_aside.h"
 
 #define ROOM_WHEN_FULL_BYTES (16ULL << 20) // freed beyond the minimum, so that appends can go on
@@ -245,6 +246,8 @@ static bool review_dir(struct replica_manager *m, unsigned index, bool compares)
             bytes[list.items[i].reason] += list.items[i].removed ? 0 : (int64_t)list.items[i].bytes;
         for (int reason = 0; reason < ASIDE_REASONS; reason++)
             atomic_store(&m->aside->bytes[index][reason], bytes[reason]);
+        if (bytes[ASIDE_RECOVERY] == 0)
+            journal_replay_forget_incomplete(m->dirs[index].dir);
     }
     aside_list_fini(&list);
     return again;

@@ -104,8 +104,7 @@ def other_software_has_run_without_the_journal(cluster, operator):
     node.start()
     assert operator.sees(node).endswith(node.data)
     assert '.cutoff' in operator.follows()
-    node.stop()
-    node.start()
+    assert operator.admin('log-dirs', 'remove', '--broker', '1', '--reason', 'recovery', '--yes').returncode == 0
 
 
 @case('directory_gone', slow=False)

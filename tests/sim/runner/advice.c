@@ -114,12 +114,16 @@ static void retry_dirs(struct run *r, const struct problem_subject *s)
     sim_load_retry_log_dirs(r->sim.load, s->node);
 }
 
-// Only a damaged segment explains why a log ends in front of its journal. Any other such warning stays, and
-// fails the run.
+// Only a damaged segment explains why a log ends in front of its journal. Any other such warning fails the
+// run here, since it may end by itself.
 static void restart_after_damage(struct run *r, const struct problem_subject *s)
 {
     struct sim_node *n = sim_broker(&r->sim, s->node);
-    if (n->stopping || !run_damage_has_hit_batches(r, n))
+    bool has_cause = run_damage_has_hit_batches(r, n);
+    if (!has_cause && r->faults_over && !n->stopping)
+        sim_fail(&r->sim, "advice-is-followed",
+                 "n%u has not replayed its journal, and no segment was damaged", n->index);
+    if (n->stopping || !has_cause)
         return;
     sim_trace(&r->sim, "advice", "n%u is restarted", n->index);
     run_node_of(r, n)->stop_down_ms = 1;
@@ -175,7 +179,7 @@ static const struct {
     [PROBLEM_RESTORE_SET_ASIDE] = {"confirm the restore", confirm_restores},
     [PROBLEM_RESTORE_UNCONFIRMED] = {"restores confirm", confirm_restores},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
-    [PROBLEM_JOURNAL_NOT_REPLAYED] = {"ends when the broker restarts", restart_after_damage},
+    [PROBLEM_JOURNAL_NOT_REPLAYED] = {"when the broker restarts", restart_after_damage},
     [PROBLEM_BROKER_DOWN] = {"start it", start_node},
     [PROBLEM_BROKER_UNREACHABLE] = {"check its process", start_node},
     [PROBLEM_VOTER_BEHIND] = {"start it", start_node},
