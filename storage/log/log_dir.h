@@ -68,10 +68,9 @@ struct log_dir_entry {
     char name[256];  // directory name
     char topic[250]; // for partitions
     partition_id partition;
-    struct uuid topic_id;      // zero unless the manifest has it
-    bool clean;                // no scan is needed
-    bool from_manifest;        // the manifest describes it
-    log_offset high_watermark; // from the checkpoint; 0 when not in it
+    struct uuid topic_id; // zero unless the manifest has it
+    bool clean;           // no scan is needed
+    bool from_manifest;   // the manifest describes it
 };
 // Calls `each` for every partition directory (the metadata log included), without a look into any. A non-zero
 // answer ends the walk and is returned. Slow.

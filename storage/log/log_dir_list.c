@@ -80,7 +80,6 @@ static int list_one(void *data, const char *name, bool is_dir)
         e.from_manifest = saved.manifest;
         // Kraft leaves no clean mark without a manifest, so such a mark may be that of an earlier stop.
         e.clean = d->origin == ORIGIN_KRAFT_STOPPED || d->origin == ORIGIN_OTHER_STOPPED;
-        e.high_watermark = saved.watermark > 0 ? saved.watermark : 0;
     }
     return l->each(l->data, &e);
 }

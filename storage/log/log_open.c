@@ -239,9 +239,8 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
             plog__store(&log->end, log->expected.end);
             log->size = log->expected.size;
             log->metadata = METADATA_SYNCED;
-            if (saved.recovery <
-                log->expected.end) // marks a damaged log; an error comes again with its first use
-                (void)plog_load(log, NULL);
+            if (saved.recovery < log->expected.end) // marks a damaged log
+                (void)plog_load(log, NULL);         // an error comes again with its first use
         } else {
             log_witness__claim(log);
             rc = check_metadata(log, args->clean, report, msg);

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
+#include "storage/log/log_dir_impl.h"
 #include "storage/log/log_foreign.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
@@ -42,10 +43,16 @@ static void expect_entry(struct store *s, const char *path, const char *line)
     expect_text(s, path, want);
 }
 
+static log_offset saved_watermark(struct store *s, const char *topic)
+{
+    struct log_dir_saved saved;
+    log_dir__saved(s->dir, topic, 0, &saved);
+    return saved.watermark;
+}
+
 struct seen {
     unsigned count[LOG_DIR_FOREIGN + 1];
     unsigned from_manifest, clean;
-    log_offset watermark;
 };
 static int see(void *data, const struct log_dir_entry *e)
 {
@@ -53,8 +60,6 @@ static int see(void *data, const struct log_dir_entry *e)
     s->count[e->kind]++;
     s->from_manifest += e->from_manifest;
     s->clean += e->clean;
-    if (e->kind == LOG_DIR_PARTITION)
-        s->watermark = e->high_watermark;
     return 0;
 }
 
@@ -211,7 +216,7 @@ static void a_checkpoint_that_cannot_be_read_makes_the_directory_unclean(void **
     put_file(&s, "/data/recovery-point-offset-checkpoint", "0\n1\nt 0 ten\n");
     store_open_dir(&s);
     assert_non_null(strstr(log_dir_warning(s.dir), "recovery-point-offset-checkpoint"));
-    struct seen seen = {.watermark = 0};
+    struct seen seen = {0};
     assert_int_equal(log_dir_list(s.dir, see, &seen, NULL), 0);
     assert_int_equal(seen.clean, 0);
     assert_int_equal(seen.from_manifest, 0);
@@ -236,12 +241,12 @@ static void a_clean_start_reads_the_manifest_and_no_partition(void **state)
     store_close_dir(&s);
     uint64_t before = vfs_faulty_calls(s.disk, VFS_CALL_OPEN);
     store_open_dir(&s);
-    struct seen seen = {.watermark = 0};
+    struct seen seen = {0};
     assert_int_equal(log_dir_list(s.dir, see, &seen, NULL), 0);
     assert_int_equal(seen.count[LOG_DIR_PARTITION], 100);
     assert_int_equal(seen.from_manifest, 100);
     assert_int_equal(seen.clean, 100);
-    assert_int_equal(seen.watermark, 2);
+    assert_int_equal(saved_watermark(&s, "topic99"), 2);
     assert_true(vfs_faulty_calls(s.disk, VFS_CALL_OPEN) - before < 10);
     assert_false(vfs_faulty_exists(s.disk, "/data/.kraft-manifest"));
     store_fini(&s);
@@ -257,11 +262,11 @@ static void a_manifest_is_not_believed_when_kafka_used_the_directory_in_between(
     store_close_dir(&s);
     put_file(&s, "/data/replication-offset-checkpoint", "0\n1\nt 0 9\n"); // as another broker would leave it
     store_open_dir(&s);
-    struct seen seen = {.watermark = 0};
+    struct seen seen = {0};
     assert_int_equal(log_dir_list(s.dir, see, &seen, NULL), 0);
     assert_int_equal(seen.from_manifest, 0);
     assert_int_equal(seen.clean, 1); // clean it is
-    assert_int_equal(seen.watermark, 9);
+    assert_int_equal(saved_watermark(&s, "t"), 9);
     store_fini(&s);
 }
 
@@ -280,7 +285,7 @@ static void a_manifest_is_not_believed_when_partitions_were_moved_since(void **s
     struct vfs *fs = vfs_faulty_fs(s.disk);
     assert_int_equal(fs->ops->rename(fs, "/data/moved-0", "/moved-0"), 0);
     store_open_dir(&s);
-    struct seen seen = {.watermark = 0};
+    struct seen seen = {0};
     assert_int_equal(log_dir_list(s.dir, see, &seen, NULL), 0);
     assert_int_equal(seen.count[LOG_DIR_PARTITION], 1);
     assert_int_equal(seen.clean, 1);
@@ -309,7 +314,7 @@ static void a_directory_that_the_manifest_does_not_know_is_not_forgotten(void **
     assert_int_equal(fs->ops->mkdir(fs, "/data/other-0"), 0); // nobody opened it
     store_close_dir(&s);
     store_open_dir(&s);
-    struct seen seen = {.watermark = 0};
+    struct seen seen = {0};
     assert_int_equal(log_dir_list(s.dir, see, &seen, NULL), 0);
     assert_int_equal(seen.count[LOG_DIR_PARTITION], 2);
     assert_int_equal(seen.from_manifest, 1);
