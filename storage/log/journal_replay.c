@@ -10,6 +10,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/journal_scan.h"
 #include "storage/log/log_damage.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_salvage.h"
 #include "storage/small_file.h"
@@ -259,8 +260,8 @@ static int finish_log(struct log_dir *d, const struct journal_log *from, struct 
     else // its note may say that it never had records
         log_synced__distrust_promises(d);
     if (log && r->missed_end > 0 && log->adoption.kind != PLOG_COPIED_IN) { // a copy is reported as such
-        log->unreplayed_from = r->missed_from;
-        log->unreplayed_end = r->missed_end;
+        log_dir_store_cut(log, LOG_UNREPLAYED_FROM, r->missed_from);
+        log_dir_store_cut(log, LOG_UNREPLAYED_END, r->missed_end);
         d->journal_was_incomplete = true;
     }
     int rc = set_aside(d, from, r, msg);
@@ -269,14 +270,15 @@ static int finish_log(struct log_dir *d, const struct journal_log *from, struct 
 
 log_offset journal_replay_missed_end(const struct partition_log *log)
 {
-    log_offset end = log->cut_end > log->unreplayed_end ? log->cut_end : log->unreplayed_end;
+    log_offset cut = log_dir_cut(log, LOG_CUT_END), unreplayed = log_dir_cut(log, LOG_UNREPLAYED_END);
+    log_offset end = cut > unreplayed ? cut : unreplayed;
     return end > plog_end_offset(log) ? end : 0;
 }
 
 bool journal_replay_missed(const struct partition_log *log, log_offset *from, log_offset *end)
 {
-    *from = log->unreplayed_from;
-    *end = log->unreplayed_end;
+    *from = log_dir_cut(log, LOG_UNREPLAYED_FROM);
+    *end = log_dir_cut(log, LOG_UNREPLAYED_END);
     return *end > 0;
 }
 

@@ -22,7 +22,7 @@ struct journal_replayed {
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg);
 
 // The end of the intact batches that recovery has cut off the log, or that the journal had; 0 if the log
-// reaches that far. Right after the replay.
+// reaches that far. From the replay until log_dir_settle_losses, also if a crash comes in between.
 log_offset journal_replay_missed_end(const struct partition_log *log);
 // Whether the journal had batches that the log lacks and could not take, and their offsets.
 bool journal_replay_missed(const struct partition_log *log, log_offset *from, log_offset *end);

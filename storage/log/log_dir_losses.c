@@ -185,6 +185,30 @@ log_offset log_dir_loss(struct log_dir *d, const char *topic, partition_id parti
     return former_end;
 }
 
+// The entry's topic is "#BOUND:TOPIC", which no topic can be called.
+static const char *cut_key(const struct partition_log *log, const char *bound, char out[LOG_DIR_NAME_BYTES])
+{
+    (void)snprintf(out, LOG_DIR_NAME_BYTES, "#%s:%s", bound, log->topic);
+    return out;
+}
+
+void log_dir_store_cut(const struct partition_log *log, const char *bound, log_offset offset)
+{
+    char key[LOG_DIR_NAME_BYTES];
+    if (strcmp(log->topic, "__cluster_metadata") == 0)
+        return;
+    mutex_lock(&log->dir->mutex);
+    (void)add(log->dir, slice_str(cut_key(log, bound, key)), log->partition, offset);
+    mutex_unlock(&log->dir->mutex);
+    log_dir_write_losses(log->dir);
+}
+
+log_offset log_dir_cut(const struct partition_log *log, const char *bound)
+{
+    char key[LOG_DIR_NAME_BYTES];
+    return log_dir_loss(log->dir, cut_key(log, bound, key), log->partition);
+}
+
 bool log_dir_is_blank(struct log_dir *d)
 {
     return log_dir_loss(d, BLANK_TOPIC, 0) > 0;

@@ -29,4 +29,12 @@ int log_dir_save_losses(struct log_dir *d, struct errmsg *msg);
 // Writes only the file of losses, if it has changed. After a failure the next checkpoint does. Slow.
 void log_dir_write_losses(struct log_dir *d);
 
+// Bounds of the whole batches that a start sets aside. Only the metadata tells whether they are a loss.
+#define LOG_CUT_END "cut-to"                  // of those behind a torn or corrupt one
+#define LOG_UNREPLAYED_FROM "unreplayed-from" // of those in the journal that do not continue the log
+#define LOG_UNREPLAYED_END "unreplayed-to"
+// Raises a bound on the disk, where it stays until log_dir_settle_losses. Slow.
+void log_dir_store_cut(const struct partition_log *log, const char *bound, log_offset offset);
+log_offset log_dir_cut(const struct partition_log *log, const char *bound); // 0 none
+
 #endif

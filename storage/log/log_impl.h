@@ -131,14 +131,12 @@ struct partition_log {
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
     struct journaled journaled;       // where its entries are (log_journal.h)
-    log_offset cut_end;               // behind the intact batches that recovery has cut off; 0 none
-    log_offset unreplayed_from, unreplayed_end; // see journal_replay_missed
-    log_offset flushes_each_from;               // the log end when flush.messages last became 1
-    struct witness_slot *stamp;                 // notes its stamp; may be NULL
-    bool stamp_held;               // that keeps the old one until the checkpoints know of an adoption
-    struct list_node link;         // in the directory's list
-    struct log_expected expected;  // of its files, at its next or last load
-    struct plog_adoption adoption; // zero unless this process has adopted it
+    log_offset flushes_each_from;     // the log end when flush.messages last became 1
+    struct witness_slot *stamp;       // notes its stamp; may be NULL
+    bool stamp_held;                  // that keeps the old one until the checkpoints know of an adoption
+    struct list_node link;            // in the directory's list
+    struct log_expected expected;     // of its files, at its next or last load
+    struct plog_adoption adoption;    // zero unless this process has adopted it
     enum { METADATA_MISSING, METADATA_UNSYNCED, METADATA_SYNCED } metadata; // its partition.metadata
     time_ms rests_until;    // while not loaded: retention takes nothing before; 0 not known
     leader_epoch epoch_due; // begun at the end while the log was not loaded; -1 none

@@ -256,12 +256,6 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
 }
 
 // ---- the cut ----------------------------------------------------------------------------------------------
-static void note_cut_end(struct partition_log *log, const struct salvage *kept)
-{
-    if (kept->end > log->cut_end)
-        log->cut_end = kept->end;
-}
-
 // Later segments cannot follow a log that ends in segment `at`: they are set aside whole.
 static int drop_after(struct recovery *r, unsigned at, struct errmsg *msg)
 {
@@ -270,7 +264,7 @@ static int drop_after(struct recovery *r, unsigned at, struct errmsg *msg)
     while (l->count > at + 1) {
         struct segment *later = l->segments[l->count - 1];
         struct salvage_args args = {
-            .at = &r->at, .dir = r->log->dir, .base = later->base, .size = later->size, .next = r->next};
+            .at = &r->at, .base = later->base, .size = later->size, .next = r->next, .log = r->log};
         struct salvage kept;
         file_cache_close(r->at.files, &later->file);
         int rc = log_salvage_segment(&args, &kept, msg);
@@ -286,7 +280,6 @@ static int drop_after(struct recovery *r, unsigned at, struct errmsg *msg)
         r->report->segments_dropped++;
         r->report->cut_bytes += later->size;
         r->report->batches_after += kept.batches;
-        note_cut_end(r->log, &kept);
         segment_free(later, r->at.files);
         l->count--;
     }
@@ -297,8 +290,13 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
 {
     struct log_loaded *l = r->log->loaded;
     struct segment *s = l->segments[at];
-    struct salvage_args args = {
-        .at = &r->at, .dir = r->log->dir, .base = s->base, .pos = r->end, .size = s->size, .next = r->next};
+    struct salvage_args args = {.at = &r->at,
+                                .dir = r->log->dir,
+                                .base = s->base,
+                                .pos = r->end,
+                                .size = s->size,
+                                .next = r->next,
+                                .log = r->log};
     struct salvage kept;
     int rc = log_salvage_tail(&args, &kept, msg);
     if (rc)
@@ -311,7 +309,6 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
     r->report->end_offset = r->next;
     r->report->cut_bytes = s->size - r->end;
     r->report->batches_after = kept.batches;
-    note_cut_end(r->log, &kept);
     (void)snprintf(r->report->kept_as, sizeof(r->report->kept_as), "%s", kept.name);
     s->size = r->end;
     while (s->holes_count && s->holes[s->holes_count - 1].from >= r->next)

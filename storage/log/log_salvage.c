@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/cutoff.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/segment_reader.h"
 #include "storage/small_file.h"
@@ -14,21 +15,24 @@
 #define NAMES_MAX 1000 // .cutoff, .cutoff.1, ...
 
 // ---- counting ---------------------------------------------------------------------------------------------
-// The good batches from `pos` on that can be reached. Only for the report.
+// The good batches from `pos` on that can be reached. Only for the reports.
 static void count_batches(const struct salvage_args *a, struct vfs_file *file, uint64_t pos, log_offset next,
                           struct salvage *out)
 {
     struct segment_reader r;
     struct slice b;
+    log_offset end = 0;
     segment_reader_init(&r, &(struct segment){.base = a->base, .size = a->size}, file);
     segment_reader_resume(&r, pos, next);
     for (int rc; (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND;) {
         if (rc == 0) {
             out->batches++;
-            out->end = batch_next_offset(b.data);
+            end = batch_next_offset(b.data);
         }
     }
     segment_reader_fini(&r);
+    if (end > 0 && a->log && !a->log->dir->loaded)
+        log_dir_store_cut(a->log, LOG_CUT_END, end);
 }
 
 // ---- copying ----------------------------------------------------------------------------------------------

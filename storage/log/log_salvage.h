@@ -8,18 +8,19 @@
 #include "storage/log/segment.h"
 
 struct log_dir;
+struct partition_log;
 
 struct salvage_args {
-    const struct segment_place *at; // the partition's directory
-    struct log_dir *dir;            // whose reserve file may be given up
-    log_offset base;                // segment
-    uint64_t pos;                   // first bad byte
-    uint64_t size;                  // bytes of the file
-    log_offset next;                // offset after the last good batch
+    const struct segment_place *at;  // the partition's directory
+    struct log_dir *dir;             // whose reserve file may be given up
+    log_offset base;                 // segment
+    uint64_t pos;                    // first bad byte
+    uint64_t size;                   // bytes of the file
+    log_offset next;                 // offset after the last good batch
+    const struct partition_log *log; // stores where the whole batches end, before they go; may be NULL
 };
 struct salvage {
     uint32_t batches; // whole batches with a good checksum in what was cut off
-    log_offset end;   // behind the last of them; 0 none
     bool dropped;     // there was no room for a copy
     char name[128];   // file that keeps it; "" where it was nothing but zeros
 };

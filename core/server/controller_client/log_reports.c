@@ -37,6 +37,9 @@
 typedef struct kp_report_logs_request_log log_description;
 typedef struct kp_report_logs_response_wanted wanted_log;
 
+// An entry is SENT if the request has it, and ENDED if its replica has nothing more to report.
+enum stage { HELD, SENT, ENDED };
+
 // A replica whose report is in the rounds.
 struct entry {
     struct list_node link;       // in `waiting` or `round`
@@ -44,9 +47,8 @@ struct entry {
     struct log_reports *owner;   // whose
     struct partition *partition; // one reference
     struct log_report report;    // as it was last read; the response sets its state
-    bool ended;                  // the replica has nothing more to report
+    enum stage stage;            // in this round
     bool unheard;                // it is not in `due_count`
-    bool sent;                   // the request of this round has it
 };
 
 // One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be
@@ -115,12 +117,12 @@ static void add_to_request(struct kp_report_logs_request *out, const struct log_
 {
     const struct kp_report_logs_request_adoption *f = &report->facts;
     log_offset to = f->end_offset == LOG_LOST_WHOLE ? -1 : f->end_offset;
-    if (report->cause == REPORT_LOSS)
+    if (report_array_of(report->cause) == IN_LOSSES)
         out->losses[out->losses_count++] =
             (struct kp_report_logs_request_loss){.topic_id = f->topic_id,
                                                  .partition_index = f->partition_index,
                                                  .partition_epoch = f->partition_epoch};
-    else if (report->cause >= REPORT_EMPTIED)
+    else if (report_array_of(report->cause) == IN_ADOPTIONS)
         out->adoptions[out->adoptions_count++] = *f;
     else
         out->removals[out->removals_count++] = (struct kp_report_logs_request_removal){
@@ -136,7 +138,7 @@ static bool gather_report(struct gathering *g, struct entry *e)
 {
     struct log_reports *r = g->owner;
     struct log_dir *dir = online_dir(e->partition);
-    e->ended = !dir; // a failed directory keeps its reports for the next start
+    e->stage = dir ? HELD : ENDED; // a failed directory keeps its reports for the next start
     struct log_report next = e->report;
     struct partition *p = partition_ref(e->partition);
     if (!dir || !begin_step(g, dir)) {
@@ -149,10 +151,11 @@ static bool gather_report(struct gathering *g, struct entry *e)
     if (!stall_guard_leave(&g->guard))
         return false;
     e->report = next;
-    e->ended = !goes_on;
-    e->sent = next.state != REPORT_NONE;
-    if (e->sent)
+    e->stage = goes_on ? HELD : ENDED;
+    if (next.state != REPORT_NONE) {
+        e->stage = SENT;
         add_to_request(&r->out, &next);
+    }
     return true;
 }
 
@@ -249,12 +252,13 @@ static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_res
     {
         struct entry *e = LIST_ENTRY(node, struct entry, link);
         enum report_state *state = &e->report.state;
-        if (!e->sent)
+        enum report_array array = report_array_of(e->report.cause);
+        if (e->stage != SENT)
             continue;
-        if (in && e->report.cause == REPORT_LOSS)
+        if (in && array == IN_LOSSES)
             *state = losses < in->loss_errors_count && in->loss_errors[losses++] == KE_NONE ? REPORT_TAKEN
                                                                                             : REPORT_DUE;
-        else if (in && e->report.cause < REPORT_EMPTIED)
+        else if (in && array == IN_REMOVALS)
             *state = REPORT_TAKEN;
         else if (in && adoptions < in->adoption_errors_count)
             *state = in->adoption_errors[adoptions++] == KE_NONE ? REPORT_TAKEN : REPORT_DUE;
@@ -306,10 +310,11 @@ static void end_gathering(struct log_reports *r)
     LIST_FOR_EACH_SAFE(node, &r->round)
     {
         struct entry *e = LIST_ENTRY(node, struct entry, link);
-        bool unheard = e->ended || (e->sent ? e->report.state == REPORT_UNHEARD : e->unheard);
+        bool unheard =
+            e->stage == ENDED || (e->stage == SENT ? e->report.state == REPORT_UNHEARD : e->unheard);
         (void)atomic_fetch_add(&r->due_count, (int)e->unheard - (int)unheard);
         e->unheard = unheard;
-        if (e->ended) {
+        if (e->stage == ENDED) {
             list_remove(node);
             partition_unref(e->partition);
             mem_free(e);
@@ -356,7 +361,7 @@ static void start_gathering(struct log_reports *r)
     }
     LIST_FOR_EACH(node, &r->round)
     {
-        LIST_ENTRY(node, struct entry, link)->sent = false;
+        LIST_ENTRY(node, struct entry, link)->stage = HELD;
     }
     r->running = g;
     node_timer_start(r->loop, &r->watchdog, WATCHDOG_TICK_MS);

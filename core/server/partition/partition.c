@@ -253,13 +253,14 @@ static void report_missing_start(struct partition *p, log_offset start)
 {
     log_offset had = p->state.log_start;
     start = start < p->state.log_end ? start : p->state.log_end;
-    if (start > had && p->env != NULL) {
-        log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
-                 "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)had,
-                 (long long)start);
+    if (start <= had || p->env == NULL) {
+        return;
     }
+    log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
+             "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)had,
+             (long long)start);
     if (p->state.role == REPLICA_LEADER || p->state.replicas_count == 1) { // a follower copies them again
-        partition_report_missing_locked(p, had, start);
+        partition_report_removal_locked(p, REPORT_MISSING, had, start);
     }
 }
 

@@ -130,7 +130,8 @@ static void skip_missing_locally(struct partition *p, log_offset offset)
              "log=%s-%d old_local_start=%lld new_local_start=%lld lost_offsets=%lld", plog_topic(p->log),
              p->index, (long long)old_start, (long long)offset,
              (long long)(offset > lost_from ? offset - lost_from : 0));
-    partition_report_missing_locked(p, lost_from, offset);
+    if (lost_from < offset)
+        partition_report_removal_locked(p, REPORT_MISSING, lost_from, offset);
     partition_state_committed(&p->state, offset);
     plog_set_high_watermark(p->log, p->state.high_watermark);
 }
@@ -148,7 +149,7 @@ void partition_skip_missing_locked(struct partition *p, log_offset offset)
     log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
              "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)old_start,
              (long long)offset);
-    partition_report_missing_locked(p, old_start, offset);
+    partition_report_removal_locked(p, REPORT_MISSING, old_start, offset);
     if (partition_state_log_start(&p->state, offset))
         plog_set_high_watermark(p->log, p->state.high_watermark);
 }

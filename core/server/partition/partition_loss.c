@@ -106,8 +106,7 @@ bool partition_loss_assign_locked(struct partition *p, int version)
     }
     partition_report_move_locked(p, REPORT_LOSS, REPORT_NONE);
     p->loss.unrefilled = false;
-    if (version <
-        METADATA_VERSION_DIRECTORIES) { // nobody can be told, so the replica goes on with what it has
+    if (version < METADATA_VERSION_DIRECTORIES) { // nobody can be told, so it goes on with what it has
         p->lost_end = 0;
         p->resigned = false;
         return false;
@@ -130,15 +129,6 @@ void partition_report_only_loss_locked(struct partition *p, log_offset end)
     partition_report_removal_locked(p, REPORT_MISSING, plog_end_offset(p->log), end);
 }
 
-void partition_report_missing_locked(struct partition *p, log_offset from, log_offset to)
-{
-    MUST_HOLD(&p->lock);
-    if (from < to) {
-        partition_report_removal_locked(p, REPORT_MISSING, from, to);
-        log_dir_write_losses(plog_dir(p->log)); // the log's own files may store its new start at any time
-    }
-}
-
 // `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
 static void describe_locked(struct partition *p, struct kp_report_logs_request_log *out)
 {
@@ -146,7 +136,8 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
     out->end_offset = plog_end_offset(p->log);
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
-    out->exact_former_end = out->former_end > 0 && log_witness_intact_epoch(plog_dir(p->log)) >= 0;
+    out->exact_former_end =
+        out->former_end > p->loss.inexact_end && log_witness_intact_epoch(plog_dir(p->log)) >= 0;
     out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;
          end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {

@@ -28,8 +28,6 @@ bool partition_loss_assign_locked(struct partition *p, int version);
 
 // The only replica's log ended at `end`, or is gone (LOG_LOST_WHOLE). It goes on with what it has.
 void partition_report_only_loss_locked(struct partition *p, log_offset end);
-// The segments with the offsets [from, to) have vanished, and the partition goes on without them. Slow.
-void partition_report_missing_locked(struct partition *p, log_offset from, log_offset to);
 
 // Takes the lock and describes the log for an election, if it has no leader in out->leader_epoch and no loss
 // to report. out->epochs has room for LOG_SURVEY_EPOCHS_MAX.

@@ -22,8 +22,10 @@ struct partition_report {
 
 // Committed records that a replica has lost (partition_loss.h).
 struct partition_loss {
-    log_offset former_end;    // where the log ended before the last loss; 0 none
-    uint32_t count;           // of losses so far
+    log_offset former_end; // where the log ended before the last loss; 0 none
+    log_offset
+        inexact_end; // the former end found at the start; an earlier start may have followed a power cut
+    uint32_t count;  // of losses so far
     leader_epoch whole_since; // as in partition_assignment
     bool was_short;           // the log was cut already when the loss was reported
     bool unrefilled;          // no fetch has reached the high watermark since the loss

@@ -10,11 +10,30 @@
 
 #define KEY_BYTES 64
 
+static const struct {
+    enum report_array array;
+    const char *removal; // its name in the file of losses; NULL: it has no stored range
+} causes[REPORT_CAUSES] = {
+    [REPORT_MISSING] = {IN_REMOVALS, "missing"},
+    [REPORT_DOUBT] = {IN_REMOVALS, "doubt"},
+    [REPORT_TRUNCATED] = {IN_REMOVALS, "truncated"},
+    [REPORT_EMPTIED] = {IN_ADOPTIONS, "emptied"},
+    [REPORT_COPY] = {IN_ADOPTIONS, NULL},
+    [REPORT_EPOCHS] = {IN_ADOPTIONS, NULL},
+    [REPORT_LAST_EPOCH] = {IN_ADOPTIONS, NULL},
+    [REPORT_LOSS] = {IN_LOSSES, NULL},
+};
+
+enum report_array report_array_of(enum report_cause cause)
+{
+    return causes[cause].array;
+}
+
 void partition_report_move_locked(struct partition *p, enum report_cause cause, enum report_state to)
 {
     MUST_HOLD(&p->lock);
     MUST(to == REPORT_NONE || to == REPORT_DUE || partition_must_report(p, cause));
-    MUST(to != REPORT_UNHEARD || (cause >= REPORT_EMPTIED && cause != REPORT_LOSS));
+    MUST(to != REPORT_UNHEARD || causes[cause].array == IN_ADOPTIONS);
     p->report.states[cause] = (uint8_t)to;
 }
 
@@ -33,10 +52,9 @@ static enum report_cause first_cause(const struct partition *p, enum report_stat
 static const char *key_of(const struct partition *p, enum report_cause cause, const char *bound,
                           char out[KEY_BYTES])
 {
-    static const char *const names[REPORT_EMPTIED + 1] = {"missing", "doubt", "truncated", "emptied"};
     char id[UUID_TEXT_BYTES];
     uuid_format(p->topic_id, id);
-    (void)snprintf(out, KEY_BYTES, "#%s-%s:%s", names[cause], bound, id);
+    (void)snprintf(out, KEY_BYTES, "#%s-%s:%s", causes[cause].removal, bound, id);
     return out;
 }
 
@@ -44,10 +62,13 @@ static const char *key_of(const struct partition *p, enum report_cause cause, co
 static log_offset stored(const struct partition *p, enum report_cause cause, const char *bound)
 {
     char key[KEY_BYTES];
+    if (causes[cause].removal == NULL)
+        return 0;
+    (void)key_of(p, cause, bound, key);
     log_offset offset = 0;
     for (unsigned i = 0; offset == 0 && i < p->env->settings->log_dirs_count; i++)
         if (p->env->dirs[i].dir != NULL)
-            offset = log_dir_loss(p->env->dirs[i].dir, key_of(p, cause, bound, key), p->index);
+            offset = log_dir_loss(p->env->dirs[i].dir, key, p->index);
     return offset;
 }
 
@@ -99,7 +120,7 @@ void partition_report_removal_locked(struct partition *p, enum report_cause caus
 void partition_resume_removals_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    for (enum report_cause cause = REPORT_MISSING; cause <= REPORT_EMPTIED; cause++) {
+    for (enum report_cause cause = REPORT_MISSING; cause < REPORT_CAUSES; cause++) {
         log_offset to = stored(p, cause, "to");
         if (to > 0 && cause != REPORT_EMPTIED)
             partition_report_removal_locked(p, cause, stored(p, cause, "from"), to);
@@ -112,9 +133,10 @@ void partition_resume_removals_locked(struct partition *p)
 // Ends the causes that no longer hold, and returns the next one to send.
 static enum report_cause review(struct partition *p)
 {
-    for (enum report_cause cause = REPORT_EMPTIED; cause < REPORT_CAUSES; cause++) {
+    bool is_gone = p->deleted || p->log == NULL;
+    for (enum report_cause cause = REPORT_MISSING; cause < REPORT_CAUSES; cause++) {
         bool is_of_epochs = cause == REPORT_EPOCHS || cause == REPORT_LAST_EPOCH;
-        if (p->deleted || p->log == NULL || (is_of_epochs && !partition_epoch_is_low(p)))
+        if ((is_gone && causes[cause].array != IN_REMOVALS) || (is_of_epochs && !partition_epoch_is_low(p)))
             partition_report_move_locked(p, cause, REPORT_NONE);
     }
     (void)partition_loss_is_due_locked(p);
@@ -145,17 +167,16 @@ void partition_report_deleted_locked(struct partition *p)
 static struct log_report describe(const struct partition *p, enum report_cause cause)
 {
     const struct partition_state *s = &p->state;
-    bool is_removal = cause <= REPORT_EMPTIED;
     struct log_report r = {.cause = cause,
                            .state = p->report.states[cause],
                            .facts = {.topic_id = p->topic_id,
                                      .partition_index = p->index,
                                      .partition_epoch = s->partition_epoch,
-                                     .start_offset = is_removal ? stored(p, cause, "from") : 0,
-                                     .end_offset = is_removal ? stored(p, cause, "to") : 0},
+                                     .start_offset = stored(p, cause, "from"),
+                                     .end_offset = stored(p, cause, "to")},
                            .loss_count = p->loss.count,
                            .was_last = s->isr_count == 1 && partition_state_in_isr(s, s->self)};
-    if (cause >= REPORT_EMPTIED && cause != REPORT_LOSS)
+    if (causes[cause].array == IN_ADOPTIONS)
         partition_describe_adoption_locked(p, &r);
     return r;
 }
@@ -174,12 +195,13 @@ static void take_answer(struct partition *p, const struct log_report *sent)
     enum report_cause cause = sent->cause;
     if (cause == REPORT_COPY) {
         partition_copy_answered_locked(p, sent);
-    } else if (cause >= REPORT_EMPTIED && sent->state == REPORT_UNHEARD) {
+    } else if (causes[cause].array == IN_ADOPTIONS && sent->state == REPORT_UNHEARD) {
         partition_report_move_locked(p, cause, REPORT_UNHEARD);
+    } else if (causes[cause].removal != NULL && is_current(p, sent)) {
+        partition_report_move_locked(p, cause, REPORT_NONE);
+        partition_drop_removal_locked(p, cause);
     } else if (is_current(p, sent)) {
-        partition_report_move_locked(p, cause, cause <= REPORT_EMPTIED ? REPORT_NONE : REPORT_TAKEN);
-        if (cause <= REPORT_EMPTIED)
-            partition_drop_removal_locked(p, cause);
+        partition_report_move_locked(p, cause, REPORT_TAKEN);
     }
 }
 

@@ -24,6 +24,10 @@ enum report_cause {
     REPORT_CAUSES,
 };
 
+// The array of ReportLogs that carries a cause.
+enum report_array { IN_REMOVALS, IN_ADOPTIONS, IN_LOSSES };
+enum report_array report_array_of(enum report_cause cause);
+
 enum report_state {
     REPORT_NONE,
     REPORT_DUE,     // the controller may not know yet

@@ -251,7 +251,7 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
             own = s;
         }
     }
-    *cut_end = own != NULL ? own->cut_end : 0;
+    *cut_end = own != NULL ? journal_replay_missed_end(own->log) : 0;
     if (own != NULL && plog_end_offset(own->log) > 0) {
         return log_dir_loss(m->dirs[own->dir].dir, name, d->index);
     }
@@ -301,7 +301,8 @@ static void report_at_start(struct replica_manager *m, struct partition *p, bool
         partition_resume_removals_locked(p);
     }
     if (alone && journal_replay_missed(log, &from, &end) && from < plog_end_offset(log)) {
-        partition_report_missing_locked(p, from, end); // other records have taken their offsets
+        partition_report_removal_locked(p, REPORT_MISSING, from,
+                                        end); // other records have taken their offsets
     } else if (alone && former_end == 0 && cut_end > 0 && log_synced_kept_promise(log)) {
         partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(log), LOG_LOST_WHOLE);
     } else if (alone && (former_end > 0 || cut_end > 0)) {
@@ -388,6 +389,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
     p->loss.former_end = cut_end; // for an election that compares logs
+    p->loss.inexact_end = former_end;
     partition_note_epochs_locked(p, !m->seen_image && accepts_older_metadata(m), alone);
     partition_note_adoption_locked(p);
     mutex_unlock(&p->lock);

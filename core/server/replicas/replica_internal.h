@@ -25,7 +25,6 @@ struct stored_log {
     char *name;                // "TOPIC-N"; the key
     struct partition_log *log; // opened and recovered
     unsigned dir;              // directory it is in
-    log_offset cut_end;        // recovery has set aside whole batches that reach at least this far; 0 none
     struct stored_log *twin;   // of the same name in another directory; NULL: none
 };
 

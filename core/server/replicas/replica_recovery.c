@@ -19,7 +19,6 @@ struct found_log {
     struct uuid topic_id;      // zero unless the manifest has it
     struct log_extent extent;  // of what must be recovered
     struct partition_log *log; // NULL until it is open
-    log_offset cut_end;        // of an attempt to open it that has failed; the next finds no trace of it
     bool clean;                // it needs no scan
 };
 
@@ -150,8 +149,6 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
         report(d, f->name, &found);
     if (err == 0)
         report_adoption(d, f->log);
-    if (err != 0 && found.batches_after > 0)
-        f->cut_end = found.end_offset + found.batches_after;
     if (err == 0) {
         disk_stats_recovered(d->m->env, d->index, f->extent);
     } else if (alone || (err != ERR_NOSPACE && err != ERR_BUSY)) { // other threads may have used them up
@@ -187,10 +184,7 @@ static void store(struct dir_recovery *d, struct found_log *f)
 {
     struct replica_manager *m = d->m;
     struct stored_log *s = mem_alloc(sizeof *s);
-    *s = (struct stored_log){
-        .name = f->name, .log = f->log, .dir = d->index, .cut_end = journal_replay_missed_end(f->log)};
-    if (f->cut_end > plog_end_offset(f->log) && f->cut_end > s->cut_end)
-        s->cut_end = f->cut_end;
+    *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index};
     s->twin = hmap_put(&m->stored, slice_str(s->name), s);
     if (s->twin != NULL) // a directory that was away is back: the image will tell which of them counts
         log_error(m->env->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,

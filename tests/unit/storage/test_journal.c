@@ -14,6 +14,7 @@
 #include "storage/format/clean_mark.h"
 #include "storage/log/journal_replay.h"
 #include "storage/log/log_damage.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_future.h"
 #include "storage/log/log_journal.h"
 #include "storage/log/log_origin.h"
@@ -686,6 +687,13 @@ static void what_other_software_has_displaced_is_reported(void **unused)
     start();
     assert_true(journal_replay_was_incomplete(s.dir));
     assert_int_equal(journal_replay_missed_end(t), BATCHES);
+    cut_power(); // before the metadata is known
+    start();
+    log_offset from, end;
+    assert_true(journal_replay_missed(t, &from, &end));
+    assert_int_equal(end, BATCHES);
+    log_dir_settle_losses(s.dir);
+    assert_false(journal_replay_missed(t, &from, &end));
 }
 
 static void the_batches_of_a_directory_that_was_taken_away_become_a_stray(void **unused)
@@ -825,6 +833,31 @@ static void what_recovery_has_cut_counts_as_mended_once_it_is_put_back(void **un
     assert_t_has(BATCHES);
 }
 
+// The disk fails from its n-th change on, in the first of two recoveries.
+static void no_moment_of_a_recovery_forgets_its_cut(void **unused)
+{
+    (void)unused;
+    for (uint64_t n = 1, reached = 1; reached; n++) {
+        vfs_faulty_write_back(s.disk);
+        cut_power();
+        assert_int_equal(vfs_faulty_overwrite(s.disk, SEGMENT, 5120, SLICE_LIT("a torn sector")), 0);
+        assert_int_equal(store_try_open_dir(&s, NULL), 0);
+        vfs_faulty_fail(s.disk, VFS_CALL_ANY, n, ERR_IO, true, false);
+        (void)store_try_reopen(&s, "t", false, NULL, &t, NULL);
+        reached = vfs_faulty_failed(s.disk);
+        vfs_faulty_heal(s.disk);
+        cut_power();
+        assert_int_equal(store_try_open_dir(&s, NULL), 0);
+        t = store_reopen(&s, "t", false, NULL);
+        assert_int_equal(journal_replay_missed_end(t), BATCHES);
+        log_dir_settle_losses(s.dir);
+        assert_int_equal(journal_replay_missed_end(t), 0);
+        drop();
+        store_fini(&s);
+        begin(1);
+    }
+}
+
 static void a_crashed_directory_is_still_known_as_krafts(void **unused)
 {
     (void)unused;
@@ -915,6 +948,7 @@ TEST_GROUP("journal")
         TEST(a_new_journal_is_not_held_to_the_note_of_the_last),
         TEST(the_good_copy_of_a_damaged_batch_is_kept),
         TEST(what_recovery_has_cut_counts_as_mended_once_it_is_put_back),
+        TEST(no_moment_of_a_recovery_forgets_its_cut),
         TEST(a_crashed_directory_is_still_known_as_krafts),
         TEST(a_journal_that_is_deleted_after_the_crash_is_reported),
         TEST(a_deleted_journal_takes_nothing_until_the_logs_are_flushed_and_it_is_made_anew),

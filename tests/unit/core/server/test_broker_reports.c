@@ -2,6 +2,7 @@
 // A replica's report: what a crash leaves of it, and events that meet before the controller has answered.
 #include "core/controller/loss/restores.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/upkeep/upkeep.h"
 #include "storage/log/log_dir_losses.h"
 #include "tests/unit/core/server/damaged_broker.h"
 
@@ -179,6 +180,18 @@ static void an_unheard_cause_lets_a_loss_pass(void **state)
     assert_false(advance(REPORT_TAKEN));
 }
 
+// Requests wait for the partition's lock, so the disk is left to the retention step.
+static void skipped_segments_are_stored_before_the_new_start_and_not_under_the_lock(void **state)
+{
+    mutex_lock(&partition()->lock);
+    partition_skip_missing_locked(partition(), 2);
+    assert_false(vfs_faulty_exists(world_host_disk(f.host), LOSSES_PATH));
+    mutex_unlock(&partition()->lock);
+    replica_retain(f.broker.replicas, partition());
+    fixture_lose_power(&f);
+    assert_sends(REPORT_NONE, REPORT_MISSING, 0, 2);
+}
+
 static void move_away(struct record_list *l)
 {
     static int32_t replicas[] = {OTHER};
@@ -215,6 +228,7 @@ TEST_GROUP("broker_reports")
         REPORT_TEST(the_answer_to_a_truncation_leaves_a_loss_stored),
         REPORT_TEST(a_log_that_was_set_aside_keeps_its_offsets_across_a_crash),
         REPORT_TEST(an_unheard_cause_lets_a_loss_pass),
+        REPORT_TEST(skipped_segments_are_stored_before_the_new_start_and_not_under_the_lock),
         REPORT_TEST(a_replica_that_has_moved_away_still_reports_its_truncation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
