@@ -34,7 +34,7 @@
     X(LOCK_WRITE_BEHIND, "a directory's write-behind queue") \
     X(LOCK_RETENTION_CLOCK, "the retention clock") \
     X(LOCK_LOG_MOVER, "the log mover") \
-    X(LOCK_REALIGNER, "the realigner") \
+    X(LOCK_TIER_RESYNCER, "the realigner") \
     X(LOCK_SCRUBBER, "the scrubber") \
     X(LOCK_TIER, "the tier's tasks") \
     X(LOCK_SCHEDULER, "a scheduler") \

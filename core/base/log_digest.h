@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sixteen bytes that stand for a partition's log. The sync notes store them, so they must never change.
+// Sixteen bytes that stand for a partition's log. The sync checkpoint stores them, so they must never change.
 #ifndef KRAFT_BASE_LOG_DIGEST_H
 #define KRAFT_BASE_LOG_DIGEST_H
 

@@ -31,9 +31,9 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
          "Checks logs for damage and deleted files, in the background and for `partitions verify`."},
     [POOL_VERIFY] = {"verify", 1, "", "Checks suspected ranges, which readers may be waiting for."},
     [POOL_REPAIR] = {"repair", 4, "", "[Repairs](repair.md) damaged logs."},
-    [POOL_REALIGN] = {"realign", 8, "",
-                      "Reads the remote tier for replicas that [restart at its end](tiering.md#replicas) or "
-                      "are about to delete local segments."},
+    [POOL_RESYNC] = {"realign", 8, "",
+                     "Reads the remote tier for replicas that [restart at its end](tiering.md#replicas) or "
+                     "are about to delete local segments."},
     [POOL_REMOTE_READ] =
         {"remote-read", POOL_REMOTE_READ_THREADS, "",
          "Downloads into the [read cache](data-path.md#remote-reads), and lists the store for a restore."},

@@ -30,7 +30,7 @@ enum pool_kind {
     POOL_SCRUBBER,
     POOL_VERIFY,
     POOL_REPAIR,
-    POOL_REALIGN,
+    POOL_RESYNC,
     POOL_REMOTE_READ,
     POOL_TIER,
     POOL_TIER_SCAN,

@@ -34,16 +34,16 @@ static bool is_lost(const struct partition_change *b, broker_id id)
     return lost_log(b->c->image, b->topic, b->index, id);
 }
 
-static bool find_apart(const struct partition_change *b, broker_id id, struct restore *out)
+static bool find_diverged(const struct partition_change *b, broker_id id, struct restore *out)
 {
-    return restore_find_apart(b->c->image, topic_id(b->topic), b->index, id, out);
+    return restore_find_diverged(b->c->image, topic_id(b->topic), b->index, id, out);
 }
 
 // Whether the broker has a copy and no notes of a former log, as when the files were rescued to a new disk.
 static bool lacks_notes(const struct partition_change *b, broker_id id)
 {
     struct restore r;
-    return find_apart(b, id, &r) && r.state == RESTORE_WAITING && r.log.former_end == 0;
+    return find_diverged(b, id, &r) && r.state == RESTORE_WAITING && r.log.former_end == 0;
 }
 
 // Whether the replica's offsets and epochs may be of another history, and so say nothing about this one. If
@@ -53,7 +53,7 @@ static bool is_foreign(const struct partition_change *b, broker_id id)
     if (lacks_notes(b, id) && lacks_notes(b, last_leader_of(b->p)))
         return false;
     struct restore r;
-    return find_apart(b, id, &r) && (r.state == RESTORE_REPLACED || r.log.end != r.log.former_end);
+    return find_diverged(b, id, &r) && (r.state == RESTORE_REPLACED || r.log.end != r.log.former_end);
 }
 
 static bool can_answer(const struct partition_change *b, broker_id id)
@@ -308,24 +308,24 @@ broker_id best_log_elect(const struct partition_change *b, broker_id usual)
     return LEADER_NONE;
 }
 
-// ---- promises -------------------------------------------------------------------------------------------
-bool best_log_check_promises(const struct partition_change *b)
+// ---- durability flags -----------------------------------------------------------------------------------
+bool best_log_check_flags(const struct partition_change *b)
 {
     if (!may_compare(b))
         return false;
     struct log_survey *survey = start_survey(b);
-    if (!survey->checks_promises)
+    if (!survey->checks_flags)
         survey->started = b->c->now;
-    survey->checks_promises = true;
+    survey->checks_flags = true;
     return true;
 }
 
 // NULL if the election checks none.
-static const struct log_survey *survey_of_promises(const struct partition_change *b)
+static const struct log_survey *survey_of_flags(const struct partition_change *b)
 {
     const struct log_survey *survey =
         log_survey_find(&b->c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
-    return survey && survey->checks_promises && b->p->leader == LEADER_NONE ? survey : NULL;
+    return survey && survey->checks_flags && b->p->leader == LEADER_NONE ? survey : NULL;
 }
 
 // A second log is enough to show a snapshot up. One that was out of sync is not, while an eligible one is
@@ -364,7 +364,7 @@ static bool continues(const struct tally *t, const struct log_answer *a, const s
 
 broker_id best_log_confirm(const struct partition_change *b, broker_id eligible)
 {
-    const struct log_survey *survey = survey_of_promises(b);
+    const struct log_survey *survey = survey_of_flags(b);
     if (!survey)
         return eligible;
     struct tally t = tally_of(b, survey);
@@ -383,7 +383,7 @@ broker_id best_log_confirm(const struct partition_change *b, broker_id eligible)
 
 bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out)
 {
-    const struct log_survey *survey = survey_of_promises(b);
+    const struct log_survey *survey = survey_of_flags(b);
     const struct log_answer *own = survey ? log_survey_answer(survey, leader) : NULL;
     if (!own || own->unreadable || own->former_end <= own->end)
         return false;
@@ -394,8 +394,7 @@ bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, s
 
 bool best_log_ask(const struct partition_change *b)
 {
-    return (compares_logs(b) || survey_of_promises(b)) &&
-           b->c->now < tally_of(b, start_survey(b)).running_until;
+    return (compares_logs(b) || survey_of_flags(b)) && b->c->now < tally_of(b, start_survey(b)).running_until;
 }
 
 // ---- what an election costs -----------------------------------------------------------------------------
@@ -425,8 +424,9 @@ static const char *cause_of_loss(const struct tally *t, broker_id leader)
         return LOSS_UNCLEAN_ELECTION;
     struct restore replaced; // the last leader knows where its log ended before it got a copy
     bool knows_end = !lacks_notes(b, t->last_leader) || lacks_notes(b, leader);
-    if (own && !is_short && find_apart(b, t->last_leader, &replaced) && replaced.state == RESTORE_WAITING &&
-        knows_end && own->end >= replaced.log.former_end && t->silent.count == 0)
+    if (own && !is_short && find_diverged(b, t->last_leader, &replaced) &&
+        replaced.state == RESTORE_WAITING && knows_end && own->end >= replaced.log.former_end &&
+        t->silent.count == 0)
         return NULL;
     if (is_lost(b, t->last_leader) && (!own || !last || !makes_up_for_loss(t) || is_short))
         return LOSS_LOG_LOST;
@@ -489,7 +489,7 @@ const char *best_log_waits_for(const struct partition_change *b)
         return NULL;
     struct tally t = tally_of(b, survey);
     if (!compares_logs(b)) {
-        bool checks = survey->checks_promises && has_running_heir(b) && c->now < checks_until(&t);
+        bool checks = survey->checks_flags && has_running_heir(b) && c->now < checks_until(&t);
         return checks && t.silent.count > 0 ? name_wait(&t, checks_until(&t)) : NULL;
     }
     const char *silent = name_brokers(c->arena, t.silent);

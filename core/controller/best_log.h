@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The elections that compare logs: of a partition that has no in-sync or eligible replica, and the first one
-// after a replica has stayed eligible by its promise.
+// after a replica has stayed eligible by its durability flag.
 #ifndef KRAFT_CONTROLLER_BEST_LOG_H
 #define KRAFT_CONTROLLER_BEST_LOG_H
 
@@ -12,10 +12,10 @@
 broker_id best_log_elect(const struct partition_change *b, broker_id usual);
 // Whether committed records may be lost if this replica becomes the leader, and why.
 bool best_log_may_lose(const struct partition_change *b, broker_id leader, struct record_loss *out);
-// A snapshot of a disk passes for a kept promise. So this makes the next election compare logs, and the
-// partition must be without a leader until then. False: its logs are never compared.
-bool best_log_check_promises(const struct partition_change *b);
-// The leader in place of `eligible`: that one, or after best_log_check_promises a replica whose log continues
+// A snapshot of a disk passes for a valid durability flag. So this makes the next election compare logs, and
+// the partition must be without a leader until then. False: its logs are never compared.
+bool best_log_check_flags(const struct partition_change *b);
+// The leader in place of `eligible`: that one, or after best_log_check_flags a replica whose log continues
 // its log. LEADER_NONE while the election waits.
 broker_id best_log_confirm(const struct partition_change *b, broker_id eligible);
 // Whether recovery has cut intact batches which that leader lacks. Nothing says that they were committed.

@@ -86,7 +86,7 @@ struct crash {
     const struct image_broker *old; // NULL none
     broker_epoch previous;          // its epoch; 0 none
     struct slice marks;             // KP_TAG_CLEAN_MARKS
-    struct hmap promises;           // the keys of the logs that have kept theirs
+    struct hmap flagged;            // the keys of the logs with a valid durability flag
 };
 
 struct log_key {
@@ -94,16 +94,16 @@ struct log_key {
     partition_id index;
 };
 
-// A promise of an earlier registration is that of an older copy of the disk.
-static void take_promises(struct crash *x, const struct kp_broker_registration_request *in)
+// A durability flag of an earlier registration is that of an older copy of the disk.
+static void take_flags(struct crash *x, const struct kp_broker_registration_request *in)
 {
     struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
     if (!x->old || has_other_dirs(in, x->old))
         return;
     for (struct kp_synced_log log; kp_tag_next_synced_log(&rest, &log);) {
         struct log_key key = {log.topic_id, log.partition};
-        if (log.promised_by >= last_writer_of(x->old))
-            (void)controller__seen(&x->promises, arena_dup_slice(x->c->arena, slice_of(&key, sizeof key)));
+        if (log.flag_epoch >= last_writer_of(x->old))
+            (void)controller__seen(&x->flagged, arena_dup_slice(x->c->arena, slice_of(&key, sizeof key)));
     }
 }
 
@@ -112,13 +112,13 @@ static bool has_old_copy(const struct crash *x, const struct image_walk *w)
     return is_old_copy(x->marks, partition_directory_of(w->partition, x->broker), x->previous);
 }
 
-static bool has_kept_promise(const struct crash *x, const struct image_walk *w)
+static bool has_valid_flag(const struct crash *x, const struct image_walk *w)
 {
     struct log_key with_files = {topic_id(w->topic), w->index};
     struct log_key without = {log_digest(topic_id(w->topic), w->index, topic_name(w->topic)),
                               LOG_DIGEST_PARTITION};
-    return !has_old_copy(x, w) && (hmap_get(&x->promises, slice_of(&with_files, sizeof with_files)) ||
-                                   hmap_get(&x->promises, slice_of(&without, sizeof without)));
+    return !has_old_copy(x, w) && (hmap_get(&x->flagged, slice_of(&with_files, sizeof with_files)) ||
+                                   hmap_get(&x->flagged, slice_of(&without, sizeof without)));
 }
 
 // ---- the partitions -------------------------------------------------------------------------------------
@@ -146,20 +146,20 @@ static void give_up_leaders(struct controller *c, broker_id id, struct record_li
 }
 
 // Unless another leader is known to run, all replicas may have lost power at once. One that has kept its
-// promise then stays where it is, so that the partition depends on no broker that has yet to return.
+// durability flag then stays where it is, so that the partition depends on no broker that has yet to return.
 static void retire_replica(const struct crash *x, const struct image_walk *w, struct record_list *records)
 {
     broker_id leader = w->partition->leader;
     struct partition_change b;
     partition_change__init(&b, x->c, w->topic, w->index, w->partition);
-    if (!has_kept_promise(x, w)) {
+    if (!has_valid_flag(x, w)) {
         partition_change__retire(&b, x->broker, controller__elr_enabled(x->c->image));
     } else if (leader != x->broker && is_heard(x->c, leader)) {
         partition_change__retire(&b, x->broker, false);
     } else {
         b.removed = x->broker;
         b.election = ELECTION_ONLINE;
-        b.deposes = best_log_check_promises(&b);
+        b.deposes = best_log_check_flags(&b);
     }
     (void)partition_change__finish(&b, records);
 }
@@ -183,7 +183,7 @@ static void mark_logs(const struct crash *x, struct record_list *records)
         bool in_isr = partition_in_isr(p, x->broker);
         if (p->replicas_count == 1 || !(in_isr || broker_list_has(PARTITION_LIST(p, last_elr), x->broker)))
             continue;
-        enum log_mark mark = in_isr && !has_kept_promise(x, &w) ? LOG_MARK_UNCLEAN : LOG_MARK_NONE;
+        enum log_mark mark = in_isr && !has_valid_flag(x, &w) ? LOG_MARK_UNCLEAN : LOG_MARK_NONE;
         if (has_old_copy(x, &w))
             mark = LOG_MARK_LOST;
         if (mark > log_mark_of(x->c->image, w.topic, w.index, x->broker))
@@ -192,14 +192,14 @@ static void mark_logs(const struct crash *x, struct record_list *records)
 }
 
 // An only replica has no rival, so no election finds what it may have lost. If its broker was seen to stop in
-// order, a promise without the clean mark may be that of a snapshot, and leaves a doubt.
+// order, a durability flag without the clean mark may be that of a snapshot, and leaves a doubt.
 static void note_only_replicas(const struct crash *x, struct record_list *records)
 {
     bool has_stopped = x->old && x->old->fence_reason == FENCE_SHUTDOWN;
     for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_REPLICA, x->broker, &w, records);) {
         struct uuid dir = partition_directory_of(w.partition, x->broker);
         if (w.partition->replicas_count > 1 || !is_in_doubt(x->marks, dir, last_writer_of(x->old)) ||
-            (has_kept_promise(x, &w) && !has_stopped))
+            (has_valid_flag(x, &w) && !has_stopped))
             continue;
         struct record_loss loss = controller__loss(
             w.topic, w.index, has_old_copy(x, &w) ? LOSS_LOG_LOST : LOSS_UNCLEAN_SHUTDOWN, x->broker);
@@ -222,11 +222,11 @@ void predecessor_retire(struct controller *c, const struct kp_broker_registratio
                       .old = old,
                       .previous = old ? old->epoch : 0,
                       .marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS)};
-    hmap_init_for_peers(&x.promises, HMAP_SLICE);
+    hmap_init_for_peers(&x.flagged, HMAP_SLICE);
     struct stage stage;
     controller__stage_begin(c, &stage, records);
     if (!clean) {
-        take_promises(&x, in);
+        take_flags(&x, in);
         retire_replicas(&x, records);
     } else if (!old->fenced && !is_heard(c, old->id)) {
         give_up_leaders(c, old->id, records);
@@ -244,5 +244,5 @@ void predecessor_retire(struct controller *c, const struct kp_broker_registratio
             note_only_replicas(&x, records);
     }
     controller__stage_end(c, &stage);
-    hmap_fini(&x.promises);
+    hmap_fini(&x.flagged);
 }

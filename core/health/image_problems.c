@@ -80,7 +80,7 @@ static void examine_losses(struct problems *list, const struct image *image)
     }
 }
 
-// A replica that is still apart is out of sync, and its partition is listed for that.
+// A diverged replica is out of sync, and its partition is listed for that.
 static void examine_restores(struct problems *list, const struct image *image)
 {
     int32_t count = 0;

@@ -6,11 +6,11 @@
 #include "core/group/pattern.h"
 #include "core/metadata/min_isr.h"
 #include "core/monitor/exposition.h"
+#include "core/server/broker/replica_sample.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
-#include "core/server/broker/replica_sample.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/log_journal.h"
 
 #define TOPIC_METRICS "kafka_server_brokertopicmetrics_"
 #define MANAGER "kafka_server_replicamanager_"

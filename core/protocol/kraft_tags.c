@@ -236,7 +236,7 @@ void kp_tag_add_synced_logs(struct kp_unknown_tags *tags, const struct kp_synced
     for (size_t i = 0; i < count; i++, entry += SYNCED_LOG_BYTES) {
         memcpy(entry, &logs[i].topic_id, sizeof(struct uuid));
         bytes_store_be32(entry + 16, (uint32_t)logs[i].partition);
-        bytes_store_be64(entry + 20, (uint64_t)logs[i].promised_by);
+        bytes_store_be64(entry + 20, (uint64_t)logs[i].flag_epoch);
     }
 }
 
@@ -247,7 +247,7 @@ bool kp_tag_next_synced_log(struct slice *rest, struct kp_synced_log *out)
         return false;
     memcpy(&out->topic_id, entry, sizeof(struct uuid));
     out->partition = (partition_id)bytes_load_be32(entry + 16);
-    out->promised_by = (broker_epoch)bytes_load_be64(entry + 20);
+    out->flag_epoch = (broker_epoch)bytes_load_be64(entry + 20);
     return true;
 }
 

@@ -49,8 +49,7 @@ void builder_fini(struct builder *b);
 // Adds a record at the next offset. All is copied. `headers` may be NULL with a count of 0.
 void builder_append(struct builder *b, time_ms timestamp, struct slice key, struct slice value,
                     const struct record_header *headers, int32_t headers_count);
-// The same at an offset delta of the caller's choice, above the last one (batches with gaps, as compaction
-// leaves them).
+// Appends a record at a given offset delta above the last one, which leaves a gap as compaction does.
 void builder_append_at(struct builder *b, int32_t offset_delta, time_ms timestamp, struct slice key,
                        struct slice value, const struct record_header *headers, int32_t headers_count);
 // Bytes that the batch takes so far, uncompressed, header included.
@@ -95,7 +94,7 @@ int builder_marker(struct builder *b, const struct builder_options *opts, bool c
                    int32_t coordinator_epoch, time_ms timestamp, struct slice *out);
 
 #define MARKER_BYTES 78
-// The same into `batch`, with offset 0.
+// Builds a transaction marker into `batch`, with offset 0.
 struct txn_marker;
 void marker_build(const struct txn_marker *marker, time_ms timestamp, uint8_t batch[MARKER_BYTES]);
 

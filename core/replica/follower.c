@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A follower's decisions: append, truncate, start over, or wait.
+// A follower's decisions: append, truncate, resync in full, or wait.
 #include "core/replica/follower.h"
 
 #include "core/base/backoff.h"
@@ -32,8 +32,8 @@ static bool spans_end(const struct follower_position *at, const uint8_t *batch)
            batch_last_offset(batch) >= at->log_end;
 }
 
-// After DeleteRecords the leader's log may start inside a batch. A follower that is empty, or has
-// only records that the leader has deleted, starts over and stores that batch whole.
+// After DeleteRecords the leader's log may start inside a batch. A follower that is empty, or has only
+// records that the leader has deleted, resyncs in full and stores that batch whole.
 static bool starts_inside(const struct follower_position *at, log_offset leader_start, const uint8_t *batch)
 {
     return (at->log_start == at->log_end || leader_start == at->log_end) && spans_end(at, batch);
@@ -93,7 +93,7 @@ static struct follower_action on_records(const struct follower_position *at,
             a.offset = next = batch_base_offset(it.batch);
         }
         if (seen == 0 && next == at->log_end && has_other_batches(at, r, it.batch))
-            return follower_start_over(r->log_start, "its log ends inside a batch of the leader");
+            return follower_full_resync(r->log_start, "its log ends inside a batch of the leader");
         if (batch_base_offset(it.batch) < next || batch_base_offset(it.batch) > OFFSET_MAX)
             return pause_with(FOLLOWER_REJECT, why, "the offsets of the fetched batches are out of order");
         leader_epoch stamp = epoch_of(r, it.batch);
@@ -124,7 +124,7 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
     if (r->error == KE_OFFSET_OUT_OF_RANGE)
         return step(FOLLOWER_ASK_END);
     if (r->error == KE_OFFSET_MOVED_TO_TIERED_STORAGE)
-        return step(FOLLOWER_REALIGN);
+        return step(FOLLOWER_TIER_RESYNC);
     // A damaged leader has found no divergence, and needs this replica to know what is committed.
     if (r->error == KE_CORRUPT_MESSAGE && !r->stock_leader && r->high_watermark > at->high_watermark &&
         at->log_end > at->high_watermark && !ends_in_unconfirmed_records(at, r->log_start))
@@ -152,12 +152,12 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
 static struct follower_action check_start(const struct follower_position *at, enum follower_step asked,
                                           int16_t error, log_offset offset, struct errmsg *why)
 {
-    if (at->apart && error != KE_NONE)
+    if (at->diverged && error != KE_NONE)
         return on_error(error, why);
-    if (at->apart && (offset < 0 || offset > OFFSET_MAX))
+    if (at->diverged && (offset < 0 || offset > OFFSET_MAX))
         return pause_with(FOLLOWER_REJECT, why, "ListOffsets returned an invalid offset");
-    if (at->apart)
-        return follower_start_over(offset, "this replica or the leader was restored from a copy");
+    if (at->diverged)
+        return follower_full_resync(offset, "this replica or the leader was restored from a copy");
     if (error == KE_TOPIC_AUTHORIZATION_FAILED || error == KE_CORRUPT_MESSAGE) // no answer is ever to be had
         return step(FOLLOWER_ACCEPT_START);
     if (error != KE_NONE)
@@ -166,8 +166,8 @@ static struct follower_action check_start(const struct follower_position *at, en
         return step(FOLLOWER_ACCEPT_START);
     if (asked == FOLLOWER_ASK_START && at->retention_ms >= 0)
         return (struct follower_action){.step = FOLLOWER_ASK_UNEXPIRED, .offset = offset};
-    return follower_start_over(asked == FOLLOWER_ASK_START ? offset : at->leader_start,
-                               "it lacks the leader's oldest records, and they have not expired");
+    return follower_full_resync(asked == FOLLOWER_ASK_START ? offset : at->leader_start,
+                                "it lacks the leader's oldest records, and they have not expired");
 }
 
 struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,

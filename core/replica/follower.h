@@ -23,7 +23,7 @@ struct follower_position {
 
     // A log start that comes from disk may hide a loss, so it is compared with the leader's before any fetch.
     bool start_unchecked;    // that is still to be done
-    bool apart;              // its records may be others than the leader's, so it starts over in any case
+    bool diverged;           // its records may be others than the leader's, so it needs a full resync
     int64_t retention_ms;    // after which the topic's records expire; -1 never
     log_offset leader_start; // the answer to FOLLOWER_ASK_START, while FOLLOWER_ASK_UNEXPIRED is under way
 };
@@ -57,8 +57,8 @@ enum follower_step {
     FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
     FOLLOWER_ASK_UNEXPIRED, // send ListOffsets for the first record younger than retention.ms
     FOLLOWER_ACCEPT_START,  // the unchecked log start hides no loss: fetch
-    FOLLOWER_START_OVER,    // have the repairer read the leader's log, and RESTART if that is intact
-    FOLLOWER_REALIGN,       // empty the log and let it continue at the remote end
+    FOLLOWER_FULL_RESYNC,   // have the repairer read the leader's log, and RESTART if that is intact
+    FOLLOWER_TIER_RESYNC,   // empty the log and let it continue at the remote end
     FOLLOWER_RETRY,         // fetch again after the backoff
     FOLLOWER_REJECT,        // no correct leader sends this response: fetch again after a long pause
     FOLLOWER_STOP,          // the epoch is over: wait for metadata
@@ -74,21 +74,21 @@ struct follower_action {
     log_offset purged_below;   // as in the response that `records` come from
     log_offset epoch_limit;    // as in that response
     bool stock_leader;         // as in that response
-    const char *start_over;    // why a log that the leader's start has not passed is given up; or NULL
+    const char *full_resync;   // why a log that the leader's start has not passed is given up; or NULL
 };
 
 // The action that makes a follower copy the whole log again from `leader_start`. It leaves the ISR and keeps
 // its old segments in cutoff files. `reason` is a string constant for the log.
-static inline struct follower_action follower_start_over(log_offset leader_start, const char *reason)
+static inline struct follower_action follower_full_resync(log_offset leader_start, const char *reason)
 {
     return (struct follower_action){
-        .step = FOLLOWER_START_OVER, .offset = leader_start, .epoch = -1, .start_over = reason};
+        .step = FOLLOWER_FULL_RESYNC, .offset = leader_start, .epoch = -1, .full_resync = reason};
 }
 
 // `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.
 struct follower_action follower_on_fetch(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why);
-// Call it with the result of follower_on_fetch. Turns `a` into starting over if the leader has purged a
+// Call it with the result of follower_on_fetch. Turns `a` into a full resync if the leader has purged a
 // tombstone or marker that the follower's records may need. `source` begins zeroed and is kept between
 // responses.
 void follower_check_purged(struct follower_source *source, const struct follower_position *at,

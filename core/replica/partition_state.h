@@ -26,10 +26,10 @@ enum replica_role {
 
 // What the leader knows of another replica.
 struct replica_progress {
-    broker_id id;                   // whose
+    broker_id id;
     bool eligible;                  // unfenced and not in controlled shutdown, by the newest image
-    bool kept_pace;                 // it has caught up since it was last fenced or restarted
-    bool disk_full;                 // it could not write what follows `log_end`
+    bool kept_pace;                 // the follower has caught up since it was last fenced or restarted
+    bool disk_full;                 // the follower could not write what follows `log_end`
     broker_epoch epoch;             // broker epoch in its last fetch; -1 unknown
     broker_epoch registered_epoch;  // broker epoch in the newest image; -1 unknown
     log_offset log_end;             // offset of its last fetch; -1 unknown
@@ -39,7 +39,7 @@ struct replica_progress {
     time_ms caught_up_ms; // last time it had all that was there at its fetch before; 0 never in this epoch
     struct follower_standing standing;      // by the failure detector
     enum isr_removal_reason removal_reason; // why this leader has removed it from the ISR, or proposes to
-    time_ms removed_at;                     // when it proposed that
+    time_ms removed_at;                     // when this leader proposed the removal
 };
 
 enum isr_change {
@@ -49,30 +49,30 @@ enum isr_change {
 };
 
 struct partition_state {
-    enum replica_role role;          // what we are
-    broker_id self;                  // our node id
-    broker_id leader;                // leader; -1 none
-    leader_epoch epoch;              // leader epoch; -1 before the first assignment
-    int32_t partition_epoch;         // version of the assignment in metadata; -1 before the first
-    bool recovering;                 // elected uncleanly and not yet reported as recovered (KIP-704)
-    broker_id *replicas;             // assignment, preferred first
-    int32_t replicas_count;          // number of them
-    int32_t elr_count;               // number of eligible leader replicas
-    broker_id *elr;                  // those
-    broker_id *isr;                  // committed ISR
-    int32_t isr_count;               // number of them
-    enum isr_change isr_change;      // whether a proposal is under way
-    broker_id pending_member;        // ISR_EXPANDING: who joins
-    int32_t lag_ms_max;              // replica.lag.time.max.ms
-    broker_id *pending_isr;          // ISR_SHRINKING: what would be left; ISR_EXPANDING: NULL
-    int32_t pending_isr_count;       // number of them
+    enum replica_role role;  // what we are
+    broker_id self;          // our node id
+    broker_id leader;        // leader; -1 none
+    leader_epoch epoch;      // leader epoch; -1 before the first assignment
+    int32_t partition_epoch; // version of the assignment in metadata; -1 before the first
+    bool recovering;         // elected uncleanly and not yet reported as recovered (KIP-704)
+    broker_id *replicas;     // assignment, preferred first
+    int32_t replicas_count;
+    int32_t elr_count; // number of eligible leader replicas
+    broker_id *elr;
+    broker_id *isr; // committed ISR
+    int32_t isr_count;
+    enum isr_change isr_change; // whether a proposal is under way
+    broker_id pending_member;   // ISR_EXPANDING: who joins
+    int32_t lag_ms_max;         // replica.lag.time.max.ms
+    broker_id *pending_isr;     // ISR_SHRINKING: what would be left; ISR_EXPANDING: NULL
+    int32_t pending_isr_count;
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
-    int32_t others_count;            // number of them
-    int32_t min_isr;                 // min.insync.replicas of the topic
-    int32_t uncounted;               // replicas that do not count towards it (core/metadata/min_isr.h)
-    struct ack_lease lease;          // for acks=1
-    log_offset epoch_start;          // log end when we became leader of `epoch`; -1 as follower
-    log_offset log_start;            // first offset that may be read
+    int32_t others_count;
+    int32_t min_isr;            // min.insync.replicas of the topic
+    int32_t uncounted;          // replicas that do not count towards it (core/metadata/min_isr.h)
+    struct ack_lease lease;     // for acks=1
+    log_offset epoch_start;     // log end when we became leader of `epoch`; -1 as follower
+    log_offset log_start;       // first offset that may be read
     log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
     log_offset log_end;         // next offset to be written
     log_offset unsynced_from;   // as leader: the high watermark waits there for our own disk; or INT64_MAX
@@ -100,13 +100,13 @@ struct partition_assignment {
     bool recovering;           // LeaderRecoveryState is RECOVERING
     bool copying;              // a move adds this replica, and it is not in the ISR yet
     const broker_id *replicas; // preferred first
-    int32_t replicas_count;    // number of them
-    int32_t uncounted;         // those of them that do not count towards min.insync.replicas
-    const broker_id *isr;      // committed ISR
-    int32_t isr_count;         // number of them
-    const broker_id *elr;      // eligible leader replicas
-    int32_t elr_count;         // number of them
-    leader_epoch whole_since;  // every leader after this epoch had all committed records
+    int32_t replicas_count;
+    int32_t uncounted;    // replicas that do not count towards min.insync.replicas
+    const broker_id *isr; // committed ISR
+    int32_t isr_count;
+    const broker_id *elr; // eligible leader replicas
+    int32_t elr_count;
+    leader_epoch whole_since; // every leader after this epoch had all committed records
 };
 
 enum partition_change {
@@ -120,8 +120,7 @@ void partition_state_init(struct partition_state *s, broker_id self, log_offset 
                           log_offset high_watermark);
 void partition_state_fini(struct partition_state *s);
 
-// A metadata change. Ignored when both epochs are not newer (lower leader epoch, or lower or equal partition
-// epoch).
+// Applies a metadata change, unless its leader epoch is lower or its partition epoch is not higher.
 enum partition_change partition_state_apply(struct partition_state *s, const struct partition_assignment *a,
                                             time_ms now);
 // What the newest image says of another broker: may it join the ISR, and its epoch.
@@ -131,7 +130,7 @@ void partition_state_set_broker(struct partition_state *s, broker_id id, bool el
 // What the failure detector says of another broker. Call partition_state_refresh afterwards.
 void partition_state_set_standing(struct partition_state *s, broker_id id, struct follower_standing standing);
 
-// A follower has no room for the next records. That holds until it fetches at another offset.
+// Records that a follower has no room for the next records, until it fetches at another offset.
 void partition_state_set_disk_full(struct partition_state *s, broker_id id);
 
 // Whether a fetch with this broker epoch comes from a process that has since been replaced.
@@ -144,7 +143,7 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end,
                               time_ms now); // we wrote up to log_end
 bool partition_state_set_min_isr(struct partition_state *s, int32_t min_isr,
                                  time_ms now); // topic config changed
-// A follower fetched at `offset` without divergence: it has all below.
+// Records a follower's fetch at `offset` without divergence: the follower has all records below.
 bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epoch epoch, log_offset offset,
                              log_offset follower_log_start, time_ms now);
 
@@ -153,7 +152,7 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
 bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark,
                              bool may_fall);
 void partition_state_truncated(struct partition_state *s, log_offset log_end); // a load found it shorter
-// The log's files are not those that the state was made for. No follower's position counts any longer.
+// Resets the offsets after the log's files were replaced. No follower's position counts any longer.
 void partition_state_replaced(struct partition_state *s, log_offset log_start, log_offset log_end,
                               time_ms now);
 // The log was cut or restarted, and ends at `log_end`. No follower's position counts any longer.

@@ -7,7 +7,7 @@
 // - its epoch is at most the shared one. A history that was rebuilt around the damage lacks an epoch that
 //   lies wholly inside the range; such an epoch is accepted only from the ISR or the ELR;
 // - it is below the high watermark of both replicas. A leader's range cannot be committed while followers
-//   fail to read it, and a follower that must start over keeps its old high watermark. So for a leader it is
+//   fail to read it, and a follower due for a full resync keeps its old high watermark. So for a leader it is
 //   enough that the epochs agree;
 // - its checksum is right, and it leaves no gap, unless the log is compacted.
 //
@@ -103,16 +103,16 @@ static bool lacks_records(const uint8_t *batch, log_offset next)
     return batch_base_offset(batch) > next || batch_count(batch) <= batch_last_offset_delta(batch);
 }
 
-// If the source has removed a tombstone or marker, this log may still have the records that it cancels. If
-// this log has removed one, the source may still have them.
+// Whether the source's batches could bring deleted records back: one of the two logs has purged a tombstone
+// or marker, and the other may still have the records that it cancels.
 static bool could_revive(const struct repair_range *range, const struct repair_response *r, bool sparse)
 {
     return (range->compacted && range->purged_below > range->from) ||
            (sparse && r->state.purged_below > range->from);
 }
 
-// No record in front of the range needs a tombstone or marker that the source has purged, and this log has
-// all those behind it. A follower copies the whole log instead.
+// Whether a leader may take a source's whole range: no record in front of it needs a purged tombstone or
+// marker, and this log has all those behind it. A follower does a full resync instead.
 bool repair_may_take_whole_range(const struct repair_range *range)
 {
     return range->leads && range->begins_log && range->purged_below <= range->to;

@@ -40,8 +40,7 @@ const struct restriction restrictions[RESTRICTION_COUNT] = {
                              KE_POLICY_VIOLATION, false},
     [RESTRICTION_FORK_UNWRITTEN] = {"it is promoted, but has yet to end the transactions of the copy",
                                     WORK_MARK | WORK_PRODUCE | WORK_TRIM, RETRY, OUTAGE},
-    // Until then only the start of the fork's epoch tells where the fork is, and that rises with the log
-    // start.
+    // Only the start of the fork's epoch tells where an unstored fork is, and it rises with the log start.
     [RESTRICTION_FORK_UNSTORED] = {"it is promoted, and the metadata does not say yet at which offset",
                                    WORK_TRIM | WORK_CLEAN, RETRY, false},
     // The discard will set that tail aside, and nothing could tell the drill's records from it.

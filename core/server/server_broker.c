@@ -17,17 +17,17 @@
 #include "core/controller/loss/restores.h"
 #include "core/metadata/delta.h"
 #include "core/server/controller_client/auto_topics.h"
-#include "core/server/replicas/replica_manager.h"
-#include "core/server/replicas/replica_retention.h"
 #include "core/server/controller_client/metadata_history.h"
 #include "core/server/mirror/mirror_service.h"
-#include "core/server/tier/tier.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/replica_retention.h"
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
+#include "core/server/tier/tier.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
@@ -61,7 +61,7 @@ struct offline_notice {
     struct uuid dir;
 };
 
-// A directory that could not be opened at the start is never reported as offline.
+// Counts the directories that were opened at the start. The others are never reported as offline.
 static uint32_t opened_dirs(const struct server *s)
 {
     uint32_t count = 0;
@@ -193,7 +193,7 @@ void server_broker_follow(struct server *s, node_id active)
         controller_channel_follow(s->metadata, active);
 }
 
-// One line has found the active controller: those that wait for a hung predecessor go there too.
+// Sends all lines to the active controller that one line has found, also those that wait for a hung one.
 static void on_found(void *data, node_id active)
 {
     if (active >= 0)
@@ -232,7 +232,7 @@ static bool somebody_stops(const struct image *image, broker_id self)
     return false;
 }
 
-// Any earlier, clients would be shown a cluster without this broker.
+// Accepts clients once the broker is unfenced. Earlier, they would be shown a cluster without this broker.
 static void accept_once_unfenced(struct server *s, const struct image *image)
 {
     if (s->leaving || atomic_load(&s->broker_accepts) || !holds_own_registration(s, image) ||
@@ -257,7 +257,7 @@ static void warn_of_lower_min_isr(struct server *s, const struct image *image)
     s->min_isr_seen = value;
 }
 
-// The controller keeps the producer ids of a copy out of later blocks only.
+// Whether the delta puts a hold on a restored copy, whose producer ids only later blocks avoid.
 static bool holds_a_new_restore(const struct image *image, const struct image_delta *delta)
 {
     struct private_section s;
@@ -480,7 +480,7 @@ static void on_registered(void *data, broker_epoch epoch)
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
         if (d)
-            log_witness_set_epoch(d, epoch);
+            shm_checkpoint_set_epoch(d, epoch);
     }
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
@@ -489,7 +489,7 @@ static void on_registered(void *data, broker_epoch epoch)
     }
 }
 
-// A new machine with empty directories goes on waiting for the holder to be stopped.
+// Gives up a broker id that is taken. Only a new machine with empty directories waits for the holder's stop.
 static void on_id_taken(void *data, const char *reason, bool for_good)
 {
     struct server *s = data;
@@ -502,8 +502,8 @@ static void on_id_taken(void *data, const char *reason, bool for_good)
         server_identity_give_up(s, reason);
 }
 
-// Unfencing can make this broker a leader, so the controller must first know which logs it has lost. It also
-// voids the promises of earlier registrations.
+// Whether the broker may be unfenced, and so become a leader. The controller must first know its lost logs,
+// and the durability flags need their new epoch on disk, since unfencing ends those of earlier registrations.
 static bool may_unfence(void *data)
 {
     struct server *s = data;
@@ -588,9 +588,9 @@ broker_epoch server_previous_epoch(struct server *s)
     broker_epoch epoch = -1;
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         const struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
-        if (!d || (i > 0 && log_witness_intact_epoch(d) != epoch))
+        if (!d || (i > 0 && shm_checkpoint_intact_epoch(d) != epoch))
             return -1;
-        epoch = log_witness_intact_epoch(d);
+        epoch = shm_checkpoint_intact_epoch(d);
     }
     return epoch;
 }
@@ -598,7 +598,7 @@ broker_epoch server_previous_epoch(struct server *s)
 struct synced_logs {
     struct kp_synced_log *items;
     size_t count, cap;
-    broker_epoch promised_by; // of the directory that is being listed
+    broker_epoch flag_epoch; // of the directory that is being listed
 };
 
 static void add_synced_log(void *data, struct uuid topic, partition_id index)
@@ -608,7 +608,7 @@ static void add_synced_log(void *data, struct uuid topic, partition_id index)
         list->cap = list->cap ? 2 * list->cap : 64;
         list->items = mem_realloc(list->items, list->cap * sizeof *list->items);
     }
-    list->items[list->count++] = (struct kp_synced_log){topic, index, list->promised_by};
+    list->items[list->count++] = (struct kp_synced_log){topic, index, list->flag_epoch};
 }
 
 // Tells the controller which logs had synced all that they acknowledged.
@@ -622,7 +622,7 @@ static void tag_synced_logs(void *data, struct kp_unknown_tags *tags, struct are
         if (!replica_manager_dir_is_online(s->broker.replicas, i))
             continue;
         struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
-        list.promised_by = log_synced_promised_by(d);
+        list.flag_epoch = log_synced_flag_epoch(d);
         log_synced_each_kept(d, add_synced_log, &list);
     }
     kp_tag_add_synced_logs(tags, list.items, list.count, arena);

@@ -20,7 +20,7 @@ void manifest_add(struct manifest_writer *w, const struct manifest_entry *e)
     strbuf_printf(&w->lines, SLICE_FMT " %d %s %lld %lld %lld %lld %llu %d %lld %lld\n", SLICE_ARG(e->topic),
                   (int)e->partition, id, (long long)e->start, (long long)e->end, (long long)e->watermark,
                   (long long)e->recovery, (unsigned long long)e->size, (int)e->last_epoch,
-                  (long long)e->stamp, (long long)e->first);
+                  (long long)e->list_crc, (long long)e->first);
     w->count++;
 }
 
@@ -61,8 +61,8 @@ static bool parse_entry(struct slice line, struct manifest_entry *e)
         !text_word_number(&line, &e->recovery) || !text_word_number(&line, &size) ||
         !text_word_number(&line, &epoch))
         return false;
-    if (!text_word_number(&line, &e->stamp) || !text_word_number(&line, &e->first) || e->stamp < 0)
-        e->stamp = e->first = -1;
+    if (!text_word_number(&line, &e->list_crc) || !text_word_number(&line, &e->first) || e->list_crc < 0)
+        e->list_crc = e->first = -1;
     e->partition = (partition_id)partition;
     e->size = (uint64_t)size;
     e->last_epoch = (leader_epoch)epoch;

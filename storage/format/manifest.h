@@ -30,7 +30,7 @@ struct manifest_entry {
     log_offset start, end, watermark, recovery;
     uint64_t size;
     leader_epoch last_epoch; // -1 none
-    int64_t stamp;           // CRC-32C of the partition's `checksums` file; -1 not known
+    int64_t list_crc;        // CRC-32C of the partition's `checksums` file; -1 not known
     log_offset first;        // base offset of its first segment; -1 not known
 };
 struct manifest_sums {

@@ -6,7 +6,6 @@ storage_sources += files(
   'clean_mark.c',
   'epoch_cache.c',
   'foreign.c',
-  'journal_record.c',
   'known_dirs.c',
   'manifest.c',
   'mark.c',

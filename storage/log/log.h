@@ -119,17 +119,16 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
 // durable by log_dir_close, for all logs at once. Slow. On an error the log is gone from memory all the same,
 // but the directory must not be marked clean.
 int plog_close(struct partition_log *log, struct errmsg *msg);
-// The same, but a tiny log gets no empty index files and no empty snapshot, which cost more to create than to
-// rebuild.
+// Like plog_close, but a tiny log gets no empty indexes or snapshot, which are cheaper to rebuild.
 int plog_close_one_of_many(struct partition_log *log, struct errmsg *msg);
 void plog_drop(
     struct partition_log *log); // gives all memory back without touching the disk (offline directory, tests)
 
-// No flush of the log may be under way. Removes the topic partition: renames its directory to
+// Removes the topic partition, while no flush of the log is under way: renames its directory to
 // TOPIC-N.UUID-delete and frees the log. `uuid_text` is 32 hex digits that the caller drew at random. The
 // directory is then removed by log_dir_remove_deleted (after file.delete.delay.ms). Slow.
 int plog_delete(struct partition_log *log, const char *uuid_text, struct errmsg *msg);
-// The same for one of many: a power failure can undo it until log_dir_sync_retired.
+// Like plog_delete, for one log of many: a power failure can undo it until log_dir_sync_retired.
 int plog_delete_unsynced(struct partition_log *log, const char *uuid_text, struct errmsg *msg);
 // plog_delete with the suffix -stray: not in the metadata; kept, never removed by us.
 int plog_set_stray(struct partition_log *log, const char *uuid_text, struct errmsg *msg);
@@ -137,8 +136,7 @@ int plog_set_stray(struct partition_log *log, const char *uuid_text, struct errm
 // Reads segments and producer state now; 0 if loaded already. ERR_CORRUPT: less is there than at the clean
 // stop before; nothing is changed. Slow.
 int plog_load(struct partition_log *log, struct errmsg *msg);
-// After an ERR_CORRUPT of plog_load: as after a crash, what follows the damage is cut off and kept aside.
-// Slow.
+// Loads a log after an ERR_CORRUPT of plog_load: what follows the damage is cut off and set aside. Slow.
 int plog_load_damaged(struct partition_log *log, struct plog_recovery *report, struct errmsg *msg);
 bool plog_is_loaded(const struct partition_log *log);
 bool plog_is_idle(const struct partition_log *log); // it has files, and only the manifest says what they hold
@@ -147,7 +145,7 @@ void plog_set_config(struct partition_log *log, struct log_config *config); // t
 int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct errmsg *msg);
 
 // ---- adoption ---------------------------------------------------------------------------------------------
-// A directory that the broker's notes were not written for is adopted: all that is known of the log then
+// A directory that the broker's checkpoints do not describe is adopted: all that is known of the log then
 // comes from its files.
 enum plog_adoption_kind {
     PLOG_NOT_ADOPTED,
@@ -159,7 +157,7 @@ struct plog_adoption {
     log_offset start, end;               // of the log at its adoption
     leader_epoch highest_epoch;          // of its batches then; -1 none
     uint64_t aside_bytes;                // of overlapping segments, which are now in cutoff files
-    log_offset former_start, former_end; // of the log that the broker's notes describe; 0 without notes
+    log_offset former_start, former_end; // of the log that the checkpoints describe; 0 none
     bool other_topic;                    // the copy's files have the id of another topic
 };
 // Whether this process has adopted the log. An idle log is not adopted before it is loaded.
@@ -167,9 +165,8 @@ struct plog_adoption plog_adoption(const struct partition_log *log);
 // Writes the checkpoints after an idle log was adopted. Until then a crash makes the next start adopt it
 // again. Slow.
 void plog_adoption_save(struct partition_log *log);
-// If the log start has moved, writes it into the log's directory, so that a copy from before has another
-// stamp (log_verdict.h). `lock` is as in log_prepare.h. After an error, a checkpoint would store a lower
-// start. Slow.
+// Writes a moved log start into the log's directory, which changes its list CRC (log_verdict.h). `lock` is as
+// in log_prepare.h. After an error, a checkpoint would store a lower start. Slow.
 int plog_note_start(struct partition_log *log, struct mutex *lock);
 
 // The offset below which the leader epochs of a loaded log may fall, and prove nothing; 0 none.
@@ -302,7 +299,7 @@ int plog_locate(struct partition_log *log, log_offset offset, log_offset *segmen
 
 // ---- leader epochs ----------------------------------------------------------------------------------------
 leader_epoch plog_last_epoch(struct partition_log *log); // -1 none
-// The same, but at most what the epoch file had when the log was loaded. No flipped bit can raise it.
+// The last epoch, but at most that of the epoch file at the load. No flipped bit can raise it.
 leader_epoch plog_confirmed_epoch(struct partition_log *log);
 leader_epoch plog_epoch_of(struct partition_log *log, log_offset offset); // epoch of a record; -1 not known
 // Largest epoch <= `epoch` and its end offset (start of the next one, or the log end). Returns false (-1, -1)
@@ -323,7 +320,7 @@ struct plog_timestamp {
 // batches. May read and decompress: slow when cold. ERR_CORRUPT, ERR_IO.
 int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
                         struct plog_timestamp *out, struct errmsg *msg);
-// The same among the records at or after offset `from`.
+// Searches by time among the records at or after offset `from`.
 int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
                              struct plog_timestamp *out, struct errmsg *msg);
 // The record with the largest timestamp below `bound`, the first of them (ListOffsets -3). Slow when cold.
@@ -337,7 +334,7 @@ plog_first_unstable(struct partition_log *log,
 log_offset plog_last_stable(struct partition_log *log,
                             log_offset high_watermark); // what read_committed may see (exclusive)
 struct plog_aborted {
-    int64_t producer_id;     // whose
+    int64_t producer_id;
     log_offset first_offset; // of the transaction
 };
 // Aborted transactions that overlap [from, to), in index order. `*out` by mem_alloc, NULL when none.
@@ -395,21 +392,21 @@ struct plog_flush {
     struct partition_log *log;
     log_offset up_to;                         // recovery point after success
     struct vfs_file *files[PLOG_FLUSH_FILES]; // counted handles to sync
-    unsigned count;                           // of them
-    uint64_t generation;                      // guards against a truncation meanwhile
-    struct plog_changes changes;              // until then
-    bool sync_own_name;                       // the log directory is synced after `sync_dir`
-    char *sync_dir;                           // directory to sync as well; NULL none
-    unsigned through;                         // segments that it covers, from the first on
-    log_offset active;                        // base of the active segment then
-    uint64_t size;                            // bytes of it then
-    uint64_t journal;                         // its position then
-    bool covers_journal;                      // `up_to` is behind the log's entries of then
-    int result;                               // of `run`
+    unsigned count;
+    uint64_t generation;         // guards against a truncation meanwhile
+    struct plog_changes changes; // up to the begin
+    bool sync_own_name;          // the log directory is synced after `sync_dir`
+    char *sync_dir;              // directory to sync as well; NULL none
+    unsigned through;            // segments that it covers, from the first on
+    log_offset active;           // base of the active segment then
+    uint64_t size;               // bytes of the active segment at the begin
+    uint64_t journal;            // the journal's position at the begin
+    bool covers_journal;         // `up_to` is behind the log's entries of then
+    int result;                  // of `run`
 };
 // Everything below the end offset of now that is not yet on disk. Returns false where there is nothing to do.
 bool plog_flush_begin(struct partition_log *log, struct plog_flush *f);
-// The same for closed segments only, except those that reach into the log's last `spared_bytes`.
+// Begins a flush of the closed segments, except those that reach into the log's last `spared_bytes`.
 bool plog_flush_begin_closed(struct partition_log *log, uint64_t spared_bytes, struct plog_flush *f);
 int plog_flush_run(struct plog_flush *f,
                    struct errmsg *msg); // fdatasync of each, and the directory; no lock; slow
@@ -417,16 +414,15 @@ int plog_flush_end(struct plog_flush *f,
                    struct errmsg *msg); // notes the result; an error takes the directory offline
 int plog_flush_all(struct partition_log *log,
                    struct errmsg *msg); // the three in one, for owners with a thread of their own. Slow.
-// A flush of many logs with one sync: mark each, call log_dir_sync_all, and tell each whether that has
-// succeeded. One thread of a directory at a time. The first writes side files, and returns false if it
-// cannot.
+// A flush of many logs with one sync: mark each, call log_dir_sync_all, and tell each log the outcome. One
+// thread of a directory at a time. plog_flush_mark writes side files, and returns false if it cannot.
 bool plog_flush_mark(struct partition_log *log);
 void plog_flush_to_mark(struct partition_log *log, bool synced);
 // Is flush.messages reached by what is not durable yet? Owner's lock. An answer that names records waits for
 // the flush then.
 bool plog_flush_due(const struct partition_log *log);
-// The same, or flush.ms has passed since the oldest such append.
-bool plog_flush_promised(const struct partition_log *log, time_ms now);
+// Whether plog_flush_due holds, or flush.ms has passed since the oldest unflushed append.
+bool plog_flush_due_at(const struct partition_log *log, time_ms now);
 bool plog_has_unflushed_segment(const struct partition_log *log); // a closed one
 
 // ---- the Raft log -----------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@
 #include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
 #include "storage/log/log_unreported.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 
 static log_offset higher(log_offset a, log_offset b)
 {
@@ -36,12 +36,12 @@ struct survey {
     struct partition_log *log;
     unsigned found; // the findings of its load
     struct segment_place at;
-    log_offset held_from, held_to; // the offsets that this replica had before
-    log_offset end;                // of the segments that were read
-    leader_epoch epoch, highest;   // of the last batch, and of any; -1 none
-    log_offset last_fall; // base offset of the last batch whose epoch is below the one before; 0 none
-    bool sparse;          // offsets are missing inside a segment
-    log_offset *ends;     // of each segment that was read; mem_alloc
+    log_offset had_from, had_to; // the offsets that this replica had before
+    log_offset end;              // of the segments that were read
+    leader_epoch epoch, highest; // of the last batch, and of any; -1 none
+    log_offset last_fall;        // base offset of the last batch whose epoch is below the one before; 0 none
+    bool sparse;                 // offsets are missing inside a segment
+    log_offset *ends;            // of each segment that was read; mem_alloc
 };
 
 static void note_epoch(struct survey *v, const uint8_t *batch)
@@ -149,7 +149,7 @@ static int read_up_to_next(struct survey *v, unsigned i, bool *settled, struct e
     return cut_tail(v, l->segments[i], crossing.pos, behind, msg);
 }
 
-// An empty segment says nothing of the records around it, and a log cannot end in a gap.
+// Reads all segments. Empty ones go first: they say nothing of the records, and a log cannot end in a gap.
 static int read_segments(struct survey *v, struct errmsg *msg)
 {
     const struct log_loaded *l = v->log->loaded;
@@ -181,7 +181,7 @@ static bool is_lost(const struct survey *v, const struct segment *s, log_offset 
     if (next && next < listed->segments + listed->count && line->size == s->size)
         return next->base < to;
     bool may_be_compacted = !line && (to <= l->gap_limit || v->sparse);
-    return to > v->held_from && from < v->held_to && !may_be_compacted;
+    return to > v->had_from && from < v->had_to && !may_be_compacted;
 }
 
 // Lost records become holes, and every other gap is valid from now on.
@@ -239,16 +239,16 @@ static bool has_same_bounds(const struct survey *v)
     const struct log_loaded *l = log->loaded;
     return !has_file(log, LOG_RESTORED_NAME) && l->segments[0]->base == log->expected.first &&
            v->end == log->expected.end &&
-           (l->checksums.found ? !(v->found & FOUND_OTHER_STAMP) : has_file(log, EPOCH_CACHE_NAME));
+           (l->checksums.found ? !(v->found & FOUND_OTHER_LIST) : has_file(log, EPOCH_CACHE_NAME));
 }
 
-// A start below the first segment makes the load report the segments in between as lost.
+// The adopted log's start. If that lies below the first segment, the load reports the rest as lost.
 static log_offset start_of(const struct survey *v, bool is_listed)
 {
     const struct log_loaded *l = v->log->loaded;
     log_offset first = l->segments[0]->base;
-    if (v->held_from < first && first <= v->held_to)
-        return v->held_from;
+    if (v->had_from < first && first <= v->had_to)
+        return v->had_from;
     if (has_same_bounds(v))
         return higher(first, plog_start_offset(v->log));
     return is_listed ? l->checksums.recorded.segments[0].base : first;
@@ -294,8 +294,8 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
     char dir[LAYOUT_PATH_BYTES];
     struct survey v = {.log = log,
                        .found = found,
-                       .held_from = higher(plog_start_offset(log), log->expected.first),
-                       .held_to = log->expected.end,
+                       .had_from = higher(plog_start_offset(log), log->expected.first),
+                       .had_to = log->expected.end,
                        .epoch = -1,
                        .highest = -1};
     plog__place(log, dir, &v.at);
@@ -304,15 +304,15 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
     if (rc == ERR_INVALID) {
         log->on_disk = false;
         log->metadata = METADATA_MISSING;
-        log_witness__stamp(log, LOG_STAMP_NONE);
+        shm_checkpoint__list_crc(log, LIST_CRC_NONE);
         rc = 0;
     } else if (rc == 0) {
-        log->stamp_held = true;
-        v.held_to = v.held_to > v.held_from ? v.held_to : 0;
+        log->keeps_old_crc = true;
+        v.had_to = v.had_to > v.had_from ? v.had_to : 0;
         v.ends = mem_calloc(log->loaded->count, sizeof *v.ends);
         bool again = has_file(log, LOG_RESTORED_NAME) && has_file(log, LOG_UNREPORTED_NAME);
         rc = again ? plog__unreported_load(log, msg)
-                   : plog__unreported_note(log, v.held_from, log->expected.end, msg);
+                   : plog__unreported_note(log, v.had_from, log->expected.end, msg);
         rc = rc ? rc : derive_offsets(&v, &start, msg);
         mem_free(v.ends);
     }
@@ -321,7 +321,7 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
     log->adoption.kind = log->on_disk ? PLOG_COPIED_IN : PLOG_NOT_ADOPTED;
     log->adoption.highest_epoch = v.highest;
     log->expected.certainty = EXPECTED_AT_LEAST; // a copy that ends below the former end is short
-    log->expected.stamp = LOG_STAMP_UNKNOWN;
+    log->expected.list_crc = LIST_CRC_UNKNOWN;
     log->changed = true;
     log->size = 0;
     plog__store(&log->start, start);
@@ -335,9 +335,9 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
 
 void plog_adoption_save(struct partition_log *log)
 {
-    log_witness__note(log, epoch_cache_at(&log->loaded->epochs, plog_end_offset(log) - 1));
+    shm_checkpoint__note(log, epoch_cache_at(&log->loaded->epochs, plog_end_offset(log) - 1));
     if (log_dir_checkpoint(log->dir, NULL) != 0)
         return;
-    log->stamp_held = false;
-    log_witness__stamp(log, plog__expected(log).stamp);
+    log->keeps_old_crc = false;
+    shm_checkpoint__list_crc(log, plog__expected(log).list_crc);
 }

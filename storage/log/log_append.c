@@ -12,8 +12,8 @@
 #include "core/base/prefetch.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_witness.h"
 #include "storage/log/log_prepare.h"
+#include "storage/log/shm_checkpoint.h"
 
 #define IDLE_MS 1000 // without appends, after which a segment's last page may have left the cache
 
@@ -93,7 +93,7 @@ void plog_prefetch(const struct partition_log *log)
     if (l == NULL)
         return;
     prefetch(l, sizeof *l);
-    __builtin_prefetch(log->witness);
+    __builtin_prefetch(log->shm_end);
     if (l->count == 0 || l->epochs.count == 0)
         return;
     __builtin_prefetch(&l->epochs.list[l->epochs.count - 1]);
@@ -243,8 +243,8 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
     plog__hint(log, next, s->base, s->size);
     plog__store(&log->end, next);
     const uint8_t *last = batches[count - 1].data;
-    log_witness__note(log,
-                      batch_base_offset(last) < log->loaded->epoch_limit ? -1 : batch_leader_epoch(last));
+    shm_checkpoint__note(log,
+                         batch_base_offset(last) < log->loaded->epoch_limit ? -1 : batch_leader_epoch(last));
 }
 
 // ---- append -----------------------------------------------------------------------------------------------
@@ -300,7 +300,7 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
             s = plog__active(log);
         }
         unsigned n = may_roll ? run_length(log, s, batches, at, count, now) : count;
-        log_witness__before_write(log);
+        shm_checkpoint__before_write(log);
         int rc = write_run(log, s, batches + at, n, now, msg);
         if (rc)
             return rc;

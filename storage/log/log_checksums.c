@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies the `checksums` file to a log that is being loaded, and writes it.
-#include "storage/log/log_checksums.h"
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
+#include "storage/log/log_checksums.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
 
@@ -211,7 +211,7 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
 static int replace_or_remove(struct partition_log *log, struct slice text, struct mutex *lock,
                              struct errmsg *msg)
 {
-    log_witness__stamp(log, LOG_STAMP_UNKNOWN);
+    shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN);
     if (lock)
         mutex_unlock(lock);
     int rc = plog__replace_file(log, CHECKSUMS_NAME, text, false, msg);
@@ -249,7 +249,7 @@ static int bring_up_to_date(struct partition_log *log, struct mutex *lock, struc
         l->checksums.written = crc;
         l->checksums.names = names + outdated; // with its own
     }
-    log_witness__stamp(log, l->checksums.written);
+    shm_checkpoint__list_crc(log, l->checksums.written);
     return rc;
 }
 

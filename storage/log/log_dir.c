@@ -11,10 +11,10 @@
 #include "core/base/mem.h"
 #include "storage/dir_file.h"
 #include "storage/format/clean_mark.h"
-#include "storage/log/journal_replay.h"
-#include "storage/log/log_tiered.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/log_tiered.h"
+#include "storage/log/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 #define RESERVE_STEP_BYTES (256u << 10)
@@ -73,15 +73,14 @@ const char *log_dir_offline_reason(const struct log_dir *d)
     return log_dir_is_offline(d) ? d->reason.text : "";
 }
 
-// After a failed sync the page cache holds bytes that the kernel counts as written and the disk never gets.
-// This file tells the next process, which recovers from that cache, to write them once more. It need not be
-// durable: a machine that stops forgets it together with the cache. Where none can be made (no descriptor, no
-// space) the reserve takes its name, which needs neither.
-static void leave_doubt(struct log_dir *d)
+// Creates the failed-sync file. After a failed sync the page cache has bytes that the disk never gets, and
+// the file tells the next process to write them again. It need not be durable, since a reboot also drops the
+// cache. Without a descriptor or space, the reserve takes the file's name.
+static void mark_failed_sync(struct log_dir *d)
 {
     char path[LAYOUT_PATH_BYTES], reserve[LAYOUT_PATH_BYTES];
     struct vfs_file *f;
-    log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
+    log_dir__path(d, LOG_DIR_FAILED_SYNC_NAME, path);
     if (d->fs->ops->open(d->fs, path, VFS_WRITE | VFS_CREATE, &f, NULL) == 0) {
         vfs_file_unref(f);
         return;
@@ -94,18 +93,18 @@ static void leave_doubt(struct log_dir *d)
 void log_dir__note_failed_sync(struct log_dir *d)
 {
     if (atomic_exchange(&d->abandoned, false))
-        leave_doubt(d);
+        mark_failed_sync(d);
 }
 
-void log_dir__end_doubt(struct log_dir *d)
+void log_dir__end_failed_sync(struct log_dir *d)
 {
-    if (!d->in_doubt)
+    if (!d->had_failed_sync)
         return;
     char path[LAYOUT_PATH_BYTES];
-    log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
+    log_dir__path(d, LOG_DIR_FAILED_SYNC_NAME, path);
     (void)small_file_remove(d->fs, path, NULL);
     if (log_dir__has_failed(d)) // meanwhile, for the metadata log
-        leave_doubt(d);
+        mark_failed_sync(d);
 }
 
 bool log_dir__has_failed(const struct log_dir *d)
@@ -122,7 +121,7 @@ static void go_offline(struct log_dir *d, const char *reason)
 void log_dir_abandon(struct log_dir *d, const char *reason)
 {
     if (!atomic_exchange(&d->reason_set, true)) {
-        log_witness__void(d);
+        shm_checkpoint__distrust(d);
         atomic_store(&d->abandoned, true);
         (void)err_set(&d->reason, ERR_OFFLINE, "%s", reason);
     }
@@ -132,13 +131,13 @@ void log_dir_abandon(struct log_dir *d, const char *reason)
 void log_dir_offline(struct log_dir *d, const char *fmt, ...)
 {
     if (atomic_exchange(&d->reason_set, true))
-        return;           // the first reason counts
-    log_witness__void(d); // before a call that the disk may hold up
+        return;                  // the first reason counts
+    shm_checkpoint__distrust(d); // before a call that the disk may hold up
     va_list ap;
     va_start(ap, fmt);
     (void)vsnprintf(d->reason.text, sizeof(d->reason.text), fmt, ap);
     va_end(ap);
-    leave_doubt(d);
+    mark_failed_sync(d);
     go_offline(d, d->reason.text);
 }
 
@@ -340,7 +339,7 @@ static int take_mark(struct log_dir *d, bool must_scan, struct errmsg *msg)
         d->previous = mark.epoch;
         d->intact = d->last_epoch = mark.epoch >= 0 ? mark.epoch : mark.last_epoch;
         if (rc == 0 && !d->metadata_only)
-            log_witness__take_over_mark(d);
+            shm_checkpoint__take_over_mark(d);
         if (rc)
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
         rc = d->fs->ops->unlink(d->fs, path);
@@ -366,9 +365,9 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     s->watermark = e->watermark;
     s->recovery = e->recovery;
     s->expected =
-        (struct log_expected){EXPECTED_AFTER_STOP, e->last_epoch, e->stamp, e->first, e->end, e->size};
+        (struct log_expected){EXPECTED_AFTER_STOP, e->last_epoch, e->list_crc, e->first, e->end, e->size};
     if (log_origin_is_other(d->origin)) // this start has removed `checksums`
-        s->expected.stamp = LOG_STAMP_UNKNOWN;
+        s->expected.list_crc = LIST_CRC_UNKNOWN;
     return 0;
 }
 
@@ -407,19 +406,19 @@ static void dir_free(struct log_dir *d)
 {
     log_journal__close(d);
     journal_replay__close(d);
-    log_witness__close(d);
+    shm_checkpoint__close(d);
     log_synced__close(d);
     if (d->lock)
         vfs_file_unref(d->lock);
     log_dir__map_clear(&d->saved);
     log_dir__map_clear(&d->closed);
-    log_dir__map_clear(&d->held);
+    log_dir__map_clear(&d->withheld);
     size_t at = 0;
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&d->gone, &at)) != NULL)
         mem_free(slot->value);
     hmap_fini(&d->gone);
-    hmap_fini(&d->stamps);
+    hmap_fini(&d->list_crcs);
     log_dir__free_losses(d);
     mutex_fini(&d->sync_all);
     mutex_fini(&d->writer);
@@ -455,10 +454,10 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     list_init(&d->logs);
     hmap_init(&d->saved, HMAP_SLICE);
     hmap_init(&d->closed, HMAP_SLICE);
-    hmap_init(&d->held, HMAP_SLICE);
+    hmap_init(&d->withheld, HMAP_SLICE);
     hmap_init(&d->gone, HMAP_SLICE);
     hmap_init(&d->losses, HMAP_SLICE);
-    hmap_init(&d->stamps, HMAP_U64);
+    hmap_init(&d->list_crcs, HMAP_U64);
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_DIR_LOCK_NAME, path);
     struct vfs_stat st = {.fs = 0};
@@ -496,9 +495,9 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         d->origin = ORIGIN_NONE;
     (void)d->fs->ops->stat(d->fs, d->path, &st);
     d->device = st.fs;
-    log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
-    d->in_doubt = d->fs->ops->stat(d->fs, path, &st) == 0;
-    if (d->in_doubt && d->fs->ops->sync_fs_since) // takes the old error, which would fail the next sync
+    log_dir__path(d, LOG_DIR_FAILED_SYNC_NAME, path);
+    d->had_failed_sync = d->fs->ops->stat(d->fs, path, &st) == 0;
+    if (d->had_failed_sync && d->fs->ops->sync_fs_since) // takes the old error before a sync
         (void)d->fs->ops->sync_fs_since(d->lock);
     log_dir__path(d, LOG_DIR_RESERVE_NAME, path);
     atomic_store(&d->reserve_there, d->fs->ops->stat(d->fs, path, &st) == 0);
@@ -524,7 +523,7 @@ void log_dir__attach(struct log_dir *d, struct partition_log *log)
 {
     mutex_lock(&d->mutex);
     list_add_tail(&d->logs, &log->link);
-    log_witness__add(log);
+    shm_checkpoint__add(log);
     mutex_unlock(&d->mutex);
 }
 
@@ -590,7 +589,7 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
                                                   .recovery = recovery,
                                                   .size = e->size,
                                                   .last_epoch = e->last_epoch,
-                                                  .stamp = e->stamp,
+                                                  .list_crc = e->list_crc,
                                                   .first = e->first});
     }
     struct strbuf text;
@@ -602,7 +601,7 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
     return rc;
 }
 
-// One sync of the file system for all logs that were closed: then everything of them is on disk.
+// Makes all closed logs durable, with one sync of the file system where possible.
 static int sync_closed(struct log_dir *d, struct errmsg *msg)
 {
     int rc = log_dir_sync_all(d, msg);
@@ -636,7 +635,7 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
             log_synced__stop(d);
         char path[LAYOUT_PATH_BYTES], text[96];
         if (clean && rc == 0)
-            log_dir__end_doubt(d);
+            log_dir__end_failed_sync(d);
         if (clean && rc == 0) {
             log_dir__path(d, CLEAN_MARK_NAME, path);
             struct clean_mark mark = {epoch == LOG_DIR_SAME_EPOCH ? d->previous : epoch, d->last_epoch};

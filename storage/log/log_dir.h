@@ -30,14 +30,14 @@ struct log_dir_options {
                               // run; 0 none
     uint64_t keep_free_bytes; // appends to partitions leave this much free space (ERR_NOSPACE); 0 no limit
     struct budget_share *producers_budget; // memory for producer state; NULL: no limit
-    bool metadata_only;                    // it holds no partitions, and needs no notes about them
+    bool metadata_only;                    // the directory has no partitions to describe
     bool tiering;                          // Kafka may have tiered partitions in it (log_foreign.h)
     // Called once, from any thread, when the directory goes offline; may be NULL. Must not call back into
     // storage.
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
-    // The same whenever log_dir_is_full changes.
+    // Called whenever log_dir_is_full changes.
     void (*space_changed)(void *data, struct log_dir *dir);
-    // The same when files that are not a log's own were in its place, and are now the stray `name`.
+    // Called when files that are not a log's own were in its place, and are now the stray `name`.
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
 };
@@ -76,11 +76,10 @@ struct log_dir_entry {
 // answer ends the walk and is returned. Slow.
 int log_dir_list(struct log_dir *d, int (*each)(void *data, const struct log_dir_entry *e), void *data,
                  struct errmsg *msg);
-// Before any log is opened. If `d` does not expect the partition `name` and the manifest of `from` has it, it
-// was moved by hand, and those notes go with it: it opens as after a clean stop, with *topic_id. False: not
-// so.
-bool log_dir_take_notes(struct log_dir *d, const struct log_dir *from, const char *name,
-                        struct uuid *topic_id);
+// Takes over the manifest entry of partition `name` from `from`, if `d` does not expect that partition: it
+// was moved by hand, and opens as after a clean stop, with *topic_id. Call it before any log is opened.
+bool log_dir_take_expected(struct log_dir *d, const struct log_dir *from, const char *name,
+                           struct uuid *topic_id);
 // "TOPIC-N" with N a number without sign or leading zeros; the last dash counts. False: no such name.
 bool log_dir_parse_name(const char *name, char topic[250], partition_id *partition, enum log_dir_kind *kind);
 
@@ -89,15 +88,15 @@ void log_dir_loaded(struct log_dir *d);
 
 // Writes recovery-point, replication (high watermark) and log-start checkpoints, those that changed. Slow.
 int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg);
-// The same, but on return the offsets are on disk even if another thread was just writing them. Slow.
+// Like log_dir_checkpoint, but it also waits for the write of another thread. Slow.
 int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg);
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg); // only the high watermarks (every 5 s)
-// Both, after a log was emptied. Or a start would report it as lost, or let it go on at its former log start.
+// Writes all checkpoints after a log was emptied, or a start would report a loss or use the former start.
 int log_dir_checkpoint_emptied(struct log_dir *d, struct errmsg *msg);
 // syncfs: for many dirty logs at once. Slow.
 // ERR_UNSUPPORTED: it proves nothing on this file system, so sync each log.
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg);
-// The same where that returns ERR_UNSUPPORTED. It hides errors, so it only spares later flushes the writing.
+// The fallback for ERR_UNSUPPORTED of log_dir_sync_all. It hides errors, so it only speeds up later flushes.
 void log_dir_write_all(struct log_dir *d);
 
 // Renames a partition directory to TOPIC-N.UUID-SUFFIX (stray or delete); no log may be open there. Slow.
@@ -122,7 +121,7 @@ void log_dir_abandon(struct log_dir *d, const char *reason);
 // is lost then for both, and the next sync says nothing of it.
 bool log_dir_lost_with(const struct log_dir *d, const struct log_dir *failed);
 int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes);
-// A write has found no space. Smaller writes may still succeed, so only log_dir_review_space ends that state.
+// Whether a write has found no space. Smaller writes may succeed, so only log_dir_review_space ends that.
 bool log_dir_is_full(const struct log_dir *d);
 // A full directory has room again once LOG_DIR_FULL_REVIEWS calls in a row have found free space, and no
 // write has failed in between. Slow.

@@ -205,7 +205,7 @@ static void collect(struct log_dir *d, struct texts *t)
         add(t, log->topic, log->partition, &now);
     }
     add_all(t, &d->closed);
-    add_all(t, &d->held);
+    add_all(t, &d->withheld);
 }
 
 static int write_one(struct log_dir *d, const char *file, struct checkpoint_writer *w, bool wanted,
@@ -239,7 +239,7 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     walk_gone(d, false);
     mutex_unlock(&d->mutex);
     int rc = log_dir__write_losses(d, msg); // first, because the checkpoints may be their only evidence
-    if (rc == 0) // the notes of truncated and deleted logs must not outlast their entries
+    if (rc == 0) // the sync checkpoint's slots of truncated and deleted logs must not outlast their entries
         rc = log_synced_sync(d, msg);
     rc = write_one(d, CHECKPOINT_RECOVERY_POINT, &t.recovery, rest, &sums->recovery, rc, msg);
     bool has_recovery_points = rc == 0 && rest;
@@ -253,7 +253,7 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
         LIST_FOR_EACH(it, &d->logs)
         {
             struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-            // A lower one counts only with the other files, so that a failed write is made again.
+            // A lower recovery point counts only with the other files, so that a failed write is made again.
             if (rc == 0 || log->recovery_pending > plog__load(&log->recovery_on_disk))
                 plog__store(&log->recovery_on_disk, log->recovery_pending);
         }
@@ -268,7 +268,7 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     if (rc) {
         if (rc == ERR_NOSPACE)
             log_dir__note_full(d);
-        else if (rc != ERR_BUSY) // no descriptor left: the next round writes them
+        else if (rc != ERR_BUSY) // no descriptor left: the next checkpoint writes them
             log_dir_offline(d, "cannot write the checkpoints of %s: %s", d->path,
                             msg ? msg->text : err_text(rc));
     }

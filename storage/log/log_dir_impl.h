@@ -16,7 +16,7 @@
 
 #define LOG_DIR_LOCK_NAME ".lock"
 #define LOG_DIR_RESERVE_NAME ".kraft-reserve"
-#define LOG_DIR_DOUBT_NAME ".kraft-doubt"
+#define LOG_DIR_FAILED_SYNC_NAME ".kraft-doubt"
 #define LOG_DIR_NAME_BYTES 300 // "TOPIC-N.UUID-delete" before it is capped, with its NUL
 
 // What was checkpointed for a partition, or what it was when it was closed.
@@ -54,44 +54,44 @@ struct log_dir {
     struct list logs;           // open logs
     struct hmap saved;          // name -> struct log_dir_saved: as read at the start
     struct hmap closed;         // the same, as logs were closed
-    struct hmap held;           // the same, of partitions that stay untouched; constant after the start
+    struct hmap withheld;       // the same, of partitions that stay untouched; constant after the start
     struct hmap gone;           // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap stamps;         // of the previous process, until all logs are open (log_witness.c)
+    struct hmap list_crcs;      // of the previous process, until all logs are open (shm_checkpoint.c)
     struct hmap losses;         // name -> a log that lost records (log_dir_losses.c)
     bool losses_changed;        // since their file was written
     bool rewritten;             // the checkpoint files are no longer those of the start
     bool metadata_only;         // see log_dir_options
     enum log_origin origin;     // of this start; constant after log_dir_open
-    bool in_doubt;              // the page cache may hold what the disk never got
+    bool had_failed_sync;       // the page cache may hold what the disk never got
     bool loaded;                // log_dir_loaded was called
     bool close_unsynced;        // closed logs wrote files that were not synced
     bool close_failed;          // a log was not closed cleanly
     struct mutex writer;        // held by the thread that writes checkpoints; taken before `mutex`
     bool has_cleaner_file;      // a cleaner checkpoint may exist; under `writer`
     broker_epoch previous;      // of the mark; -1 none
-    broker_epoch intact;        // see log_witness_intact_epoch
+    broker_epoch intact;        // see shm_checkpoint_intact_epoch
     broker_epoch last_epoch;    // this process's registration, or until then `intact`
     struct synced_file *synced; // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
     atomic_bool journal_was_incomplete;    // see journal_replay.h
     atomic_bool journal_was_damaged;       // see log_journal.h
-    struct vfs_memory *witness_early;      // until all logs are open; may be NULL
-    struct vfs_memory *_Atomic witness;    // may be NULL
+    struct vfs_memory *shm_early;          // until all logs are open; may be NULL
+    struct vfs_memory *_Atomic shm;        // may be NULL
     struct errmsg warning;                 // what was wrong with the files at the start; "" nothing
     uint64_t reserve_bytes;                // size of the reserve file; 0 none
-    atomic_bool reserve_there;             // it exists
+    atomic_bool reserve_there;             // the reserve file exists
     struct budget_share *producers_budget; // NULL: no limit
     uint64_t keep_free_bytes;              // free space that appends leave; 0 no limit
     _Atomic int64_t room;                  // bytes that may be appended before the file system is asked again
     _Atomic int64_t room_lump;             // how much of it a loop takes ahead
     struct slot_counter room_taken[THREAD_SLOTS]; // what each thread slot has taken from `room` and not used
     uint64_t device;                              // file system that it is on
-    struct mutex sync_all;  // around a sync of that one, because the kernel reports an error once
+    struct mutex sync_all;  // around a sync of `device`, because the kernel reports an error once
     atomic_bool fs_lost;    // such a sync has failed
     atomic_bool is_offline; // for the life of the process
     atomic_bool reason_set; // `reason` is being or was written
-    atomic_bool abandoned;  // it went offline without the doubt file
+    atomic_bool abandoned;  // it went offline without the failed-sync file
     struct errmsg reason;   // why
     atomic_uint full;       // reviews that it still needs to have room again
     atomic_uint retired, retired_synced; // directories that were renamed; how many of them durably
@@ -104,25 +104,25 @@ void log_dir__detach(struct log_dir *d, struct partition_log *log);
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
                           bool good);                                 // for the checkpoints and the manifest
 int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where log_dir_sync_all is unsupported
-// Also true while another thread is still taking the directory offline.
+// Whether the directory is offline, or another thread is taking it offline.
 bool log_dir__has_failed(const struct log_dir *d);
-// After a failed sync or write-back, on its thread. Leaves the doubt file if the directory was abandoned.
+// Creates an abandoned directory's failed-sync file. Call it on the thread of the failed sync or write-back.
 void log_dir__note_failed_sync(struct log_dir *d);
-// Removes the doubt file, once recovery has written the page cache again and that is synced.
-void log_dir__end_doubt(struct log_dir *d);
+// Removes the failed-sync file, once recovery has written the page cache again and that is synced.
+void log_dir__end_failed_sync(struct log_dir *d);
 void log_dir__note_full(struct log_dir *d);
 // May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes);
 bool log_dir__give_reserve(struct log_dir *d); // unlinks the reserve file; false: there is none (left)
 void log_dir__touch(struct log_dir *d, bool watermark_only); // a checkpointed value has changed
-// Copy of what is known of a partition; NULL-named where nothing is. `name` is not to be freed.
+// What is known of a partition; NULL-named where nothing is. `name` is not to be freed.
 void log_dir__saved(struct log_dir *d, const char *topic, partition_id partition, struct log_dir_saved *out);
 struct log_dir_saved *log_dir__obtain(struct hmap *map, const char *name, size_t topic_len,
                                       partition_id partition);
 void log_dir__map_clear(struct hmap *map);
 void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that is no longer in the list
-// Before a new log of this name comes to be: the checkpoint files must not have an older one's entries, which
-// the next start would take for its own. Writes them where they may, so all that are there must be open.
+// Removes a former log's entries from the checkpoint files before a new log takes its name, or the next start
+// would take them for the new log's. It may write the files, so all logs must be open.
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg);
 // The name that log_dir_retire gives.
 int log_dir__retired_name(const char *name, const char *uuid_text, enum log_dir_kind kind,

@@ -71,7 +71,7 @@ static int list_one(void *data, const char *name, bool is_dir)
     (void)snprintf(e.name, sizeof(e.name), "%s", name);
     if (!log_dir_parse_name(name, e.topic, &e.partition, &e.kind))
         e.kind = LOG_DIR_FOREIGN;
-    else if (log_tiered_is_held(d, name))
+    else if (log_tiered_is_withheld(d, name))
         e.kind = LOG_DIR_HELD;
     if (e.kind == LOG_DIR_PARTITION) {
         struct log_dir_saved saved;
@@ -91,8 +91,8 @@ int log_dir_list(struct log_dir *d, int (*each)(void *, const struct log_dir_ent
     return rc ? err_set(msg, rc, "cannot list %s: %s", d->path, err_text(rc)) : 0;
 }
 
-bool log_dir_take_notes(struct log_dir *d, const struct log_dir *from, const char *name,
-                        struct uuid *topic_id)
+bool log_dir_take_expected(struct log_dir *d, const struct log_dir *from, const char *name,
+                           struct uuid *topic_id)
 {
     const struct log_dir_saved *noted = hmap_get(&from->saved, slice_str(name));
     if (!noted || !noted->manifest || !log_origin_lists_all(d->origin) ||
@@ -158,7 +158,7 @@ int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uui
 int log_dir_sync_retired(struct log_dir *d, struct errmsg *msg)
 {
     unsigned retired = atomic_load(&d->retired);
-    int rc = log_journal__sync_voids(d, msg);
+    int rc = log_journal__sync_invalidations(d, msg);
     if (rc)
         return rc;
     rc = retired == atomic_load(&d->retired_synced) ? 0 : d->fs->ops->sync_dir(d->fs, d->path);

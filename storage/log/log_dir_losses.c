@@ -119,7 +119,8 @@ void log_dir__free_losses(struct log_dir *d)
     hmap_fini(&d->losses);
 }
 
-// A recovery point can outlive a deleted log, so only the high watermark speaks for one that is empty.
+// The end before a loss; 0 none. For an empty log only the high watermark counts, since a recovery point can
+// outlive a deleted log.
 static log_offset former_end_of(const struct log_dir_saved *s, log_offset end)
 {
     if (end == 0)
@@ -132,7 +133,7 @@ void log_dir_find_losses(struct log_dir *d)
 {
     struct hmap open;
     hmap_init(&open, HMAP_SLICE);
-    bool urgent = d->origin == ORIGIN_NONE; // the lock file has erased the evidence, or the next notes will
+    bool urgent = d->origin == ORIGIN_NONE; // the evidence is gone, or goes with the next checkpoint
     mutex_lock(&d->mutex);
     LIST_FOR_EACH(it, &d->logs)
     {

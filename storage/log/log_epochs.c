@@ -109,7 +109,7 @@ leader_epoch plog__epoch_before(struct partition_log *log, log_offset offset)
     return epoch_beside(log, offset, true);
 }
 
-// An outdated file can have such an entry too, but then the batches behind it disagree.
+// Whether the batches confirm that the epoch falls at `entry`, which could also be of an outdated file.
 static bool falls_at(struct partition_log *log, const struct epoch_entry *entry)
 {
     if (entry->start <= log->loaded->segments[0]->base ||
@@ -223,8 +223,8 @@ void plog__read_verified_epochs(const struct partition_log *log, struct epoch_ca
     mem_free(text);
 }
 
-// Batches correct a history only where they can be read, and a false epoch in a damaged range would make the
-// replicas with a good copy truncate it.
+// Corrects one flipped bit of the epoch file by its checksum. Batches correct a history only where they can
+// be read, and a false epoch in a damaged range would make the intact replicas truncate that range.
 static bool mend_flipped_bit(char *text, size_t len, int64_t computed, int64_t recorded)
 {
     if (recorded == CHECKSUM_UNKNOWN || recorded == computed)
@@ -257,7 +257,7 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
         }
         if (rc == 0 && recorded != CHECKSUM_UNKNOWN)
             l->history_below = plog_recovery_point(log);
-        // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
+        // A damaged file is written anew even without a batch to take an epoch from, as Kafka refuses it.
         l->epochs.dirty = l->epochs.dirty || rc == ERR_CORRUPT;
         if (rc == 0 && l->checksums.written == CHECKSUM_UNKNOWN && l->count && !log->no_producers)
             rc = find_limit(log, &why);

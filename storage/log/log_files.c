@@ -114,8 +114,8 @@ static int by_file_offset(const void *a, const void *b)
     return strcmp(((const struct found *)a)->name, ((const struct found *)b)->name);
 }
 
-// The .log goes first: after another crash, indexes beside a .log.swap would be taken for old ones. The
-// oldest goes first: Apache Kafka deletes every segment that lies between two swap files.
+// Renames the swap files. The .log goes first, as after another crash indexes beside a .log.swap would pass
+// for old ones. The oldest goes first, as Apache Kafka deletes every segment between two swap files.
 static int finish_swaps(const struct segment_place *at, struct listing *l, bool *changed, struct errmsg *msg)
 {
     qsort(l->list, l->count, sizeof *l->list, by_file_offset);
@@ -136,7 +136,7 @@ static int finish_swaps(const struct segment_place *at, struct listing *l, bool 
     return 0;
 }
 
-// They must be gone from the disk before the .cleaned file that marks them as incomplete is.
+// Removes incomplete swap files durably, before the .cleaned file that marks them as incomplete goes.
 static int drop_incomplete_swaps(const struct segment_place *at, struct listing *l, struct errmsg *msg)
 {
     log_offset lowest_cleaned = INT64_MAX;

@@ -319,7 +319,7 @@ void plog_flush_to_mark(struct partition_log *log, bool synced)
     log_journal__flushed(log, mark.journal, true);
 }
 
-bool plog_flush_promised(const struct partition_log *log, time_ms now)
+bool plog_flush_due_at(const struct partition_log *log, time_ms now)
 {
     const struct log_loaded *l = log->loaded;
     if (!l || !l->count)

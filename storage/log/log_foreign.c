@@ -106,8 +106,8 @@ static bool read_at(const struct segment_view *s, uint8_t *out, size_t len, uint
     return s->file->fs->ops->pread(s->file, out, len, pos, &got) == 0 && got == len;
 }
 
-// A frame that fits its place, with a magic above 2. The checksum of v2 does not cover the magic, so if that
-// checksum is right a bit has flipped.
+// Whether a frame fits its place and has a magic above 2. The checksum of v2 does not cover the magic, so
+// with a right checksum a bit has flipped.
 static bool is_newer_batch(const struct inspection *in, const struct segment_view *s, uint64_t pos,
                            log_offset next)
 {
@@ -155,7 +155,7 @@ static int walk(const struct inspection *in, const struct segment_view *s, uint6
     if (unreadable && is_newer_batch(in, s, pos, next))
         return foreign_error(in->msg, FOREIGN_NEWER_FORMAT, s->path);
     // No checksum covers a base offset, so where Kraft may have written last, a single wide batch needs a
-    // witness: the next segment's name.
+    // second proof: the next segment's name.
     if (wide > 1 || (wide == 1 && (s->next_base < INT64_MAX || in->origin != ORIGIN_UNCLEAR)))
         return in->converting ? 0 : foreign_error(in->msg, FOREIGN_WIDE_SEGMENT, s->path);
     return 0;
@@ -194,7 +194,7 @@ static int check_segment(const struct inspection *in, unsigned i)
     return rc;
 }
 
-// A compacted segment that is about to replace others.
+// Looks for old messages in a compacted segment that is about to replace others.
 static int check_swap(const struct inspection *in, const char *name)
 {
     char path[LAYOUT_PATH_BYTES];

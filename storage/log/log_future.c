@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "core/record/batch.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
-#include "storage/log/log_witness.h"
-#include "storage/format/partition_metadata.h"
+#include "storage/log/shm_checkpoint.h"
 
 #define NAME_BYTES_MAX 255 // of a file name
 #define SUFFIX_BYTES 41    // ".ID-future" with its NUL
@@ -81,7 +81,7 @@ void plog_future_copy_state(struct partition_log *future, const struct partition
     future->loaded->purge = source->loaded->purge;
     future->loaded->names_changed++; // makes the flush write it
     plog_set_high_watermark(future, plog_high_watermark(source));
-    future->may_promise = source->may_promise;
+    future->may_set_flag = source->may_set_flag;
     plog_set_config(future, source->config);
     plog__check_invariant(future);
 }
@@ -100,9 +100,9 @@ static int rename_into_place(struct partition_log *future, struct errmsg *msg)
         rc = fs->ops->sync_dir(fs, log_dir_path(future->dir));
     if (rc == 0) {
         mutex_lock(&future->dir->mutex);
-        log_witness__add(future);
+        shm_checkpoint__add(future);
         mutex_unlock(&future->dir->mutex);
-        log_synced__note(future); // its promise must be there before the source's goes
+        log_synced__note(future); // the flag must be there before the source's goes
         return log_synced_sync(future->dir, msg);
     }
     (void)err_set(msg, rc, "cannot rename %s: %s", from, err_text(rc));
@@ -123,7 +123,7 @@ void plog_future_release(struct partition_log *future)
 {
     char name[LOG_DIR_NAME_BYTES];
     (void)snprintf(name, sizeof name, "%s-%d", future->topic, future->partition);
-    log_witness__remove(future);
+    shm_checkpoint__remove(future);
     log_synced__remove(future);
     log_dir__detach(future->dir, future);
     log_dir__note_gone(future->dir, name);

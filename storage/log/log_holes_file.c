@@ -33,7 +33,7 @@ static bool format_holes(const struct partition_log *log, struct strbuf *text)
     return unsynced;
 }
 
-// `unsynced`: a load would take what a power failure leaves of the range for its damage, and go on behind it.
+// Writes the file of holes. `unsynced`: syncs first, or a load would take a torn write for the hole's damage.
 static int write_text(const struct partition_log *log, struct strbuf *text, bool unsynced, struct errmsg *msg)
 {
     if (unsynced)

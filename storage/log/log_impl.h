@@ -7,7 +7,8 @@
 #include "core/base/list.h"
 #include "core/base/mutex.h"
 #include "storage/format/epoch_cache.h"
-#include "storage/log/log_journal.h"
+#include "storage/format/txn_index.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log.h"
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_damage.h"
@@ -18,7 +19,6 @@
 #include "storage/log/log_synced.h"
 #include "storage/log/log_verdict.h"
 #include "storage/log/segment.h"
-#include "storage/format/txn_index.h"
 
 #define PARTITION_LOG_MAGIC 0x9a7101f6u
 #define LOG_HINTS 8      // remembered batch starts: the tail's writers and a few sequential readers
@@ -64,7 +64,7 @@ struct log_loaded {
     log_offset *snapshots;             // offsets of the .snapshot files, rising
     unsigned snapshots_count, snapshots_cap;
     log_offset *stale; // snapshots that may be of truncated batches: removed before the recovery point moves
-    unsigned stale_count;                   // of them
+    unsigned stale_count;
     log_offset producers_saved;             // offset of the newest snapshot; -1 none
     struct log_hint hints[LOG_HINTS];       // ring
     unsigned hint_next;                     // next to replace
@@ -76,7 +76,7 @@ struct log_loaded {
     uint32_t cuts;                          // failed writes whose beginnings were cut off; it only rises
     uint32_t small_written;                 // writes of small files; it only rises
     uint32_t small_written_at[SMALL_FILES]; // what that became at the last write of each
-    uint32_t small_synced;                  // what it was when they were last synced
+    uint32_t small_synced;                  // `small_written` at the last sync
     uint32_t names_changed;  // files made, renamed or removed; it only rises, as an append while a flush
                              // runs may flush itself
     uint32_t names_synced;   // what that was at the last directory sync
@@ -86,7 +86,7 @@ struct log_loaded {
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset history_below;    // `epochs` can be relied on below this offset
-    leader_epoch filed_epoch;    // the last one in its file, at the load
+    leader_epoch filed_epoch;    // the last epoch in the epoch file, at the load
     log_offset gap_limit;        // see log_gaps.c; -1 none
     log_offset epoch_limit;      // see log_epochs.c; 0 none
     log_offset epoch_limit_told; // the leader's, for the next append; 0 none
@@ -94,10 +94,10 @@ struct log_loaded {
     struct batch_hole stored;    // the last of the stored holes, as the load has read it
     bool holes_unstored;         // the last attempt to store the holes has failed
     atomic_uint marks_changed;   // removals and unsynced limits, which change how a start loads the log
-    unsigned marks_synced;       // of those
-    struct log_sync_point point; // the last one
+    unsigned marks_synced;       // marks that are synced
+    struct log_sync_point point; // the last sync point
     struct journaled_offsets journaled;            // what it has committed to the journal
-    struct journal_kept kept;                      // and may commit next
+    struct journal_kept kept;                      // batches for the next commit
     struct flush_mark mark;                        // see plog_flush_mark
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
@@ -123,17 +123,17 @@ struct partition_log {
     _Atomic int64_t first_base;       // base offset of the first segment, once its name tells it after a
                                       // crash too; -1 not known
     _Atomic int64_t recovery_on_disk; // recovery point that the checkpoint file has
-    int64_t recovery_pending;         // the one being written to it (checkpoint writer only)
+    int64_t recovery_pending;         // the value being written (checkpoint writer only)
     uint64_t size;                    // bytes of all segments
     struct log_loaded *loaded;        // NULL while idle
-    struct log_loan *loan;            // while idle and a thread works on a copy; else NULL
+    struct log_loan *loan;            // while idle and a thread works on a clone; else NULL
     struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
-    struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
-    struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
+    struct shm_slot *shm_end;         // slot of the log end (shm_checkpoint.h); may be NULL
+    struct synced_entry *synced;      // slot of the recovery point (log_synced.h); may be NULL
     struct journaled journaled;       // where its entries are (log_journal.h)
     log_offset flushes_each_from;     // the log end when flush.messages last became 1
-    struct witness_slot *stamp;       // notes its stamp; may be NULL
-    bool stamp_held;                  // that keeps the old one until the checkpoints know of an adoption
+    struct shm_slot *shm_crc;         // slot of the list CRC; may be NULL
+    bool keeps_old_crc;               // in that slot, until the checkpoints know of an adoption
     struct list_node link;            // in the directory's list
     struct log_expected expected;     // of its files, at its next or last load
     struct plog_adoption adoption;    // zero unless this process has adopted it
@@ -143,24 +143,24 @@ struct partition_log {
     _Atomic bool on_disk;   // the partition's directory exists
     _Atomic bool damaged;   // some segment has a hole above the log start (log_holes.h)
     bool appends_held;      // see plog_hold_appends
-    bool may_promise;       // it has led or followed in this process, or has kept the last one's promise
-    bool kept_promise;      // see log_synced_kept_promise; constant once all logs are open
-    bool future;            // a copy that is not complete yet (log_future.h)
+    bool may_set_flag;      // the log has led or followed in this process, or has a valid flag
+    bool has_valid_flag;    // see log_synced_has_valid_flag; constant once all logs are open
+    bool future;            // the incomplete target of a move (log_future.h)
     bool no_producers;      // metadata log: no producer ids
     bool changed;           // differs from what the manifest or the last close said
 };
 
 // ---- log_loan.c -------------------------------------------------------------------------------------------
 struct log_loan {
-    struct partition_log copy; // the borrower's; not in the directory's list
-    struct mutex in_use;       // held by the borrower
-    struct mutex *lock;        // the owner's, or NULL
-    log_offset watermark;      // when the copy was made
-    struct plog_idle idle;     // the original's state when the copy replaced it
+    struct partition_log clone; // the borrower's; not in the directory's list
+    struct mutex in_use;        // held by the borrower
+    struct mutex *lock;         // the owner's, or NULL
+    log_offset watermark;       // when the clone was made
+    struct plog_idle idle;      // the original's state when the clone replaced it
 };
-// Releases `lock` and returns a copy of the idle log, which the caller may load and read.
+// Releases `lock` and returns a clone of the idle log, which the caller may load and read.
 struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, struct log_loan *loan);
-// Takes `lock` again; the log now holds what the copy held. False: the log was used or configured meanwhile.
+// Takes `lock` again; the log gets the clone's state. False: the log was used or configured meanwhile.
 bool plog__give_back(struct partition_log *log, struct log_loan *loan);
 // If the log is lent, waits for the borrower and takes over its result.
 void plog__recall(struct partition_log *log);
@@ -192,7 +192,7 @@ void plog__dir(const struct partition_log *log,
 void plog__future_dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES]);
 struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args *args); // not attached
 void plog__free(struct partition_log *log);
-// `dir` is filled in and the place points to it.
+// The place of the log's segments. It points to `dir`, which is filled in.
 void plog__place(const struct partition_log *log, char dir[LAYOUT_PATH_BYTES], struct segment_place *at);
 // The .log of a segment, counted; its path is made only where it must be opened.
 int plog__open(struct partition_log *log, struct segment *s, struct vfs_file **out, struct errmsg *msg);
@@ -215,8 +215,8 @@ int plog__save_file(struct partition_log *log, enum small_file_kind kind, struct
                     struct errmsg *msg);
 int plog__need(struct partition_log *log, struct errmsg *msg); // loaded and online, or why not
 int plog__need_online(struct partition_log *log, struct errmsg *msg);
-// A call that writes has failed: ERR_NOSPACE is noted as a full disk, all else takes the directory offline.
-// Returns `rc`, with message.
+// Handles a failed write: ERR_NOSPACE is noted as a full disk, all else takes the directory offline. Returns
+// `rc`, with message.
 int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const char *what);
 // Syncs a segment. A disk that is found full by it has lost what it should have written, which the next sync
 // does not bring back: that is no refusal.
@@ -231,19 +231,19 @@ static inline struct segment *plog__active(const struct partition_log *log)
     return l && l->count ? l->segments[l->count - 1] : NULL;
 }
 unsigned plog__segment_index(const struct partition_log *log,
-                             log_offset offset); // of the last one with base <= offset; 0 if none
+                             log_offset offset); // of the last segment with base <= offset; 0 if none
 void plog__segment_add(struct partition_log *log, struct segment *s); // at the end
 void plog__segment_insert(struct partition_log *log, unsigned i, struct segment *s);
 void plog__note_first(
     struct partition_log *log); // the first segment is another one, and will be after a crash
 log_offset plog__segment_end(const struct partition_log *log,
-                             unsigned i);                           // base of the next one, or the log end
+                             unsigned i); // base of the next segment, or the log end
 struct producer_states *plog__producers(struct partition_log *log); // makes them at first use
 
 // Offset index (and with `times` the time index) of a segment in memory; rebuilt where the files are missing
 // or wrong.
 int plog__index(struct partition_log *log, unsigned i, bool times, struct errmsg *msg);
-// The same with a `lock` as in log_prepare.h.
+// plog__index with a `lock` as in log_prepare.h.
 int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, struct mutex *lock,
                           struct errmsg *msg);
 // Rebuilds an index that was read and leads to no batch, once. If the batches are at fault, the old one
@@ -291,14 +291,14 @@ static inline bool plog__names_are_unproven(const struct log_loaded *l)
 {
     return l->recovered_unsynced && l->names_synced == 0;
 }
-// After a truncation the checkpoint may still say that the offsets about to be written are on disk.
+// Whether the checkpoint says that the next offsets are on disk already, as it may after a truncation.
 static inline bool plog__checkpoint_is_ahead(const struct partition_log *log)
 {
     return plog__load(&log->recovery_on_disk) > plog__load(&log->end) && !log->no_producers;
 }
-// Ends those two states, and that of log_synced__is_ahead.
+// Syncs the names that recovery has changed, and lowers the checkpoints that are ahead of the log.
 int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
-// Only the first. Batches that were acknowledged make the checkpoint and the note true again.
+// Only syncs those names. Acknowledged batches make the checkpoints true again.
 int plog__sync_recovered_names(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 
 // ---- producer snapshots (log_producers.c) -----------------------------------------------------------------
@@ -314,7 +314,7 @@ bool plog__has_snapshot(const struct partition_log *log, log_offset offset);
 void plog__snapshots_distrust_above(struct partition_log *log,
                                     log_offset offset); // forgets them; the files go with the next flush
 void plog__snapshots_drop_stale(struct partition_log *log);
-// Those beyond. One that stays would be taken for the state of other batches later.
+// Removes the snapshots above `offset`, which would be taken for the state of other batches later.
 int plog__snapshots_remove_above(struct partition_log *log, log_offset offset, struct errmsg *msg);
 int plog__snapshot_remove(struct partition_log *log, log_offset offset);
 void plog__snapshot_forget(struct partition_log *log, log_offset offset); // the caller takes the file away
@@ -326,17 +326,15 @@ void plog__snapshots_note(struct partition_log *log, log_offset offset);
 int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg);
 // Takes the state from the snapshot at `offset` alone. False: that cannot be used.
 bool plog__producers_load(struct partition_log *log, log_offset offset);
-// The same as plog__producers_rebuild for the batches below `offset`, into `out`. The log's own state stays
-// as it is.
+// Builds the producer state of the batches below `offset` in `out`. The log's own state stays as it is.
 int plog__producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
                        struct errmsg *msg);
 // Makes the transaction index of segment `i` anew, and leaves the producer state alone.
 int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg);
-// After batches of segment `first` have changed: rebuilds the producer state, and the snapshots and
-// transaction indexes from there on. Reads all those segments. After an error the producer state is as it
-// was.
+// Rebuilds the producer state, and the snapshots and transaction indexes from segment `first` on, whose
+// batches have changed. Reads all those segments. An error leaves the producer state as it was.
 int plog__rebuild_transactions(struct partition_log *log, unsigned first, struct errmsg *msg);
-// The same, except that on a full disk it rebuilds only what is in memory and sets *postponed.
+// Like plog__rebuild_transactions, but on a full disk it rebuilds only what is in memory and sets *postponed.
 int plog__rebuild_or_postpone(struct partition_log *log, unsigned first, bool *postponed, struct errmsg *msg);
 // The transaction indexes of the segments [first, end) are rebuilt when they are next used.
 void plog__distrust_aborted(struct partition_log *log, unsigned first, unsigned end);
@@ -382,8 +380,8 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
 // (log_verdict.h).
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
                      struct plog_recovery *report, struct errmsg *msg);
-// Sets the offsets of a copy with these findings, and prepares its directory for a load as after a crash. A
-// directory of another topic is set aside instead, which leaves an empty log without files. Slow.
+// Sets the offsets of a restored copy with these findings, and prepares its directory for a load as after a
+// crash. A directory of another topic is set aside instead, which leaves an empty log without files. Slow.
 int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg);
 void plog__describe_adoption(struct partition_log *log); // gives its plog_adoption the log's offsets
 
@@ -404,7 +402,7 @@ int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *
 int plog__gaps_find(struct partition_log *log, struct errmsg *msg);
 // May the offsets [from, to) be missing between two segments?
 bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to);
-// The same during a load. `sparse`: it has met gaps inside a segment too.
+// Whether a gap that a load has met is plausible. `sparse`: it has met gaps inside a segment too.
 bool plog__gap_is_plausible(const struct partition_log *log, log_offset from, log_offset to, bool sparse);
 
 // ---- truncation -------------------------------------------------------------------------------------------

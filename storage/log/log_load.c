@@ -37,9 +37,9 @@ static int add_segments(struct partition_log *log, const struct log_files *files
     return 0;
 }
 
-// After a clean stop: the active segment's index from its files, the log end from its tail. `promised`: what
-// the manifest says that it is; 0: not known.
-static int load_tail(struct partition_log *log, log_offset promised, struct errmsg *msg)
+// Loads the active segment's index from its files and the log end from its tail, after a clean stop.
+// `expected_end`: the manifest's log end; 0 not known.
+static int load_tail(struct partition_log *log, log_offset expected_end, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     struct segment *s = plog__active(log);
@@ -54,9 +54,9 @@ static int load_tail(struct partition_log *log, log_offset promised, struct errm
     int rc = plog__index(log, l->count - 1, true, msg);
     if (rc == 0)
         rc = segment_scan_tail(s, &at, &next, msg);
-    if (rc == 0 && promised && next != promised)
+    if (rc == 0 && expected_end && next != expected_end)
         rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, but ended at %lld at its clean shutdown", dir,
-                     (long long)next, (long long)promised);
+                     (long long)next, (long long)expected_end);
     if (rc)
         return rc;
     segment_read_first(s, &at);
@@ -81,7 +81,7 @@ static void drop_stray_snapshots(struct partition_log *log)
 // Whether recovery has left the directory as it found it. `names`: names_changed before it began.
 static bool is_untouched(const struct partition_log *log, uint32_t names)
 {
-    return !log->no_producers && !log->dir->in_doubt && log->loaded->names_changed == names;
+    return !log->no_producers && !log->dir->had_failed_sync && log->loaded->names_changed == names;
 }
 
 // What an unfinished truncation removed must not come back between this log's end and what is appended to it.
@@ -96,7 +96,7 @@ static int sync_or_postpone(struct partition_log *log, const char *dir, bool unt
     return rc ? err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc)) : 0;
 }
 
-// Nothing of what may be read is left. The records were deleted, unless an operator has put them back.
+// Empties a log that ends below its start. Its records were deleted, unless an operator has put them back.
 static int continue_at_start(struct partition_log *log, struct plog_recovery *report, struct errmsg *msg)
 {
     struct plog_keep keep = {.reason = ASIDE_REPLACED, .now = plog_active_created(log), .dir = log->dir};
@@ -107,7 +107,7 @@ static int continue_at_start(struct partition_log *log, struct plog_recovery *re
     return rc;
 }
 
-// ERR_STATE: the files are a copy.
+// Compares the files with what is expected of them. ERR_STATE: they are a restored copy.
 static int compare_files(struct partition_log *log, const struct log_files *files, bool clean,
                          unsigned *found, struct errmsg *msg)
 {
@@ -208,8 +208,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
-    // Older releases did not record the gaps that Kafka had left, and noted no stamp.
-    if (rc == 0 && (!l->checksums.found || (clean && log->expected.stamp == LOG_STAMP_UNKNOWN)))
+    // Older releases did not record the gaps that Kafka had left, and noted no list CRC.
+    if (rc == 0 && (!l->checksums.found || (clean && log->expected.list_crc == LIST_CRC_UNKNOWN)))
         rc = plog__gaps_find(log, msg);
     bool postponed = false;
     if (rc == 0 && l->patched.to > 0 && l->count)

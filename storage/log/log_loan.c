@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lends an idle log to one thread, which works on a private copy while the others still see the idle
-// original.
+// Lends an idle log to one thread, which works on a private clone while the others see the idle original.
 #include "storage/log/log_loan.h"
 
 #include "core/base/assert.h"
@@ -17,8 +16,8 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     plog__store(&to->first_base, plog__load(&from->first_base));
     to->expected = from->expected;
     to->adoption = from->adoption;
-    to->stamp = from->stamp;
-    to->stamp_held = from->stamp_held;
+    to->shm_crc = from->shm_crc;
+    to->keeps_old_crc = from->keeps_old_crc;
     to->on_disk = from->on_disk;
     to->size = from->size;
     to->loaded = from->loaded;
@@ -29,26 +28,26 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
 struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, struct log_loan *loan)
 {
     MUST(!log->loaded && !log->loan);
-    *loan = (struct log_loan){.copy = {.magic = log->magic,
-                                       .partition = log->partition,
-                                       .topic = log->topic,
-                                       .topic_id = log->topic_id,
-                                       .dir = log->dir,
-                                       .config = log_config_ref(log->config),
-                                       .watermark = plog__load(&log->watermark),
-                                       .recovery_on_disk = plog__load(&log->recovery_on_disk),
-                                       .epoch_due = -1,
-                                       .future = log->future,
-                                       .no_producers = log->no_producers},
+    *loan = (struct log_loan){.clone = {.magic = log->magic,
+                                        .partition = log->partition,
+                                        .topic = log->topic,
+                                        .topic_id = log->topic_id,
+                                        .dir = log->dir,
+                                        .config = log_config_ref(log->config),
+                                        .watermark = plog__load(&log->watermark),
+                                        .recovery_on_disk = plog__load(&log->recovery_on_disk),
+                                        .epoch_due = -1,
+                                        .future = log->future,
+                                        .no_producers = log->no_producers},
                               .lock = lock};
-    copy_contents(&loan->copy, log);
+    copy_contents(&loan->clone, log);
     loan->watermark = plog__load(&log->watermark);
     mutex_init(&loan->in_use, LOCK_LOG_LOAN);
     mutex_lock(&loan->in_use);
     log->loan = loan;
     if (lock)
         mutex_unlock(lock);
-    return &loan->copy;
+    return &loan->clone;
 }
 
 void plog__recall(struct partition_log *log)
@@ -60,15 +59,15 @@ void plog__recall(struct partition_log *log)
     mutex_unlock(&loan->in_use);
     log->loan = NULL;
     loan->idle = (struct plog_idle){.epoch_due = log->epoch_due, .changed = log->changed};
-    const struct partition_log *copy = &loan->copy;
-    // A checkpoint may have been written from the original since the copy asked for one.
-    bool moved = plog__load(&copy->start) != plog__load(&log->start) ||
-                 plog__load(&copy->recovery) != plog__load(&log->recovery) ||
-                 plog__load(&copy->clean_offset) != plog__load(&log->clean_offset);
-    copy_contents(log, copy);
-    log->changed |= copy->changed;
-    if (plog__load(&copy->watermark) != loan->watermark)
-        plog_set_high_watermark(log, plog__load(&copy->watermark));
+    const struct partition_log *clone = &loan->clone;
+    // A checkpoint may have been written from the original since the clone asked for one.
+    bool moved = plog__load(&clone->start) != plog__load(&log->start) ||
+                 plog__load(&clone->recovery) != plog__load(&log->recovery) ||
+                 plog__load(&clone->clean_offset) != plog__load(&log->clean_offset);
+    copy_contents(log, clone);
+    log->changed |= clone->changed;
+    if (plog__load(&clone->watermark) != loan->watermark)
+        plog_set_high_watermark(log, plog__load(&clone->watermark));
     if (moved)
         log_dir__touch(log->dir, false);
     if (log->loaded)
@@ -80,10 +79,10 @@ bool plog__give_back(struct partition_log *log, struct log_loan *loan)
     mutex_unlock(&loan->in_use);
     if (loan->lock)
         mutex_lock(loan->lock);
-    bool undisturbed = log->loan == loan && log->config == loan->copy.config;
+    bool undisturbed = log->loan == loan && log->config == loan->clone.config;
     plog__recall(log);
     mutex_fini(&loan->in_use);
-    log_config_unref(loan->copy.config);
+    log_config_unref(loan->clone.config);
     return undisturbed;
 }
 
@@ -93,7 +92,7 @@ void plog__rest(struct partition_log *log, struct plog_idle idle)
     if (idle.epoch_due >= 0) // an epoch without records
         next.last_epoch = log->expected.last_epoch;
     log->epoch_due = idle.epoch_due;
-    log->changed = idle.changed || (log->expected.stamp != next.stamp && log->changed);
+    log->changed = idle.changed || (log->expected.list_crc != next.list_crc && log->changed);
     log->expected = next;
     plog__unload(log);
 }

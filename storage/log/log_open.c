@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
-#include "storage/log/log_sync_point.h"
-#include "storage/log/log_witness.h"
 #include "storage/log/log_presence.h"
-#include "storage/format/partition_metadata.h"
+#include "storage/log/log_sync_point.h"
+#include "storage/log/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 void plog__dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES])
@@ -96,8 +96,8 @@ struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args
     return log;
 }
 
-// After a failed sync the page cache has what the disk never gets: the same bytes in the same place, written
-// once more, are part of the next flush. What two reads do not agree on is left alone.
+// Writes partition.metadata again in place, because after a failed sync only the page cache may have it. A
+// file on which two reads disagree is left alone.
 static void write_id_again(struct vfs *fs, const char *dir)
 {
     char path[LAYOUT_PATH_BYTES], *text = NULL, *again = NULL;
@@ -144,12 +144,12 @@ static int check_metadata(struct partition_log *log, bool clean, struct plog_rec
     }
     log->topic_id = found;
     log->metadata = METADATA_SYNCED;
-    if (!clean && (log->dir->in_doubt || log->no_producers))
+    if (!clean && (log->dir->had_failed_sync || log->no_producers))
         write_id_again(log_dir_fs(log->dir), dir);
     return 0;
 }
 
-// Nothing says that a copy has reached the disk.
+// Flushes all files of a restored copy, which need not have reached the disk.
 static int flush_copy(struct partition_log *log, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
@@ -190,7 +190,7 @@ static int load_files(struct partition_log *log, bool clean, log_offset intact_b
     return rc;
 }
 
-// Merges the manifest and the checkpoints. The shared memory may then say more (log_witness__claim).
+// Merges the manifest and the checkpoints. The shared memory may then say more (shm_checkpoint__claim).
 static struct log_expected expected_of(const struct log_dir *dir, const struct log_dir_saved *saved,
                                        bool clean)
 {
@@ -242,7 +242,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
             if (saved.recovery < log->expected.end) // marks a damaged log
                 (void)plog_load(log, NULL);         // an error comes again with its first use
         } else {
-            log_witness__claim(log);
+            shm_checkpoint__claim(log);
             rc = check_metadata(log, args->clean, report, msg);
             if (rc == 0) {
                 log_synced__claim(log);
@@ -273,14 +273,14 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     return 0;
 }
 
-// Nothing was appended since the epoch began: it begins at the end.
+// Begins the pending leader epoch at the log end, since nothing was appended in that epoch.
 void plog__begin_epoch_due(struct partition_log *log)
 {
     plog__begin_epoch(log, log->epoch_due, plog__load(&log->end));
     log->epoch_due = -1;
 }
 
-// A failure restores the log's offsets, so that the next attempt still notices what is missing.
+// Loads the log. A failure restores its offsets, so that the next attempt still notices what is missing.
 static int load_or_restore(struct partition_log *log, bool clean, struct plog_recovery *report,
                            struct errmsg *msg)
 {
@@ -382,7 +382,7 @@ int plog_materialize(struct partition_log *log, time_ms now, struct errmsg *msg)
     return rc ? plog__failed(log, rc, msg, "cannot start the log") : 0;
 }
 
-// An idle log has the manifest's topic id, which its files may no longer have.
+// Whether an idle log's files have this topic id. The log's own id is only the manifest's.
 static bool has_files_of(const struct partition_log *log, struct uuid topic_id)
 {
     char dir[LAYOUT_PATH_BYTES];
@@ -424,7 +424,7 @@ int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct er
 }
 
 // ---- the end ----------------------------------------------------------------------------------------------
-// A load reads such a log whole, with or without indexes.
+// Whether the log is so small that a load reads it whole, with or without indexes.
 static bool is_tiny(const struct partition_log *log)
 {
     const struct segment *s = plog__active(log);
@@ -494,13 +494,13 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     // A stray is kept, and the source of a move counts until it is renamed.
     int rc = durable ? log_journal__flush(log, NULL, msg) : 0;
     if (rc == 0)
-        rc = (durable ? log_journal__void : log_journal__void_later)(log, msg);
+        rc = (durable ? log_journal__invalidate : log_journal__invalidate_later)(log, msg);
     if (rc) { // a replay would bring the log back, so it stays
         log_dir_offline(d, "cannot remove %s: %s", name, err_text(rc));
         plog_drop(log);
         return rc;
     }
-    log_witness__remove(log);
+    shm_checkpoint__remove(log);
     log_synced__remove(log);
     log_dir__detach(d, log);
     plog__free(log);

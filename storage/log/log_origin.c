@@ -31,7 +31,7 @@ enum log_origin log_origin_of(struct vfs *fs, const char *dir)
     if (author == CHECKPOINT_BY_KRAFT && (manifest || !clean))
         return manifest ? ORIGIN_KRAFT_STOPPED : ORIGIN_KRAFT_CRASHED;
     if (!manifest && !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) &&
-        !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))
+        !dir_file_exists(fs, dir, LOG_DIR_FAILED_SYNC_NAME))
         return clean ? ORIGIN_OTHER_STOPPED : ORIGIN_OTHER;
     if (author == CHECKPOINT_BY_OTHER)
         return ORIGIN_OTHER;

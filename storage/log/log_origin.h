@@ -28,8 +28,8 @@ static inline bool log_origin_lists_all(enum log_origin o)
     return o == ORIGIN_NONE || o == ORIGIN_KRAFT_STOPPED;
 }
 
-// For inspections, before log_dir_open removes the marks of a clean stop. Reads only. A directory without
-// Kraft's traces counts as another's here, whereas log_dir_open needs a checkpoint as proof.
+// Reads the origin for an inspection, before log_dir_open removes the marks of a clean stop. A directory
+// without Kraft's traces counts as another's here, whereas log_dir_open needs a checkpoint as proof.
 enum log_origin log_origin_of(struct vfs *fs, const char *dir);
 
 #endif

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "storage/format/remote_prefix.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 
 #define BATCH_OFFSETS_MAX (1 << 24) // more records than producers put into one batch
 
@@ -207,7 +207,7 @@ static int add_front(struct partition_log *log, log_offset offset, struct errmsg
     }
     vfs_file_unref(file);
     plog__store(&log->first_base, -1);
-    log_witness__stamp(log, LOG_STAMP_UNKNOWN); // it names the first segment
+    shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN); // it names the first segment
     l->generation++;
     l->names_changed++;
     return 0;

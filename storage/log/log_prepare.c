@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creates a log's directory and segments, and syncs what must be durable before an append.
 //
-// Each step copies what it needs under the owner's lock, uses the disk without it, and then records the
+// Each step takes what it needs under the owner's lock, uses the disk without it, and then records the
 // result. With a NULL lock the caller's stays held throughout.
 #include "storage/log/log_prepare.h"
 #include "core/base/assert.h"
@@ -181,7 +181,7 @@ int plog__sync_recovered_names(struct partition_log *log, struct mutex *lock, st
     return rc;
 }
 
-// Recovery would take an unfinished write below the checkpointed recovery point for damage.
+// Lowers the checkpointed recovery point, below which recovery would take an unfinished write for damage.
 static int lower_saved_recovery_point(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     if (!plog__checkpoint_is_ahead(log))
@@ -323,7 +323,7 @@ static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
         return 0;
     segment_free(r->fresh, r->at.files);
     r->fresh = NULL;
-    // Left behind, or back after a power failure, it would end the segment that goes on beyond its base.
+    // The unused segment must go durably, or it would end the old segment that goes on beyond its base.
     if (segment_remove_files(r->base, &r->at, LAYOUT_PLAIN, false) != 0 ||
         file_cache_sync_dir(r->at.files, r->at.fs, r->at.dir) != 0)
         rc = err_set(msg, ERR_IO, "cannot remove the unused segment %s/%020lld.log", r->at.dir,
@@ -337,7 +337,7 @@ static void note_checksum(const struct roll *r, struct segment *old, enum roll_f
     segment_set_checksum(old, kind, crc32c(r->files[which].data, r->files[which].len));
 }
 
-// Also after a failure, which may have left some of the files.
+// Records the side files that a roll has written, also those that a failure has left.
 static void note_side_files(const struct roll *r, struct segment *old)
 {
     struct log_loaded *l = r->log->loaded;
@@ -378,7 +378,7 @@ static void end_roll(struct roll *r, struct segment *old)
     plog__store(&r->log->end, r->base);
 }
 
-// Without a `checksums` file, a load would take the loss of the first segment for retention.
+// Writes the first `checksums` file. Without it, a load would take a lost first segment for retention.
 static int list_first_segment(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     if (log->loaded->checksums.written != CHECKSUM_UNKNOWN)

@@ -36,7 +36,7 @@ static int write_again(const struct recovery *r, struct vfs_file *file, uint64_t
                        size_t len)
 {
     struct iovec iov = {(void *)(uintptr_t)b, len};
-    return r->log->dir->in_doubt ? file->fs->ops->pwritev(file, &iov, 1, pos) : 0;
+    return r->log->dir->had_failed_sync ? file->fs->ops->pwritev(file, &iov, 1, pos) : 0;
 }
 
 static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, const uint8_t *b, size_t len)
@@ -65,8 +65,8 @@ static bool is_at_the_end(const struct recovery *r, const struct segment *s, con
 // Whether a jump in the offsets passes the log end that a clean stop has recorded. Then the offset is wrong.
 static bool skips_the_end(const struct recovery *r, log_offset from, log_offset to)
 {
-    log_offset promised = plog__load(&r->log->end);
-    return from < promised && to >= promised;
+    log_offset expected_end = plog__load(&r->log->end);
+    return from < expected_end && to >= expected_end;
 }
 
 // The end of what `checksums` lists of the segment bounds a hole too, if it was synced.
@@ -239,7 +239,7 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
     s->max_timestamp = s->index->max_timestamp;
     s->sides_unsynced = SIDES_ALL; // what is right in memory need not be on the disk
     int rc = 0;
-    if (r->log->dir->in_doubt || !same_indexes(s, &r->at)) {
+    if (r->log->dir->had_failed_sync || !same_indexes(s, &r->at)) {
         r->report->indexes_rebuilt++;
         r->log->loaded->names_changed++;
         rc = segment_write_indexes(s, &r->at, msg);

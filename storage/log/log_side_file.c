@@ -6,7 +6,7 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 static int path_of(const struct partition_log *log, const char *name, char path[LAYOUT_PATH_BYTES],
@@ -168,13 +168,13 @@ static void prepare_checksums(struct partition_log *log, struct mutex *lock)
     struct strbuf text;
     plog__checksums_format(log, &text);
     uint32_t crc = crc32c(text.data, text.len), names = l->names_changed;
-    log_witness__stamp(log, LOG_STAMP_UNKNOWN);
+    shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN);
     if (crc != l->checksums.written && replace_unlocking(log, CHECKSUMS_NAME, strbuf_slice(&text), lock)) {
         l->checksums.written = crc;
         l->checksums.names = names + 1; // its own
         plog__note_written(l, SMALL_CHECKSUMS);
     }
-    log_witness__stamp(log, l->checksums.written);
+    shm_checkpoint__list_crc(log, l->checksums.written);
     strbuf_fini(&text);
 }
 

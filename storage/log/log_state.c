@@ -268,7 +268,7 @@ int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset 
         log->epoch_due = epoch;
     else
         plog__begin_epoch(log, epoch, start);
-    log->may_promise = true;
+    log->may_set_flag = true;
     log_synced__note(log);
     return plog__need_online(log, msg);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Recognizes tiered partitions, and keeps the list of those that are held.
+// Recognizes tiered partitions, and keeps the list of those that are withheld from use.
 #include "storage/log/log_tiered.h"
 
 #include <stdio.h>
@@ -23,9 +23,9 @@ bool log_tiered_was_enabled(struct vfs *fs, const char *path)
     return dir_file_exists(fs, path, TIERING_CACHE_NAME);
 }
 
-bool log_tiered_is_held(const struct log_dir *d, const char *name)
+bool log_tiered_is_withheld(const struct log_dir *d, const char *name)
 {
-    return hmap_get(&d->held, slice_str(name)) != NULL;
+    return hmap_get(&d->withheld, slice_str(name)) != NULL;
 }
 
 // Kraft's own local retention writes its remote prefix first, and trims the leader epochs only later.
@@ -116,14 +116,16 @@ static int hold_if_tiered(struct log_dir *d, const char *name)
 {
     const struct log_dir_saved *saved = hmap_get(&d->saved, slice_str(name));
     bool tiered = false;
-    int rc =
-        log_tiered_is_held(d, name) ? 0 : is_tiered(d->fs, d->path, name, saved ? saved->start : -1, &tiered);
+    int rc = log_tiered_is_withheld(d, name)
+                 ? 0
+                 : is_tiered(d->fs, d->path, name, saved ? saved->start : -1, &tiered);
     if (tiered) {
-        struct log_dir_saved *held = log_dir__obtain(&d->held, name, (size_t)(strrchr(name, '-') - name),
-                                                     (partition_id)strtol(strrchr(name, '-') + 1, NULL, 10));
-        held->recovery = saved && saved->recovery > 0 ? saved->recovery : 0;
-        held->watermark = saved && saved->watermark > 0 ? saved->watermark : 0;
-        held->start = saved ? saved->start : -1;
+        struct log_dir_saved *withheld =
+            log_dir__obtain(&d->withheld, name, (size_t)(strrchr(name, '-') - name),
+                            (partition_id)strtol(strrchr(name, '-') + 1, NULL, 10));
+        withheld->recovery = saved && saved->recovery > 0 ? saved->recovery : 0;
+        withheld->watermark = saved && saved->watermark > 0 ? saved->watermark : 0;
+        withheld->start = saved ? saved->start : -1;
     }
     return rc;
 }
@@ -149,7 +151,7 @@ static int write_list(struct log_dir *d, const char *path, struct errmsg *msg)
     struct strbuf list;
     strbuf_init(&list);
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&d->held, &at)) != NULL;)
+    for (const struct hmap_slot *slot; (slot = hmap_next(&d->withheld, &at)) != NULL;)
         strbuf_printf(&list, "%s\n", ((const struct log_dir_saved *)slot->value)->name);
     int rc = small_file_replace(d->fs, path, strbuf_slice(&list), true, msg);
     strbuf_fini(&list);
@@ -173,7 +175,7 @@ int log_tiered__hold(struct log_dir *d, bool tiering, struct errmsg *msg)
         rc = d->fs->ops->list(d->fs, d->path, hold_cb, d);
     if (rc)
         return err_set(msg, rc, "cannot look for tiered partitions in %s: %s", d->path, err_text(rc));
-    if (hmap_count(&d->held) > 0)
+    if (hmap_count(&d->withheld) > 0)
         return write_list(d, path, msg);
     return listed ? small_file_remove(d->fs, path, msg) : 0;
 }

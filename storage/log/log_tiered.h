@@ -16,7 +16,7 @@ int log_tiered_list(struct vfs *fs, const char *path, void (*each)(void *data, c
 // Whether Kafka has run with tiered storage and this as its first log directory.
 bool log_tiered_was_enabled(struct vfs *fs, const char *path);
 // Whether the directory holds this partition ("TOPIC-N"). Any thread.
-bool log_tiered_is_held(const struct log_dir *d, const char *name);
+bool log_tiered_is_withheld(const struct log_dir *d, const char *name);
 
 // For log_dir_open, after the checkpoints are read and before anything is changed: fills d->held. New
 // partitions are held only with `tiering`; without it a log that starts late has simply lost segments.

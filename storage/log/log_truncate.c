@@ -7,21 +7,21 @@
 #include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 #include "storage/small_file.h"
 
-// The process may die in the middle of a truncation, and its notes must not make a loss of that. A note that
-// cannot be written takes the directory offline.
-static int suspend_notes(struct partition_log *log, struct errmsg *msg)
+// The process may die in the middle of a truncation, and its checkpoints must not make a loss of that. A slot
+// that cannot be written takes the directory offline.
+static int suspend_checkpoints(struct partition_log *log, struct errmsg *msg)
 {
-    log_witness__suspend(log);
+    shm_checkpoint__suspend(log);
     log_synced__suspend(log);
     return plog__need_online(log, msg);
 }
 
-static int renew_notes(struct partition_log *log, struct errmsg *msg)
+static int renew_checkpoints(struct partition_log *log, struct errmsg *msg)
 {
-    log_witness__note(log, epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1));
+    shm_checkpoint__note(log, epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1));
     log_synced__note(log);
     return plog__need_online(log, msg) ? ERR_IO : 0; // ERR_OFFLINE would say that nothing has changed
 }
@@ -156,7 +156,7 @@ static void forget_cut_holes(struct partition_log *log)
 static int leave_journal(struct partition_log *log, struct errmsg *msg)
 {
     int rc = log_journal__flush(log, NULL, msg);
-    return rc ? rc : log_journal__void(log, msg);
+    return rc ? rc : log_journal__invalidate(log, msg);
 }
 
 static int cut_back(struct partition_log *log, log_offset offset, bool exact, struct plog_keep *keep,
@@ -169,7 +169,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     bool closed = false;
     l->generation++;
     plog__hints_clear(log);
-    int rc = suspend_notes(log, msg);
+    int rc = suspend_checkpoints(log, msg);
     log_offset last_end = plog__load(&log->end);
     log_offset dropped_from =
         keep ? offset : offset + 1; // a segment that is kept whole is not emptied in place
@@ -204,7 +204,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     epoch_cache_truncate_end(&l->epochs, end);
     txn_index_truncate(&l->aborted, end);
     plog__check_invariant(log);
-    rc = renew_notes(log, msg);
+    rc = renew_checkpoints(log, msg);
     if (rc == 0)
         rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
@@ -249,7 +249,7 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     rc = cut_back(log, offset, false, keep, msg);
     bool uncut = log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end;
     if (rc != 0 && uncut)
-        (void)renew_notes(log, NULL);
+        (void)renew_checkpoints(log, NULL);
     if (rc == ERR_BUSY && uncut)
         return plog__failed(log, rc, msg, "cannot truncate"); // it can be repeated
     if (rc == 0)
@@ -274,9 +274,9 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     if (rc == 0)
         rc = plog__prefix_cut(log, offset, msg);
     if (rc == 0)
-        rc = suspend_notes(log, msg);
+        rc = suspend_checkpoints(log, msg);
     if (rc == 0)
-        rc = log_journal__void(log, msg);
+        rc = log_journal__invalidate(log, msg);
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
@@ -285,7 +285,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__place(log, dir, &at);
     l->generation++;
     plog__hints_clear(log);
-    log_witness__stamp(log, LOG_STAMP_UNKNOWN);
+    shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN);
     plog__store(&log->first_base, -1);
     l->compaction_canceled = true;
     bool had = l->count > 0;
@@ -329,7 +329,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     log_dir__touch(log->dir, false);
     plog__check_invariant(log);
     if (!log->on_disk)
-        return renew_notes(log, msg);
+        return renew_checkpoints(log, msg);
     struct segment *s;
     rc = plog__new_segment(log, offset, created, &s, msg);
     if (rc == 0) {
@@ -344,7 +344,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         else
             plog__note_first(log);
     }
-    return rc ? plog__failed(log, rc, msg, "cannot restart the log") : renew_notes(log, msg);
+    return rc ? plog__failed(log, rc, msg, "cannot restart the log") : renew_checkpoints(log, msg);
 }
 
 int plog_advance_start(struct partition_log *log, log_offset offset, struct errmsg *msg)

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Remembers that a log was copied in, until the cluster knows.
 //
-// An adoption replaces the notes that gave the copy away. So it first writes LOG_UNREPORTED_NAME, a line with
-// the start and the end of the former log, and whether the copy is another topic's. While that file exists,
-// each load counts as the adoption again.
+// An adoption replaces the checkpoints that gave the copy away. So it first writes LOG_UNREPORTED_NAME, a
+// line with the start and the end of the former log, and whether the copy is another topic's. While that file
+// exists, each load counts as the adoption again.
 #ifndef KRAFT_STORAGE_LOG_UNREPORTED_H
 #define KRAFT_STORAGE_LOG_UNREPORTED_H
 

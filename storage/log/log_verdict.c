@@ -20,7 +20,7 @@ static const struct rule {
     {LOG_COPIED, ANY, FOUND_DECLARED, 0},
     {LOG_COPIED, NOTHING, FOUND_BYTES, 0},
     {LOG_COPIED, KILL | STOP, FOUND_IN_FRONT, 0},
-    {LOG_COPIED, KILL | STOP, FOUND_OTHER_STAMP, 0},
+    {LOG_COPIED, KILL | STOP, FOUND_OTHER_LIST, 0},
     {LOG_COPIED, KILL, FOUND_NO_LIST, FOUND_DELETING}, // on a full disk, a load removes an outdated list
     {LOG_COPIED, STOP, FOUND_NO_LIST | FOUND_LESS, 0},
     {LOG_COPIED, STOP, FOUND_MORE, 0},
@@ -46,14 +46,14 @@ static unsigned when(bool holds, unsigned findings)
     return holds ? findings : 0;
 }
 
-// The manifests of older releases have no stamp, and the log end takes its place.
+// The manifests of older releases have no list CRC, and the log end takes its place.
 static unsigned compare_with_list(const struct log_loaded *l, const struct log_expected *e)
 {
     const struct checksums *list = &l->checksums.recorded;
-    bool is_other = e->stamp != LOG_STAMP_UNKNOWN
-                        ? l->checksums.written != e->stamp
+    bool is_other = e->list_crc != LIST_CRC_UNKNOWN
+                        ? l->checksums.written != e->list_crc
                         : list->count > 0 && list->segments[list->count - 1].end != e->end;
-    unsigned found = when(is_other, FOUND_OTHER_STAMP), whole = 0, empty = 0;
+    unsigned found = when(is_other, FOUND_OTHER_LIST), whole = 0, empty = 0;
     for (unsigned i = 0; i < l->count; i++) {
         const struct segment *s = l->segments[i];
         const struct checksums_segment *line = checksums_find(list, s->base);
@@ -81,8 +81,8 @@ unsigned plog__compare_files(const struct partition_log *log, const struct log_f
     if (l->checksums.found)
         return found | compare_with_list(l, e);
     return found |
-           when(e->stamp == LOG_STAMP_NONE && (l->count > 1 || first->base != e->first), FOUND_OTHER_STAMP) |
-           when(e->stamp >= 0 && l->checksums.written == CHECKSUM_UNKNOWN, FOUND_NO_LIST) |
+           when(e->list_crc == LIST_CRC_NONE && (l->count > 1 || first->base != e->first), FOUND_OTHER_LIST) |
+           when(e->list_crc >= 0 && l->checksums.written == CHECKSUM_UNKNOWN, FOUND_NO_LIST) |
            when(log->size > e->size, FOUND_MORE) |
            when(log->size < e->size || !files->has_epochs, FOUND_LESS);
 }
@@ -92,7 +92,7 @@ static bool has_later_epoch(struct partition_log *log, const struct log_expected
 {
     const struct log_loaded *l = log->loaded;
     leader_epoch last = epoch_cache_at(&l->epochs, end - 1);
-    return e->certainty == EXPECTED_AFTER_STOP && e->stamp >= 0 && !l->checksums.found &&
+    return e->certainty == EXPECTED_AFTER_STOP && e->list_crc >= 0 && !l->checksums.found &&
            last > e->last_epoch && last <= l->filed_epoch && plog__epoch_before(log, end) == last;
 }
 
@@ -126,7 +126,7 @@ struct log_expected plog__expected(const struct partition_log *log)
         return log->expected;
     return (struct log_expected){.certainty = EXPECTED_AFTER_STOP,
                                  .last_epoch = epoch_cache_last(&l->epochs),
-                                 .stamp = l->checksums.written,
+                                 .list_crc = l->checksums.written,
                                  .first = l->count ? l->segments[0]->base : -1,
                                  .end = plog_end_offset(log),
                                  .size = log->size};

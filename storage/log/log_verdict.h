@@ -7,8 +7,8 @@
 
 struct log_files;
 
-#define LOG_STAMP_UNKNOWN (-1)
-#define LOG_STAMP_NONE (-2) // the log has one segment, and no `checksums` file yet
+#define LIST_CRC_UNKNOWN (-1)
+#define LIST_CRC_NONE (-2) // the log has one segment, and no `checksums` file yet
 
 enum log_certainty {
     EXPECTED_AT_LEAST,   // a lower bound of the end, as after a power failure
@@ -16,23 +16,23 @@ enum log_certainty {
     EXPECTED_AFTER_STOP, // all
     EXPECTED_NOTHING,    // the log directory had no such partition
 };
-// A partition's files as the checkpoints, the manifest and the shared memory (log_witness.h) describe them.
+// A partition's files as the manifest and the checkpoints, also shm_checkpoint.h, describe them.
 struct log_expected {
     enum log_certainty certainty;
     leader_epoch last_epoch; // -1 not known
-    int64_t stamp;           // checksum of the `checksums` file
+    int64_t list_crc;        // checksum of the `checksums` file
     log_offset first;        // base offset of the first segment; -1 not known
     log_offset end;          // log end offset
     uint64_t size;           // of the segments
 };
-#define LOG_EXPECTED(how) ((struct log_expected){how, -1, LOG_STAMP_UNKNOWN, -1, 0, 0})
+#define LOG_EXPECTED(how) ((struct log_expected){how, -1, LIST_CRC_UNKNOWN, -1, 0, 0})
 
 // The findings of a load. "The list" is the `checksums` file.
 enum log_finding {
     FOUND_BYTES = 1 << 0,           // a segment is not empty
     FOUND_DECLARED = 1 << 1,        // the operator's file LOG_RESTORED_NAME
     FOUND_IN_FRONT = 1 << 2,        // records in front of the expected first segment
-    FOUND_OTHER_STAMP = 1 << 3,     // a valid list, or segments, that the expected stamp excludes
+    FOUND_OTHER_LIST = 1 << 3,      // a valid list, or segments, that the expected list CRC excludes
     FOUND_MORE = 1 << 4,            // more than the list has; without a list, more bytes than expected
     FOUND_LESS = 1 << 5,            // without a list: fewer bytes than expected, or no epoch file
     FOUND_NO_LIST = 1 << 6,         // the expected list is gone

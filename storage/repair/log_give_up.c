@@ -116,8 +116,8 @@ int plog_is_gap(const struct plog_owner *owner, const struct given_up_range *ran
     return rc;
 }
 
-int plog_condemn(const struct plog_owner *owner, const struct given_up_range *range, bool *changed,
-                 struct errmsg *msg)
+int plog_mark_damaged(const struct plog_owner *owner, const struct given_up_range *range, bool *changed,
+                      struct errmsg *msg)
 {
     return each_part(owner, range, condemn, changed, msg);
 }

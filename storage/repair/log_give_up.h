@@ -16,8 +16,8 @@
 int plog_is_gap(const struct plog_owner *owner, const struct given_up_range *range, bool *is_gap,
                 struct errmsg *msg);
 // Makes holes of the range where it still has records, and sets *changed if any is new.
-int plog_condemn(const struct plog_owner *owner, const struct given_up_range *range, bool *changed,
-                 struct errmsg *msg);
+int plog_mark_damaged(const struct plog_owner *owner, const struct given_up_range *range, bool *changed,
+                      struct errmsg *msg);
 // Instead of plog_patch_add, if plog_patch_next lies in the range: covers the rest of it, as far as the hole
 // reaches. ERR_NOTFOUND: it does not lie in the range. After any other error, abort the patch.
 int plog_patch_give_up(struct plog_patch *patch, const struct given_up_range *range, struct errmsg *msg);

@@ -209,7 +209,7 @@ static bool is_complete(const struct plog_patch *p)
     return p->next >= p->hole->to;
 }
 
-// Missing segments come back one at a time, each of the usual size.
+// Whether the patch has a segment's size. Missing segments come back one at a time.
 static bool is_full(const struct plog_patch *p)
 {
     return p->hole->end == p->size && p->written > hole_bytes(p) &&
@@ -226,8 +226,8 @@ log_offset plog_patch_end(const struct plog_patch *p)
     return p->next;
 }
 
-// Compaction only shortens a range, so a copy that lacks nothing and has the hole's length is the same. Two
-// compacted copies of equal length can lack different records.
+// Whether the patch may be the hole's former bytes: it lacks nothing and has the hole's length. Compaction
+// only shortens a range, but two compacted versions of equal length can lack different records.
 bool plog_patch_may_restore(const struct plog_patch *p)
 {
     return hole_bytes(p) > 0 && !p->gives_up && p->purged_below == 0 && !(p->lacks_records && p->displaces) &&
@@ -271,7 +271,7 @@ bool plog_patch__fits_history(const struct plog_patch *p, const uint8_t *b)
     return epoch == known || epoch == -1 || known < 0 || p->hole->skipped;
 }
 
-// Whether another good batch of the range begins in the old bytes that `b` would replace. Two copies of a
+// Whether another good batch of the range begins in the old bytes that `b` would replace. Two versions of a
 // batch may differ in their delete horizon.
 static bool displaces_good_batch(struct plog_patch *p, const uint8_t *b)
 {
@@ -350,7 +350,7 @@ void plog_patch_inherit_purge(struct plog_patch *p, log_offset below)
 }
 
 // ---- in place ---------------------------------------------------------------------------------------------
-// A bad block lies wholly in the hole and must be written whole, or the kernel would try to read it.
+// Writes the patch over the hole. A bad block is written whole, or the kernel would try to read it.
 static int write_in_place(struct plog_patch *p, struct errmsg *msg)
 {
     uint64_t pos = p->hole->pos, end = pos + p->written;
@@ -389,7 +389,7 @@ static bool hole_remains(struct plog_patch *p)
     return remains;
 }
 
-// Without the whole range, the bad bytes may only go if the patch has all that was among them.
+// Whether the patch may replace the hole. A partial patch must have all that was among the bad bytes.
 static bool is_usable(const struct plog_patch *p)
 {
     if (p->guessed) // only a range that lacks nothing and has the hole's length is the same

@@ -5,7 +5,7 @@
 // positions the first byte chooses, so that the chain and the entries are reached.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "storage/log/journal_scan.h"
+#include "storage/journal/journal_scan.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SALT 0x0102030405060708ULL
@@ -29,7 +29,7 @@ static int check_entry(void *data, struct journal_log *log, const struct journal
 static void scan(struct slice file)
 {
     struct journal_scan s;
-    struct journal_note note = {SALT, file.len, file.len * 2};
+    struct journal_checkpoint note = {SALT, file.len, file.len * 2};
     MUST(journal_scan_init(&s, (struct journal_file){file.len, read_part, &file}, note) == 0);
     MUST(journal_scan_each(&s, check_entry, NULL) == 0);
     journal_scan_fini(&s);

@@ -61,7 +61,7 @@ TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 HOLES = 'tests/unit/storage/test_storage patch'
 
 STATE = 'core/replica/partition_state.c'
-JOURNAL = 'storage/log/log_journal.c'
+JOURNAL = 'storage/journal/log_journal.c'
 
 BUGS = [
     # Syncs of partition logs and small files
@@ -73,7 +73,7 @@ BUGS = [
     Bug('flush-skips-log-name', 'storage/log/log_flush.c', 'file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir))', '0', LOG),
     Bug('flush-is-not-noted', 'storage/log/log_flush.c', 'log_synced__note(log);', '', LOG_SYNCED),
     Bug('lowered-note-not-synced', 'storage/log/log_synced.c', 'rc = log_synced_sync(log->dir, msg);', 'rc = 0;', SYNC_NOTES),
-    Bug('similar-names-share-a-note', 'storage/log/log_witness.c', 'return key ^ topic;', 'return key;', SIMILAR_NAMES),
+    Bug('similar-names-share-a-note', 'storage/log/shm_checkpoint.c', 'return key ^ topic;', 'return key;', SIMILAR_NAMES),
     Bug('recovery-skips-names', 'storage/log/log_load.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
     Bug('salvaged-bytes-not-synced', 'storage/log/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
     Bug('deletion-not-synced', 'storage/log/log_dir_list.c', 'return rc ? rc : log_dir_sync_retired(d, msg);', 'return rc;', LOG),
@@ -234,12 +234,12 @@ BUGS = [
         LOG, 'log_invariant.c'),
 
     # The journal, and a cluster that syncs
-    Bug('journal-not-synced', 'storage/log/journal_ring.c', 'if (rc == 0) rc = ops->sync(r->file); if (rc) return rc;', 'if (rc) return rc;', SYNCED),
+    Bug('journal-not-synced', 'storage/journal/journal_ring.c', 'if (rc == 0) rc = ops->sync(r->file); if (rc) return rc;', 'if (rc) return rc;', SYNCED),
     Bug('journal-tail-freed-early', JOURNAL, 'tail = from != 0 && from < tail ? from : tail;', '', JOURNAL_TESTS),
-    Bug('journal-not-replayed', 'storage/log/journal_replay.c', 'return r->log && r->missed_end == 0', 'return false', SYNCED),
-    Bug('journal-forgets-a-new-log', 'storage/log/journal_replay.c', '|| !log->is_new', '|| true', SYNCED),
-    Bug('replay-not-synced', 'storage/log/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', SYNCED),
-    Bug('journal-damage-not-reported', 'storage/log/journal_scan.c', 'if (r->follows != c->next)', 'if (false)', JOURNAL_TESTS),
+    Bug('journal-not-replayed', 'storage/journal/journal_replay.c', 'return r->log && r->missed_end == 0', 'return false', SYNCED),
+    Bug('journal-forgets-a-new-log', 'storage/journal/journal_replay.c', '|| !log->is_new', '|| true', SYNCED),
+    Bug('replay-not-synced', 'storage/journal/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', SYNCED),
+    Bug('journal-damage-not-reported', 'storage/journal/journal_scan.c', 'if (r->follows != c->next)', 'if (false)', JOURNAL_TESTS),
     Bug('follower-fetches-before-its-commit', 'core/server/partition/partition_follow.c', 'bool is_due = plog_flush_due(p->log) ||',
         'bool is_due =', SYNCED),
     Bug('coordinator-answers-before-its-commit', 'core/server/coordinator/host_write.c', '.flush = h->sync_position > h->committed',
@@ -261,15 +261,16 @@ BUGS = [
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
-    Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_kept_promise(x, w))', 'if (true)', SYNCED),
-    Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'survey->checks_promises = true;', '',
+    Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', SYNCED),
+    Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'survey->checks_flags = true;', '',
         'tests/unit/core/controller/test_controller promises'),
     Bug('replay-of-what-the-leader-has', 'core/recovery/replay_offers.c', 'higher(fork, s->first)', 's->first',
         'tests/unit/core/recovery/test_recovery replay_offers'),
-    Bug('empty-log-does-not-promise', 'storage/log/log_synced.c', 'return !note->claimed && note->found.promise', 'return false', SYNC_NOTES),
-    Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__void(log, msg);', 'return rc;', JOURNAL_TESTS),
-    Bug('deletion-not-voided', 'storage/log/log_open.c', 'rc = (durable ? log_journal__void : log_journal__void_later)(log, msg);', ';', JOURNAL_TESTS),
-    Bug('journal-takes-an-earlier-lap', 'storage/log/journal_scan.c', 'r->pos / s->header.ring_bytes != c->lap || r->pos < c->next', 'false',
+    Bug('empty-log-does-not-promise', 'storage/log/log_synced.c', 'return !entry->claimed && entry->found.flag', 'return false', SYNC_NOTES),
+    Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__invalidate(log, msg);', 'return rc;', JOURNAL_TESTS),
+    Bug('deletion-not-voided', 'storage/log/log_open.c', 'rc = (durable ? log_journal__invalidate : log_journal__invalidate_later)(log, msg);',
+        ';', JOURNAL_TESTS),
+    Bug('journal-takes-an-earlier-lap', 'storage/journal/journal_scan.c', 'r->pos / s->header.ring_bytes != c->lap || r->pos < c->next', 'false',
         'tests/unit/storage/test_storage journal_ring'),
     Bug('commit-after-an-unsynced-cut', JOURNAL, '&& !s->cut_unsynced', '', JOURNAL_TESTS),
     Bug('retention-passes-the-recovery-point', 'storage/log/log_retain.c', '!log_journal_is_needed_by(r->log)', 'true', JOURNAL_TESTS),

@@ -23,7 +23,7 @@ DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 def core(*names):
     return ['core/' + n for n in names]
 
-STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/remote']
+STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/journal', 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/remote']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -50,6 +50,7 @@ ROOMS = {
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
 # include each other, and the assembly at the top of core/server includes them all.
 ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for i, room in enumerate(STORAGE))
+ROOMS['storage/log'][0].append('storage/journal')  # one layer: a log commits to the journal, and a replay appends to the log
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
 REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', 'partition', 'replicas', 'broker', 'upkeep')))
@@ -100,7 +101,7 @@ RAW_READS = {
         'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',
-        'storage/log/log_journal.c',  # checks every batch of its copy
+        'storage/journal/log_journal.c',  # checks every batch of its copy
         # what partition_read returns has been verified, or has stayed in memory since it was written
         'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/partition/partition_read.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {

@@ -75,7 +75,7 @@ static void keep_held_copies(const struct partition_change *b, struct record_lis
 {
     for (int32_t i = 0; i < b->replicas_count; i++) {
         struct restore r;
-        if (restore_find_apart(b->c->image, topic_id(b->topic), b->index, b->replicas[i], &r) &&
+        if (restore_find_diverged(b->c->image, topic_id(b->topic), b->index, b->replicas[i], &r) &&
             r.state == RESTORE_WAITING && is_held_copy(b->c, &r))
             restore_delete(records, &r);
     }
@@ -86,7 +86,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
 {
     struct controller *c = b->c;
     struct restore own;
-    if (!restore_find_apart(c->image, topic_id(b->topic), b->index, leader, &own)) {
+    if (!restore_find_diverged(c->image, topic_id(b->topic), b->index, leader, &own)) {
         keep_held_copies(b, records);
         return;
     }
@@ -98,7 +98,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
         if (b->replicas[i] == leader || (broker && !release_broker_can(broker, CAPABILITY_RESTORES)))
             continue;
         struct restore other;
-        if (!restore_find_apart(c->image, own.topic_id, b->index, b->replicas[i], &other)) {
+        if (!restore_find_diverged(c->image, own.topic_id, b->index, b->replicas[i], &other)) {
             other.log = own.log;
             store(c, other, RESTORE_REPLACED, records);
         } else if (other.state == RESTORE_REPLACED) { // what replaced it says nothing of this log
@@ -119,17 +119,17 @@ static void take_copy(struct controller *c, const struct restore *r, struct reco
     // the ISR with the copy.
     if (leader != LEADER_NONE)
         records->items[records->count - 1].body.partition_change.leader = leader;
-    struct restore apart;
+    struct restore diverged;
     if (leader == LEADER_NONE || !is_held_copy(c, r))
         store(c, *r, RESTORE_WAITING, records);
-    else if (restore_find_apart(c->image, r->topic_id, r->partition, r->broker, &apart))
-        restore_delete(records, &apart);
+    else if (restore_find_diverged(c->image, r->topic_id, r->partition, r->broker, &diverged))
+        restore_delete(records, &diverged);
 }
 
 static void take_emptied(struct controller *c, broker_id id, const adoption *in, struct record_list *records)
 {
     struct restore r;
-    if (!restore_find_apart(c->image, in->topic_id, in->partition_index, id, &r) || r.id != in->apart_id)
+    if (!restore_find_diverged(c->image, in->topic_id, in->partition_index, id, &r) || r.id != in->apart_id)
         return;
     if (r.state == RESTORE_WAITING) {
         store(c, r, RESTORE_SET_ASIDE, records);

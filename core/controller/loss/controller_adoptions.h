@@ -13,7 +13,7 @@ struct kp_report_logs_request_adoption;
 enum kafka_error controller__take_adoption(struct controller *c, broker_id id,
                                            const struct kp_report_logs_request_adoption *in,
                                            struct record_list *records);
-// If the new leader was apart, its log becomes the partition's, and the replicas with another log are apart.
+// A diverged new leader's log becomes the partition's, and the replicas with another log diverge.
 void controller__elect_adopted(const struct partition_change *b, broker_id leader,
                                struct record_list *records);
 

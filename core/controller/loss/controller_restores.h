@@ -12,7 +12,7 @@ struct kp_describe_restores_response;
 
 void controller_describe_restores(struct controller *c, const struct kp_describe_restores_request *in,
                                   struct kp_describe_restores_response *out);
-// Entries of replicas that are apart stay: they end when the replica has set its log aside.
+// Entries of replicas that have diverged stay: they end when the replica has set its log aside.
 void controller_confirm_restores(struct controller *c, const struct kp_confirm_restores_request *in,
                                  struct kp_confirm_restores_response *out, struct record_list *records);
 

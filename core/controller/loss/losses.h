@@ -4,7 +4,7 @@
 //
 // A partition has at most one loss of each cause; a later one takes in the earlier. Losses are private state
 // (private_state.h), so nodes of every release keep them in their snapshots. Those of a deleted topic are
-// void at once, and are swept later.
+// obsolete at once, and are swept later.
 #ifndef KRAFT_CONTROLLER_LOSSES_H
 #define KRAFT_CONTROLLER_LOSSES_H
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads and writes the marks of lost logs. Older controllers take an unclean mark for void and delete it.
+// Reads and writes the marks of lost logs. Older controllers take an unclean mark for obsolete and delete it.
 #include "core/controller/loss/lost_logs.h"
 
 #include <stdio.h>

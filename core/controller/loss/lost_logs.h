@@ -2,8 +2,8 @@
 // Replicas that came back without some or all of their log while their partition had no leader.
 //
 // Such a replica may still be the last ISR member or the last known leader. Electing it could truncate the
-// other replicas, so the controller keeps a mark (private_state.h) until the partition has a leader
-// again. A mark holds the leader epoch at which it was set and is void in any other.
+// other replicas, so the controller keeps a mark (private_state.h) until the partition has a leader again. A
+// mark holds the leader epoch at which it was set and is obsolete in any other.
 #ifndef KRAFT_CONTROLLER_LOST_LOGS_H
 #define KRAFT_CONTROLLER_LOST_LOGS_H
 
@@ -32,7 +32,7 @@ bool logs_are_restored(const struct image *img, const struct image_topic *t, par
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index);
 
-// Whether a stored mark is void.
+// Whether a stored mark is obsolete.
 bool log_mark_has_lapsed(const struct image *img, struct private_section s, struct image_config_entry e);
 
 #endif

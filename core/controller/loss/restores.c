@@ -121,8 +121,8 @@ bool restore_find_held(const struct image *image, struct uuid topic, partition_i
     return find(image, out);
 }
 
-bool restore_find_apart(const struct image *image, struct uuid topic, partition_id index, broker_id id,
-                        struct restore *out)
+bool restore_find_diverged(const struct image *image, struct uuid topic, partition_id index, broker_id id,
+                           struct restore *out)
 {
     *out = (struct restore){.topic_id = topic, .partition = index, .broker = id, .state = RESTORE_WAITING};
     return find(image, out) && out->state != RESTORE_SET_ASIDE;
@@ -151,8 +151,8 @@ bool restore_has_lapsed(const struct image *image, struct private_section s, str
 {
     struct restore r = parse(s.topic, e.key, e.value);
     const struct image_partition *p = image_partition(image, r.topic_id, r.partition);
-    bool is_apart = r.state == RESTORE_WAITING || r.state == RESTORE_REPLACED;
-    return !p || (is_apart && !partition_has_replica(p, r.broker));
+    bool is_diverged = r.state == RESTORE_WAITING || r.state == RESTORE_REPLACED;
+    return !p || (is_diverged && !partition_has_replica(p, r.broker));
 }
 
 static int by_partition_and_id(const void *left, const void *right)

@@ -2,8 +2,8 @@
 // The partitions into whose directories an operator has put a copy, and what became of each copy.
 //
 // A copy may be of another history than the other replicas' logs, although offsets and epochs agree. So a
-// replica whose log is not known to be its leader's is *apart*: it fetches nothing until it has set its whole
-// log aside. Like losses, the entries are private state (private_state.h), and void once their topic is gone.
+// replica whose log is not known to be its leader's has *diverged*: it fetches nothing until it has set its
+// whole log aside. The entries are private state (private_state.h), and end with their topic.
 #ifndef KRAFT_CONTROLLER_RESTORES_H
 #define KRAFT_CONTROLLER_RESTORES_H
 
@@ -12,8 +12,8 @@
 // A partition has at most one entry in the first state, and each replica at most one in the others.
 enum restore_state {
     RESTORE_HELD,      // the copy is the partition's log, and the topic's cleanup waits for a confirmation
-    RESTORE_WAITING,   // apart: the replica has a copy that is not the partition's log so far
-    RESTORE_REPLACED,  // apart: the replica has the log that a copy has replaced
+    RESTORE_WAITING,   // diverged: the replica has a copy that is not the partition's log so far
+    RESTORE_REPLACED,  // diverged: the replica has the log that a copy has replaced
     RESTORE_SET_ASIDE, // the replica has set its copy aside, and follows a leader with another log
     RESTORE_STATES
 };
@@ -50,7 +50,7 @@ enum adoption_report {
     ADOPTION_EPOCHS,  // only its highest epoch
     ADOPTION_COPY,    // it is a copy, and the replica has served nobody from it
     ADOPTION_SERVED,  // it is a copy with which the replica leads, under a controller that stored nothing
-    ADOPTION_EMPTIED, // the replica was apart, and has set its log aside
+    ADOPTION_EMPTIED, // the replica had diverged, and has set its log aside
 };
 #define ADOPTED_EPOCH_MAX (INT32_MAX / 2) // a higher one is damage, and would leave no room for elections
 #define ADOPTED_PRODUCER_ID_MAX (INT64_MAX / 2) // a client has made up a higher one
@@ -61,8 +61,8 @@ void restore_delete(struct record_list *records, const struct restore *r);
 
 // Each returns false if there is no such entry.
 bool restore_find_held(const struct image *image, struct uuid topic, partition_id index, struct restore *out);
-bool restore_find_apart(const struct image *image, struct uuid topic, partition_id index, broker_id id,
-                        struct restore *out);
+bool restore_find_diverged(const struct image *image, struct uuid topic, partition_id index, broker_id id,
+                           struct restore *out);
 // Whether the retention and compaction of the topic must wait.
 bool restores_hold_topic(const struct image *image, struct uuid topic);
 
@@ -71,7 +71,7 @@ bool restore_of_record(const struct kp_config_record *r, struct restore *out);
 
 // The entries of the partitions that exist, by topic name, partition and id.
 struct restore *restores_list(const struct image *image, struct arena *arena, int32_t *count);
-// Whether a stored entry is void: its partition is gone, or its replica was apart and has been moved away.
+// Whether a stored entry is obsolete: its partition is gone, or its diverged replica was moved away.
 bool restore_has_lapsed(const struct image *image, struct private_section s, struct image_config_entry e);
 
 #endif

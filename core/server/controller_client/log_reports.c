@@ -42,29 +42,29 @@ enum stage { HELD, SENT, ENDED };
 
 // A replica whose report is in the rounds.
 struct entry {
-    struct list_node link;       // in `waiting` or `round`
-    struct node_task hop;        // to the broker loop
-    struct log_reports *owner;   // whose
+    struct list_node link; // in `waiting` or `round`
+    struct node_task hop;  // to the broker loop
+    struct log_reports *owner;
     struct partition *partition; // one reference
     struct log_report report;    // as it was last read; the response sets its state
     enum stage stage;            // in this round
-    bool unheard;                // it is not in `due_count`
+    bool unheard;                // the entry is not in `due_count`
 };
 
 // One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be
 // abandoned.
 struct gathering {
-    struct node_job job;       // on the failover pool
-    struct log_reports *owner; // whose
-    struct stall_guard guard;  // where it is now
-    struct list_node link;     // in `abandoned`
-    struct log_dir *stalled;   // where it was abandoned
-    unsigned skipped_count;    // of the directories in which earlier runs are stuck
-    struct log_dir *skipped[]; // those
+    struct node_job job; // on the failover pool
+    struct log_reports *owner;
+    struct stall_guard guard; // where it is now
+    struct list_node link;    // in `abandoned`
+    struct log_dir *stalled;  // where it was abandoned
+    unsigned skipped_count;   // of the directories in which earlier runs are stuck
+    struct log_dir *skipped[];
 };
 
 struct log_reports {
-    struct broker *broker;              // whose
+    struct broker *broker;
     struct node_loop *loop;             // broker loop
     struct controller_channel *ch;      // to the active controller
     const struct dir_assignments *dirs; // for older controllers
@@ -83,7 +83,7 @@ struct log_reports {
     struct arena arena;                 // of `out`
     struct kp_report_logs_request out;  // has the sent entries of `round`, each array in their order
     wanted_log *wanted;                 // of the last response
-    int32_t wanted_count;               // of them
+    int32_t wanted_count;
 };
 
 // ---- the job --------------------------------------------------------------------------------------------

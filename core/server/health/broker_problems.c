@@ -14,8 +14,8 @@
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/file_watch.h"
 #include "storage/format/known_dirs.h"
-#include "storage/log/journal_replay.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/journal_replay.h"
+#include "storage/journal/log_journal.h"
 
 #define SMALLEST_BATCH_BYTES (BATCH_HEADER_BYTES + 7) // with one record that has no key and no value
 

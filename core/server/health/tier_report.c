@@ -5,15 +5,15 @@
 #include "core/config/tier_config.h"
 #include "core/metadata/image.h"
 #include "core/metadata/tier_heads.h"
-#include "core/server/partition/image_configs.h"
-#include "core/server/upkeep/realigner.h"
-#include "core/server/remote/remote_cache.h"
-#include "core/server/replicas/replica_manager.h"
 #include "core/server/broker/replica_sample.h"
 #include "core/server/broker/store_identity.h"
+#include "core/server/partition/image_configs.h"
+#include "core/server/remote/remote_cache.h"
+#include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/topic_needs.h"
-#include "core/server/upkeep/upkeep.h"
 #include "core/server/tier/tier_figures.h"
+#include "core/server/upkeep/tier_resyncer.h"
+#include "core/server/upkeep/upkeep.h"
 #include "storage/remote/store_stats.h"
 
 #define ERROR_TEXTS_MAX 200 // in an outage, every partition has much the same one
@@ -110,7 +110,7 @@ static void describe_store(struct broker *b, struct arena *arena, tier_report *o
     out->cache_bytes = remote_cache_figures(b->env.remote).bytes;
     struct errmsg problem;
     out->store_id = b->store_identity ? (int64_t)store_identity_found(b->store_identity) : 0;
-    out->blocked_replicas = realigner_failures(b->upkeep->realigner, &problem);
+    out->blocked_replicas = tier_resyncer_failures(b->upkeep->resyncer, &problem);
     if ((b->store_identity && store_identity_is_wrong(b->store_identity, &problem)) ||
         out->blocked_replicas > 0) {
         out->failing = true;

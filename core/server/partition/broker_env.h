@@ -27,15 +27,15 @@ struct vfs;
 // What the handlers need of the node's static configuration, as plain values. Filled by the assembly from
 // core/config.
 struct broker_settings {
-    const struct config_values *config;   // what the operator set; NULL: nothing but defaults
-    node_id id;                           // node.id
-    unsigned open_files_max;              // descriptors that the logs can always have; 0 = OPEN_FILES_MAX
-    struct file_lender file_lender;       // of further ones; may be zero
-    const char *cluster_id;               // 22 characters
-    const char *rack;                     // broker.rack; NULL none
-    const char *const *log_dirs;          // log.dirs, absolute
-    const struct uuid *log_dir_ids;       // directory.id of each
-    unsigned log_dirs_count;              // number of them
+    const struct config_values *config; // what the operator set; NULL: nothing but defaults
+    node_id id;                         // node.id
+    unsigned open_files_max;            // descriptors that the logs can always have; 0 = OPEN_FILES_MAX
+    struct file_lender file_lender;     // of further ones; may be zero
+    const char *cluster_id;             // 22 characters
+    const char *rack;                   // broker.rack; NULL none
+    const char *const *log_dirs;        // log.dirs, absolute
+    const struct uuid *log_dir_ids;     // directory.id of each
+    unsigned log_dirs_count;
     const char *metadata_log_dir;         // metadata.log.dir; NULL none
     bool is_controller;                   // the node has that role too
     bool auto_create_topics;              // auto.create.topics.enable
@@ -86,10 +86,9 @@ struct broker_ops {
     // thread, with or without the partition's lock.
     void (*assign_replica_dir)(struct broker *b, const struct uuid *topic_id, partition_id partition,
                                const struct uuid *dir);
-    // Starts the rounds of a replica's report (partition_report.h). Any thread, with the partition's lock
-    // held.
+    // Starts the rounds of a replica's report (partition_report.h). Any thread, under the partition's lock.
     void (*report_log)(struct broker *b, struct partition *p);
-    // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
+    // Sends a leader's new ISR proposal to the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
     // Tells the controller that the replica's log is intact. Any thread, with the partition's lock held.
     void (*report_intact)(struct broker *b, struct partition *p);
@@ -150,7 +149,7 @@ struct broker_env {
     struct scheduler *scheduler; // of background work, on the first data loop
     // Both only queue work, and are called with the partition's lock held.
     void (*verify)(struct partition *p, log_offset from, log_offset bound);
-    void (*realign)(struct partition *p);
+    void (*resync_from_tier)(struct partition *p);
 };
 
 struct replica_dir *replica_dir_of(const struct broker_env *env, const struct log_dir *dir); // one of its own

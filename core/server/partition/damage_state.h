@@ -38,12 +38,12 @@ struct damage_state {
     struct given_up_range *given_up; // as the metadata has them; owned
     int32_t given_up_count;
 
-    const char *start_over;        // why the follower waits to copy the log again; NULL if it does not
-    log_offset leader_start;       // from where
-    leader_epoch start_over_epoch; // in which it has said so
+    const char *full_resync;        // why the follower waits for a full resync; NULL if it does not
+    log_offset leader_start;        // from where
+    leader_epoch full_resync_epoch; // of that request
 };
 
-// The same for a whole broker; any thread. See damage_stats for the figures.
+// The damage of a whole broker; any thread. See damage_stats for the figures.
 struct damage_counts {
     struct damage_listener *listener; // NULL none
     struct log_limit log_limit;       // see damage_may_log

@@ -264,8 +264,7 @@ static void report_missing_start(struct partition *p, log_offset start)
     }
 }
 
-// Until its log is loaded, a partition has the offsets of the manifest. From then on those of the files
-// count.
+// Replaces the partition's offsets, which are the manifest's until the load, by those of the log's files.
 static void take_offsets(struct partition *p)
 {
     bool copied = plog_adoption(p->log).kind == PLOG_COPIED_IN;
@@ -343,7 +342,7 @@ int16_t partition_load(struct partition *p)
         struct errmsg why = {.text = ""};
         error = finish_load(p, plog_load_unlocking(p->log, &p->lock, &why), &why);
     }
-    if (error == KE_NONE && !p->realigning) // a resync from the tier needs the loaded log
+    if (error == KE_NONE && !p->tier_resyncing) // a resync from the tier needs the loaded log
         error = partition_check_locked(p, -1, WORK_USE);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
@@ -384,7 +383,7 @@ void partition_want_flush(struct partition *p)
     p->env->want_flush(p);
 }
 
-// The high watermark has waited for the flush. After a failure, so would the acknowledgements that are left.
+// Raises the high watermark after a flush. A failed flush fails the acknowledgements of unsynced records.
 static void release_synced(struct partition *p, int16_t error, struct wake_list *wl)
 {
     if (partition_state_synced(&p->state, partition_unsynced_from(p), node_wall(p->env->node)))
@@ -476,8 +475,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
             (void)plog_assign_epoch(p->log, p->state.epoch, p->state.log_end, NULL);
         }
         if (change == PARTITION_CHANGE_LEADER && leads_on) {
-            // A reassignment raises the epoch. Failing the appends that wait would make producers repeat
-            // them.
+            // A reassignment raises the epoch. Failing the waiting appends would cause retries.
             partition_wake_watches_locked(p, 0, true, wl);
         } else if (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER) {
             partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);

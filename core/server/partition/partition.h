@@ -83,8 +83,8 @@ struct append_entry {
 // `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
 // refused. Blocks if the log needs a new file or a sync first: call it on partition_files_pool.
 int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl);
-// The same for a data loop. It stops at the first batch that would block and leaves that one in *first, which
-// is NULL if every batch has its outcome.
+// Like partition_append, for a data loop. It stops at the first batch that would block and leaves that batch
+// in *first, which is NULL if every batch has its outcome.
 int partition_try_append(struct partition *p, struct append_entry **first, time_ms now, struct wake_list *wl);
 // Does the blocking part for the header of a batch that partition_try_append has left. Returns an ERR_ code.
 int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms now);
@@ -95,7 +95,7 @@ struct node_pool *partition_files_pool(const struct partition *p);
 struct partition_ack {
     struct list_node link;       // in the partition's list; unlinked when it is done
     struct waiter *waiter;       // woken when it is done
-    struct partition *partition; // whose; one reference of the owner
+    struct partition *partition; // one reference of the owner
     log_offset last_offset;      // wait until the high watermark, or the flushed offset, is above it
     leader_epoch epoch;          // epoch that it was appended in; losing the leadership ends the wait
     int16_t error;               // enum kafka_error once done; PARTITION_ACK_PENDING while it waits
@@ -104,10 +104,9 @@ struct partition_ack {
 // Waits for the high watermark. False: it is there already, ack->error is set
 // (NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR shrank).
 bool partition_await_ack(struct partition *p, struct partition_ack *ack);
-// The same for an acks=1 append that the lease did not cover. It waits until the ISR, however small, has it.
+// Delays an acks=1 append that the lease did not cover until the ISR, however small, has its records.
 bool partition_hold_ack(struct partition *p, struct partition_ack *ack);
-// Loads the log unless it is loaded. Blocks: call it on a pool, with no lock held. Returns an enum
-// kafka_error.
+// Loads the log if need be. Blocks: call it on a pool, with no lock held. Returns an enum kafka_error.
 int16_t partition_load(struct partition *p);
 // Whether partition_load has work to do. Data loops ask first: a load holds the lock while it reads.
 static inline bool partition_needs_load(const struct partition *p)
@@ -116,11 +115,11 @@ static inline bool partition_needs_load(const struct partition *p)
 }
 // Waits for the disk; the manager's flusher is told. False: it is there already.
 bool partition_await_flush(struct partition *p, struct partition_ack *ack);
-void partition_want_flush(struct partition *p); // starts one that nobody waits for
+void partition_want_flush(struct partition *p); // starts a flush that nobody waits for
 void partition_forget_ack(struct partition *p,
                           struct partition_ack *ack); // takes it out again, if it is still in
 bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack); // ack->error is final
-// A commit has ended: answers those whose records are durable, or all with `error`. True: some wait for more.
+// Answers the waiting appends that a commit has made durable, or all with `error`. True: some still wait.
 bool partition_flush_done_locked(struct partition *p, int16_t error, struct wake_list *wl);
 
 // ---- fetch ----------------------------------------------------------------------------------------------
@@ -144,7 +143,7 @@ struct partition_read_args {
 struct partition_read {
     int16_t error;             // enum kafka_error
     bool cold;                 // an index is missing, or the bytes are not verified: read ahead and ask again
-    int32_t throttled_ms;      // the records are held back for this long; 0 not
+    int32_t throttled_ms;      // the records are delayed for this long; 0 not
     bool downloading;          // the object store has the records, and a watch fires once they are here. With
                                // `throttled_ms`, ask again after that time. An `error` of the store may pass
     bool charged;              // `range` was charged to the leader's throttle
@@ -170,7 +169,7 @@ struct partition_read {
     log_offset epoch_limit;       // for a replica that reads below it; else 0
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none
-    unsigned aborted_count;       // number of them
+    unsigned aborted_count;
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);
@@ -191,7 +190,7 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
 // Writes the log start offset to disk, and the local starts of the partition's whole directory. Blocks: call
 // it on a pool, with no lock held. Returns an enum kafka_error.
 int16_t partition_persist_log_start(struct partition *p);
-// A metadata change: leader, ISR. Wakes what waited under the old epoch.
+// Applies a change of the leader or the ISR. Wakes what waited under the old epoch.
 enum partition_change partition_apply(struct partition *p, const struct partition_assignment *a, time_ms now,
                                       struct wake_list *wl);
 void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms now,

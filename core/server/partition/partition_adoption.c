@@ -11,18 +11,18 @@
 #include "storage/log/log_unreported.h"
 #include "storage/repair/log_verify.h"
 
-// A log is set aside only for an entry in the metadata, and that entry's end or successor ends its report.
-static void set_divergence(struct partition *p, enum divergence to, log_offset apart_id)
+// Changes the divergence. The report of an emptied log ends with the metadata's entry that asked for it.
+static void set_divergence(struct partition *p, enum divergence to, log_offset diverged_id)
 {
     struct partition_adoption *a = &p->adoption;
-    MUST((apart_id == 0) == (to == DIVERGED_NOT || to == DIVERGED_UNLISTED));
-    MUST(to != DIVERGED_EMPTIED || apart_id == a->apart_id);
-    if (a->apart_id != 0 && a->apart_id != apart_id) {
+    MUST((diverged_id == 0) == (to == DIVERGED_NOT || to == DIVERGED_UNLISTED));
+    MUST(to != DIVERGED_EMPTIED || diverged_id == a->diverged_id);
+    if (a->diverged_id != 0 && a->diverged_id != diverged_id) {
         partition_report_move_locked(p, REPORT_EMPTIED, REPORT_NONE);
         partition_drop_removal_locked(p, REPORT_EMPTIED);
     }
     a->divergence = to;
-    a->apart_id = apart_id;
+    a->diverged_id = diverged_id;
 }
 
 // The checksum of a batch covers its records and their times. 0 if it cannot be read.
@@ -61,7 +61,7 @@ static void require_epoch(struct partition *p, enum report_cause cause, leader_e
     }
 }
 
-// A recovery may have taken a flipped bit for the last epoch, which other replicas can repair.
+// With other replicas only the confirmed epoch counts: the last one may be a flipped bit that they repair.
 void partition_note_epochs_locked(struct partition *p, bool older_metadata, bool alone)
 {
     MUST_HOLD(&p->lock);
@@ -91,8 +91,8 @@ void partition_note_adoption_locked(struct partition *p)
     partition_report_queue_locked(p);
 }
 
-// No follower could copy a batch of a later epoch than its leader's, whatever has put it there. Once this
-// replica follows, that batch is truncated or repaired.
+// Reports a leader whose last batch has a later epoch than its own, as no follower could fetch that batch.
+// Once this replica follows, the batch is truncated or repaired.
 static void review_last_epoch(struct partition *p)
 {
     bool leads = p->state.role == REPLICA_LEADER;
@@ -114,21 +114,21 @@ void partition_review_adoption_locked(struct partition *p)
     partition_report_queue_locked(p);
 }
 
-// Whether the log of a replica that is apart passes for an earlier state of the leader's.
-static bool passes_for_earlier(const struct restore *apart, bool is_held)
+// Whether the log of a diverged replica passes for an earlier state of the leader's.
+static bool passes_for_earlier(const struct restore *diverged, bool is_held)
 {
-    if (apart->state == RESTORE_REPLACED)
-        return restored_log_is_current(&apart->log);
-    return apart->log.end <= apart->log.former_end && !is_held;
+    if (diverged->state == RESTORE_REPLACED)
+        return restored_log_is_current(&diverged->log);
+    return diverged->log.end <= diverged->log.former_end && !is_held;
 }
 
-// A copy that ends where the log before it did lacks no marker, so the coordinator still ends its
-// transactions. The coordinators also have those of their own topics in memory.
+// Two kinds of open transaction are left to their coordinator: those of a restored copy that ends where the
+// former log did, which lacks no marker, and those of internal topics, which coordinators have in memory.
 void partition_set_restores(struct partition *p, const struct image *image)
 {
     struct partition_adoption *a = &p->adoption;
     struct restore own, held;
-    bool is_apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &own);
+    bool is_diverged = restore_find_diverged(image, p->topic_id, p->index, p->env->settings->id, &own);
     bool is_held = restore_find_held(image, p->topic_id, p->index, &held);
     mutex_lock(&p->lock);
     if (is_held) {
@@ -137,17 +137,17 @@ void partition_set_restores(struct partition *p, const struct image *image)
         a->copy_end = held.log.end;
         a->abort_below = aborts ? held.log.next_epoch : 0;
     }
-    log_offset id = is_apart ? own.id : 0;
+    log_offset id = is_diverged ? own.id : 0;
     if (id == 0 && a->divergence != DIVERGED_UNLISTED)
         set_divergence(p, DIVERGED_NOT, 0);
-    else if (id != 0 && (id != a->apart_id || a->divergence != DIVERGED_EMPTIED))
+    else if (id != 0 && (id != a->diverged_id || a->divergence != DIVERGED_EMPTIED))
         set_divergence(p, passes_for_earlier(&own, is_held) ? DIVERGED_EARLIER : DIVERGED_FOREIGN, id);
     partition_report_queue_locked(p);
     mutex_unlock(&p->lock);
 }
 
-// The offset alone would also fit a later transaction, once the log has been lost or cut.
-const struct producer_entry *partition_void_transaction_locked(struct partition *p)
+// The epoch is checked too: the offset alone would fit a later transaction once the log has been lost or cut.
+const struct producer_entry *partition_restored_txn_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     const struct partition_adoption *a = &p->adoption;
@@ -171,7 +171,7 @@ bool partition_has_diverged_locked(const struct partition *p)
 void partition_emptied_locked(struct partition *p, log_offset start, log_offset end)
 {
     MUST_HOLD(&p->lock);
-    log_offset id = p->adoption.apart_id;
+    log_offset id = p->adoption.diverged_id;
     partition_report_move_locked(p, REPORT_COPY, REPORT_NONE);
     plog_copy_reported(p->log);
     p->adoption.least_epoch = 0;
@@ -236,6 +236,6 @@ void partition_describe_adoption_locked(const struct partition *p, struct log_re
         out->next_producer_id = next_producer_id(p->log);
     } else if (report->cause == REPORT_EMPTIED) {
         out->kind = ADOPTION_EMPTIED;
-        out->apart_id = a->apart_id;
+        out->apart_id = a->diverged_id;
     }
 }

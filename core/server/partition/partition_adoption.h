@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// A replica whose log was not written under this metadata: its epochs may be too high, or it is a copy.
+// A log that was not written under this metadata: its epochs may be too high, or it is a restored copy.
 //
 // 1. The replica reports it. With a copy it serves and fetches nothing until the metadata shows the decision.
 // 2. The controller raises the leader epoch above the log's, and stores the copy
 // (core/controller/loss/restores.h).
-// 3. A follower that the metadata calls apart sets its whole log aside, reports that, and copies the
-// leader's.
+// 3. A diverged follower sets its whole log aside, reports that, and fetches the leader's.
 //
 // A controller before release 0.4 does none of this, so the report is repeated until a later one takes it.
 // Meanwhile a leader with too low an epoch takes no writes, a copy gives way to the other replicas as a lost
@@ -17,24 +16,24 @@
 
 struct image;
 
-// Call it when the partition is created. `older_metadata`: the broker was told to accept metadata that its
-// logs may be ahead of. `alone`: it is the only replica.
+// Checks a new partition's epochs. `older_metadata`: the broker was told to accept metadata that its logs may
+// be ahead of. `alone`: it is the only replica.
 void partition_note_epochs_locked(struct partition *p, bool older_metadata, bool alone);
-// Call it then too, and after the log is loaded.
+// Checks for a restored copy, when the partition is created and after its log is loaded.
 void partition_note_adoption_locked(struct partition *p);
 // The assignment has changed.
 void partition_review_adoption_locked(struct partition *p);
 // Takes the lock. Reads whether the replica has diverged, and from which copy the partition goes on.
 void partition_set_restores(struct partition *p, const struct image *image);
-// The oldest transaction that was open in that copy and that this leader has yet to abort; NULL none. The
-// partition takes no other batch before, since its producer's next marker would decide it too.
-const struct producer_entry *partition_void_transaction_locked(struct partition *p);
-// Takes the locks and aborts them all. If that fails, the next append tries again. Blocks.
-void partition_abort_void_transactions(struct partition *p, time_ms now);
+// The oldest restored transaction, which was open in the restored copy and which this leader has yet to
+// abort; NULL none. No other batch is taken before, since its producer's next marker would decide it too.
+const struct producer_entry *partition_restored_txn_locked(struct partition *p);
+// Takes the locks and aborts all restored transactions. After a failure, the next append tries again. Blocks.
+void partition_abort_restored_txns(struct partition *p, time_ms now);
 
 // Whether the metadata says that this follower's log has diverged from its restored leader's.
 bool partition_has_diverged_locked(const struct partition *p);
-// The diverged log was set aside. It had the committed records [start, end).
+// Reports that the diverged log was set aside. It had the committed records [start, end).
 void partition_emptied_locked(struct partition *p, log_offset start, log_offset end);
 
 // Completes the report of a copy, of epochs or of a log that was set aside.

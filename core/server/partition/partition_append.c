@@ -27,14 +27,14 @@ struct stretch {
     struct partition *p;                       // whose lock is held
     struct append_entry *entries[STRETCH_MAX]; // batches to write
     struct slice bytes[STRETCH_MAX];           // their bytes
-    unsigned count;                            // number of them
-    size_t pending;                            // their size
-    log_offset next;                           // offset of the next batch
-    time_ms now;                               // wall clock
-    size_t written;                            // bytes written by all stretches
-    bool has_marker;                           // it may release any number of bytes to committed reads
-    int16_t failed;                            // KE_NONE, or why nothing more is written
-    int err;                                   // the same as ERR_ code
+    unsigned count;
+    size_t pending;  // their size
+    log_offset next; // offset of the next batch
+    time_ms now;     // wall clock
+    size_t written;  // bytes written by all stretches
+    bool has_marker; // it may release any number of bytes to committed reads
+    int16_t failed;  // KE_NONE, or why nothing more is written
+    int err;         // the same as ERR_ code
 };
 
 static void fail(struct partition *p, struct append_entry *e, int16_t error)
@@ -168,8 +168,8 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     return false;
 }
 
-// A producer that a fence refuses aborts. Where that ends nothing, its marker would only make a tail. One
-// that is sent again must wait for the first to be committed.
+// Whether a marker ends no transaction and can go unwritten, as when a producer aborts after a fence refused
+// it. A repeated marker must wait until the first is committed.
 static bool ends_nothing(const struct stretch *s, const struct txn_marker *marker)
 {
     struct partition *p = s->p;
@@ -182,8 +182,8 @@ static bool ends_nothing(const struct stretch *s, const struct txn_marker *marke
     return e == NULL || e->txn_first_offset < 0;
 }
 
-// The same for a partition that is or was mirrored. A read-only one acknowledges, without a write, a marker
-// whose records it does not have. After a demotion it also acknowledges a retry of a stored batch.
+// Checks a batch for a partition that is or was mirrored. A read-only partition acknowledges, without a
+// write, a marker whose records it does not have. A demoted one also acknowledges a stored batch's retry.
 static bool check_mirror(struct stretch *s, struct append_entry *e)
 {
     struct partition *p = s->p;
@@ -281,7 +281,7 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             fail(p, e, KE_NOT_ENOUGH_REPLICAS);
         } else if (s.failed != KE_NONE) {
             fail(p, e, s.failed);
-        } else if (p->adoption.abort_below > 0 && !e->admitted && partition_void_transaction_locked(p)) {
+        } else if (p->adoption.abort_below > 0 && !e->admitted && partition_restored_txn_locked(p)) {
             break;
         } else if (check_producer(&s, e)) {
             if (!is_ready(&s, e) && !(prepared && e == first)) {
@@ -343,28 +343,28 @@ int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms
 }
 
 // The transaction of a restored log that is being aborted.
-struct void_transaction {
+struct restored_txn {
     struct partition *p;
     int64_t producer_id;
 };
 
-static int check_still_void(void *data, struct errmsg *why)
+static int check_still_oldest(void *data, struct errmsg *why)
 {
-    const struct void_transaction *v = data;
-    const struct producer_entry *oldest = partition_void_transaction_locked(v->p);
+    const struct restored_txn *v = data;
+    const struct producer_entry *oldest = partition_restored_txn_locked(v->p);
     return oldest != NULL && oldest->producer_id == v->producer_id ? 0 : ERR_AGAIN;
 }
 
-// The marker raises no epoch: a coordinator would repeat its own marker for ever if that were fenced.
+// Aborts a restored transaction. The marker raises no epoch, or a fenced coordinator would retry for ever.
 static int abort_locked(struct partition *p, struct producer_entry txn, time_ms now, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
     struct txn_marker marker = {.producer_id = txn.producer_id,
                                 .producer_epoch = txn.producer_epoch,
                                 .coordinator_epoch = txn.coordinator_epoch > 0 ? txn.coordinator_epoch : 0};
-    struct void_transaction v = {p, txn.producer_id};
+    struct restored_txn v = {p, txn.producer_id};
     struct errmsg why = {""};
-    int err = partition_append_marker_locked(p, &marker, now, check_still_void, &v, wl, &why);
+    int err = partition_append_marker_locked(p, &marker, now, check_still_oldest, &v, wl, &why);
     if (err == 0)
         log_warn(p->env->log, "log", "aborted a transaction that was open in a restored copy",
                  "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
@@ -372,23 +372,22 @@ static int abort_locked(struct partition *p, struct producer_entry txn, time_ms 
     return err == ERR_AGAIN ? 0 : err;
 }
 
-static int abort_void_locked(struct partition *p, time_ms now, struct wake_list *wl)
+static int abort_restored_locked(struct partition *p, time_ms now, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
     int err = 0;
-    for (const struct producer_entry *txn;
-         err == 0 && (txn = partition_void_transaction_locked(p)) != NULL;) {
+    for (const struct producer_entry *txn; err == 0 && (txn = partition_restored_txn_locked(p)) != NULL;) {
         err = abort_locked(p, *txn, now, wl);
     }
     return err;
 }
 
-void partition_abort_void_transactions(struct partition *p, time_ms now)
+void partition_abort_restored_txns(struct partition *p, time_ms now)
 {
     struct wake_list wl = {.count = 0};
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    (void)abort_void_locked(p, now, &wl);
+    (void)abort_restored_locked(p, now, &wl);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     wake_list_send(&wl);
@@ -403,7 +402,7 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     while (first != NULL) {
-        err = abort_void_locked(p, now, wl);
+        err = abort_restored_locked(p, now, wl);
         err = err != 0 ? err : prepare_locked(p, first->batch, now);
         for (; err != 0 && first != NULL; first = first->next) {
             first->duplicate = first->flush_due = first->acked = false;

@@ -32,8 +32,8 @@ static int cut_log(struct partition_log *log, struct partition_cut *cut, struct 
     return err == 0 && cut->anchor != NULL ? plog_restart(log, cut->anchor, cut->keep.now, why) : err;
 }
 
-// A start reports a log that ends below its checkpoint as lost, and lets an empty one go on at the
-// checkpoint's log start.
+// The checkpoints that a cut has outdated. A start would report a log that ends below its checkpoint as lost,
+// and let an empty log go on at the checkpoint's log start.
 static enum cut_checkpoint checkpoint_after(const struct partition_cut *cut, log_offset end, bool is_empty)
 {
     if (is_empty && end < cut->old_end)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The one way to cut a replica's log: for a follower, a mirror's failback and a resync from the remote tier.
 //
-// 1. The records that are to be kept are copied and synced, without the partition's lock. So is the
-// caller's report of their removal (partition_report.h).
+// 1. The records that are to be kept are saved and synced, without the partition's lock. So is the caller's
+//    report of their removal (partition_report.h).
 // 2. The caller checks again that the cut is still wanted.
 // 3. The log is cut, and the partition's state, its waiting requests and a move between directories follow
 // it.

@@ -114,7 +114,7 @@ struct repair_source_state partition_source_state_locked(const struct partition 
     return s;
 }
 
-// The log start stays where it is, because the store still has the oldest records.
+// Moves the local start past missing segments. The log start stays, as the store has the oldest records.
 static void skip_missing_locally(struct partition *p, log_offset offset)
 {
     log_offset old_start = plog_start_offset(p->log), remote_end = p->tier->head.end;
@@ -251,23 +251,23 @@ void partition_request_repair_locked(struct partition *p)
     partition_note_damage_locked(p);
 }
 
-const char *partition_start_over_reason_locked(const struct partition *p)
+const char *partition_full_resync_reason_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return partition_check_locked(p, p->damage.start_over_epoch, WORK_USE) == KE_NONE ? p->damage.start_over
-                                                                                      : NULL;
+    return partition_check_locked(p, p->damage.full_resync_epoch, WORK_USE) == KE_NONE ? p->damage.full_resync
+                                                                                       : NULL;
 }
 
-void partition_request_start_over(struct partition *p, leader_epoch epoch, const struct follower_action *a)
+void partition_request_full_resync(struct partition *p, leader_epoch epoch, const struct follower_action *a)
 {
     mutex_lock(&p->lock);
-    if (p->state.epoch == epoch && partition_start_over_reason_locked(p) == NULL) {
+    if (p->state.epoch == epoch && partition_full_resync_reason_locked(p) == NULL) {
         partition_report_loss_locked(p, p->state.log_end);
         partition_wake_repairer_locked(p);
     }
-    p->damage.start_over = a->start_over;
+    p->damage.full_resync = a->full_resync;
     p->damage.leader_start = a->offset;
-    p->damage.start_over_epoch = epoch;
+    p->damage.full_resync_epoch = epoch;
     mutex_unlock(&p->lock);
 }
 

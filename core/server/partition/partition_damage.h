@@ -33,14 +33,14 @@ void partition_suspect_locked(struct partition *p, log_offset from, log_offset b
 
 // Reports the damage that the log has recorded, if there is any. Cheap, and harmless to repeat.
 void partition_note_damage_locked(struct partition *p);
-// The same for a range that is missing through no fault: it is neither logged nor counted as found.
+// Asks for the repair of a range that is missing through no fault: it is neither logged nor counted as found.
 void partition_request_repair_locked(struct partition *p);
 // Has the repairer make an attempt now, also if no damage is known.
 void partition_wake_repairer_locked(struct partition *p);
-// For FOLLOWER_START_OVER in `epoch`: the replica leaves the ISR, and the repairer takes over. Repeat it with
+// Requests a full resync in `epoch`: the replica leaves the ISR, and the repairer takes over. Repeat it with
 // each response. An append withdraws it.
-void partition_request_start_over(struct partition *p, leader_epoch epoch, const struct follower_action *a);
-const char *partition_start_over_reason_locked(const struct partition *p); // NULL: none is requested
+void partition_request_full_resync(struct partition *p, leader_epoch epoch, const struct follower_action *a);
+const char *partition_full_resync_reason_locked(const struct partition *p); // NULL: none is requested
 
 // Whether damage can be expected to go away: there are other replicas, and no attempt has failed yet.
 bool partition_expects_repair_locked(const struct partition *p);

@@ -37,7 +37,7 @@ static enum follow_result check(const struct partition *p, const struct follower
     return FOLLOW_FAILED;
 }
 
-// A log that holds all that retention.bytes asks for lacks nothing.
+// Whether the log may lack the leader's oldest records. A log that fills retention.bytes lacks none.
 static bool start_is_unchecked(const struct partition *p)
 {
     const struct log_config *c = p->rules->log;
@@ -52,11 +52,11 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->last_epoch = plog_last_epoch(p->log);
     at->log_end = p->state.log_end;
     at->high_watermark = p->state.high_watermark;
-    at->apart = partition_has_diverged_locked(p);
-    at->start_unchecked = at->apart || start_is_unchecked(p);
+    at->diverged = partition_has_diverged_locked(p);
+    at->start_unchecked = at->diverged || start_is_unchecked(p);
     if (!at->start_unchecked)
         p->state.unchecked_start = 0;
-    at->log_start = at->start_unchecked && !at->apart ? p->state.unchecked_start : p->state.log_start;
+    at->log_start = at->start_unchecked && !at->diverged ? p->state.unchecked_start : p->state.log_start;
     at->all_remote = partition_starts_remotely_locked(p) && plog_start_offset(p->log) == p->state.log_end;
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
@@ -95,7 +95,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
                   struct errmsg *why)
 {
     struct partition_state *s = &p->state;
-    p->damage.start_over = NULL;
+    p->damage.full_resync = NULL;
     plog_purge_inherit(p->log, a->purged_below, a->records);
     plog_inherit_epoch_limit(p->log, a->epoch_limit);
     int err = plog_append_copied(p->log, a->records, now, why);
@@ -137,8 +137,8 @@ struct follow_step {
     struct wake_list *wl;
 };
 
-// A leader that has copied a compacted log does not know the epochs of which no record was left. It takes a
-// follower's records of those for diverging, although later ones have only superseded them.
+// Whether a truncation only removes superseded records. A leader that has fetched a compacted log lacks the
+// epochs of which no record was left, and takes a follower's records of those epochs for diverging.
 static bool is_compacted_away(const struct partition *p, const struct follower_action *a,
                               log_offset high_watermark)
 {
@@ -179,7 +179,7 @@ static void report_resync(struct partition *p, const struct follower_action *a, 
         log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
                  "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
                  p->index, (long long)cut->old_start, (long long)cut->old_end, (long long)a->offset,
-                 a->start_over);
+                 a->full_resync);
 }
 
 // Whether the records from `offset` on must be kept, and as what. The high watermark lags, so only membership
@@ -191,7 +191,7 @@ static bool must_keep(const struct partition *p, const struct follower_action *a
     if (a->step == FOLLOWER_RESTART) {
         // Before the first fetch, the leader has not said whether it has the end of this log.
         *reason = s->unchecked_start > 0 ? ASIDE_UNCONFIRMED : ASIDE_REPLACED;
-        return a->start_over != NULL;
+        return a->full_resync != NULL;
     }
     bool committed = offset < s->high_watermark && s->log_start < s->high_watermark;
     *reason = committed && !is_compacted_away(p, a, s->high_watermark) ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
@@ -209,11 +209,11 @@ static int check_still_following(void *data, struct errmsg *why)
     return 0;
 }
 
-// Once the log is cut, nothing else tells a later start which committed records it had.
+// Stores the committed offsets that a cut will remove, since nothing else tells a later start of them.
 static void store_removal(struct partition *p, const struct follower_action *a, const struct plog_keep *keep)
 {
     log_offset start = p->state.log_start, end = p->state.high_watermark;
-    if (start < end && keep->whole && p->adoption.apart_id != 0)
+    if (start < end && keep->whole && p->adoption.diverged_id != 0)
         partition_store_removal_locked(p, REPORT_EMPTIED, start, end);
     else if (start < end && !keep->restart && keep->offset < end && !is_compacted_away(p, a, end))
         partition_store_removal_locked(p, REPORT_TRUNCATED, keep->offset, end);
@@ -241,7 +241,7 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
                  must_keep(p, a, keep->offset, &keep->reason);
     store_removal(p, a, keep);
     int err = partition_cut_locked(p, cut, f->wl, why);
-    if (cut->was_tried && a->start_over != NULL)
+    if (cut->was_tried && a->full_resync != NULL)
         report_resync(p, a, cut);
     else if (cut->was_tried)
         report_truncation(p, a, cut);
@@ -256,11 +256,11 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
 static bool is_outdated(const struct partition *p, const struct follower_position *at,
                         const struct follower_action *a)
 {
-    bool resyncs = a->step == FOLLOWER_RESTART && a->start_over != NULL;
+    bool resyncs = a->step == FOLLOWER_RESTART && a->full_resync != NULL;
     return p->state.log_end != at->log_end || (partition_has_diverged_locked(p) && !resyncs);
 }
 
-// An idle follower leaves its log unloaded.
+// Whether the action needs file work. An idle follower leaves its log unloaded.
 static bool would_block(struct partition *p, const struct follower_action *a, time_ms now)
 {
     bool uses_log = a->records.len > 0 || a->log_start > p->state.log_start;

@@ -24,7 +24,7 @@ void partition_follow_accept_start(struct partition *p);
 enum follow_result partition_follow(struct partition *p, struct follower_position *at,
                                     const struct follower_action *a, time_ms now, struct wake_list *wl,
                                     struct errmsg *why);
-// The same, but it may load, truncate and roll the log, and create its files.
+// Like partition_follow, but it may load, truncate and roll the log, and create its files.
 enum follow_result partition_follow_blocking(struct partition *p, struct follower_position *at,
                                              const struct follower_action *a, time_ms now,
                                              struct wake_list *wl, struct errmsg *why);

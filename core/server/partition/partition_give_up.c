@@ -45,14 +45,14 @@ static int16_t load(struct partition *p)
     return partition_needs_load(p) ? partition_load(p) : (int16_t)KE_NONE;
 }
 
-// A copy that was put in may have the very records that were given up, and only a load shows that it is one.
+// Whether the given-up ranges apply. A restored copy may have their records, and only a load reveals it.
 static bool is_bound_by_ranges_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     return !partition_needs_load(p) && partition_is_settled(p);
 }
 
-void partition_condemn_given_up(struct partition *p)
+void partition_mark_given_up_damaged(struct partition *p)
 {
     mutex_lock(&p->lock);
     bool has_ranges = p->damage.given_up_count > 0;
@@ -66,7 +66,7 @@ void partition_condemn_given_up(struct partition *p)
     struct plog_owner owner = partition_log_owner(p);
     bool changed = false;
     for (size_t i = 0; i < count && load(p) == KE_NONE; i++)
-        (void)plog_condemn(&owner, &ranges[i], &changed, NULL); // DescribeDamage reports an error that lasts
+        (void)plog_mark_damaged(&owner, &ranges[i], &changed, NULL); // DescribeDamage shows an error
     mem_free(ranges);
     if (!changed)
         return;

@@ -16,7 +16,7 @@ void partition_set_given_up(struct partition *p, const struct image *image);
 // Copies the range that overlaps the offsets [from, to) and reaches furthest. False: there is none.
 bool partition_find_given_up(struct partition *p, log_offset from, log_offset to, struct given_up_range *out);
 // Makes the records that the log still has in those ranges count as damaged. Blocks.
-void partition_condemn_given_up(struct partition *p);
+void partition_mark_given_up_damaged(struct partition *p);
 
 // DescribeDamage. `out` is initialized. Blocks.
 void partition_describe_damage(struct partition *p, const struct kp_describe_damage_request *in,

@@ -28,7 +28,7 @@ static void update_standings(struct partition *p)
                                      env->ops->follower_standing(env->broker, s->others[i].id));
 }
 
-static bool has_follower_in_doubt(const struct partition_state *s)
+static bool has_suspect_follower(const struct partition_state *s)
 {
     for (int32_t i = 0; i < s->others_count; i++)
         if (s->others[i].standing.silent || s->others[i].standing.barred || s->others[i].standing.absent ||
@@ -68,8 +68,8 @@ static void report_recovery(struct partition *p)
     send_proposal(p);
 }
 
-// Only a fetch lets a replica join, because its recorded position may be old. A fetch session does not read
-// an idle partition again by itself, so the sessions are woken.
+// Reviews the ISR, and wakes the fetch sessions if a replica may join. Only a fetch lets a replica join, as
+// its recorded position may be old, and a session does not read an idle partition again by itself.
 static void reconsider(struct partition *p, time_ms now, struct wake_list *wl)
 {
     struct partition_state *s = &p->state;
@@ -92,13 +92,13 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
     struct partition_state *s = &p->state;
     if (partition_state_is_stale_broker(s, args->replica, args->replica_epoch))
         return KE_NOT_LEADER_OR_FOLLOWER;
-    bool in_doubt = has_follower_in_doubt(s);
-    if (in_doubt)
+    bool has_suspect = has_suspect_follower(s);
+    if (has_suspect)
         update_standings(p);
     if (partition_state_fetched(s, args->replica, args->replica_epoch, args->offset, args->replica_log_start,
                                 now))
         partition_high_watermark_moved_locked(p, 0, wl);
-    if (in_doubt) // this fetch may show that writes now wait for a silent follower alone
+    if (has_suspect) // this fetch may show that writes now wait for a silent follower alone
         remove_stuck(p, now);
     if (!list_is_empty(&p->held))
         partition_release_held_locked(p, ack_lease_replicated(s), wl);
@@ -113,7 +113,7 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
 {
     mutex_lock(&p->lock);
     const struct image_partition *assigned =
-        leads_others(p) || p->realigning ? image_partition(image, p->topic_id, p->index) : NULL;
+        leads_others(p) || p->tier_resyncing ? image_partition(image, p->topic_id, p->index) : NULL;
     if (assigned != NULL) {
         for (int32_t i = 0; i < p->state.others_count; i++) {
             broker_id id = p->state.others[i].id;
@@ -161,7 +161,7 @@ bool partition_may_ack_locked(struct partition *p, time_ms now)
     if (s->others_count == 0 || p->env == NULL)
         return true;
     struct ack_lease_times times = p->env->settings->ack_lease;
-    if (times.period_ms == 0 || (!has_follower_in_doubt(s) && ack_lease_covers(s, times, now)))
+    if (times.period_ms == 0 || (!has_suspect_follower(s) && ack_lease_covers(s, times, now)))
         return true;
     update_standings(p);
     return ack_lease_covers(s, times, now) || ack_lease_excuse(s, times, now);
@@ -176,8 +176,7 @@ void partition_review_held(struct partition *p, time_ms now, struct wake_list *w
     mutex_unlock(&p->lock);
 }
 
-// It travels as a proposal to shrink the ISR to the successor, so the high watermark keeps waiting for all
-// members.
+// A handover is a proposal to shrink the ISR to the successor, so the high watermark waits for all members.
 bool partition_hand_over_locked(struct partition *p, broker_id successor)
 {
     MUST_HOLD(&p->lock);

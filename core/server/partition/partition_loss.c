@@ -7,7 +7,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 
 // Whether another replica is known to hold every committed record.
 static bool has_successor(const struct partition *p)
@@ -115,7 +115,7 @@ bool partition_loss_assign_locked(struct partition *p, int version)
     struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
     env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &lost);
     env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &dir);
-    // No log end would ever clear this, and the broker is fenced until the controller knows.
+    // No log end would ever clear a whole loss, and the broker is fenced until the controller knows.
     if (p->lost_end == LOG_LOST_WHOLE && !p->resigned) {
         p->lost_end = 0;
     }
@@ -137,7 +137,7 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
     out->exact_former_end =
-        out->former_end > p->loss.inexact_end && log_witness_intact_epoch(plog_dir(p->log)) >= 0;
+        out->former_end > p->loss.inexact_end && shm_checkpoint_intact_epoch(plog_dir(p->log)) >= 0;
     out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;
          end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
@@ -150,7 +150,7 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
     }
 }
 
-// A log stands still only while the partition has no leader, and the controller must know of a loss first.
+// Describes the log for a comparison, once it stands still for lack of a leader and no loss is unreported.
 bool partition_loss_survey(struct partition *p, struct kp_report_logs_request_log *out)
 {
     mutex_lock(&p->lock);

@@ -79,7 +79,7 @@ int partition_mirror__begin(struct mirror_op *op, struct errmsg *why)
     return partition_mirror__recheck(op, why);
 }
 
-// No producer waits for what a mirror appends, so nobody else asks for its flush.
+// Unlocks and asks for a due flush, because no producer waits for what a mirror appends.
 static int unlock(struct partition *p, int err, struct wake_list *wl)
 {
     bool is_due = p->log != NULL && plog_flush_due(p->log);
@@ -234,8 +234,8 @@ static int fork_locked(struct mirror_op *op, log_offset fork, struct errmsg *why
     return err;
 }
 
-// A promotion can overtake the cut. Records that were uploaded meanwhile stay, since writes must go on. So
-// does a compacted log with a tail, which only the end of a drill would copy again.
+// Makes a cut that a promotion has overtaken. Records that were uploaded meanwhile stay, since writes must go
+// on. So does a compacted log with a tail, which only the end of a drill would mirror again.
 static int cut_before_fork_locked(struct mirror_op *op, struct errmsg *why)
 {
     MUST_HOLD(&op->p->lock);
@@ -290,7 +290,7 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
 
 // ---- restrictions
 
-// A partition whose mirror has stopped stays readable, so that its records can be saved.
+// The restrictions of a mirror's copy. It stays readable if the mirror has stopped, to save its records.
 static restriction_set restrictions_of_copy(const struct partition *p)
 {
     const struct partition_mirror *m = p->mirror;
@@ -358,7 +358,7 @@ static void list_transactions(struct partition *p, struct mirror_status *out)
     }
 }
 
-// A promotion takes this for an acknowledgement.
+// The end of the committed and durable records, which a promotion takes for an acknowledgement.
 static log_offset committed_offset(const struct partition *p)
 {
     log_offset durable = plog_flush_due(p->log) ? plog_durable_offset(p->log) : p->state.log_end;

@@ -43,7 +43,7 @@ struct mirror_progress {
     enum mirror_phase phase;
     log_offset source_end;   // -1: as before
     log_offset source_start; // valid with `source_end`
-    time_ms whole_at;        // the copy has all that the source had then; 0 unknown
+    time_ms whole_at;        // the mirror's copy has all that the source had then; 0 unknown
     bool is_whole;           // and still has
     char reason[MIRROR_REASON_BYTES_MAX + 1];
 };
@@ -63,7 +63,7 @@ int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset 
 bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start);
 struct written_fork {
     log_offset offset;
-    bool keeps_tail; // the records from the cut up to there are no copies
+    bool keeps_tail; // the records from the cut up to there are not mirrored
 };
 // Writes what the log lacks of the fork (core/record/marker.h), and says where that begins. Blocks.
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,

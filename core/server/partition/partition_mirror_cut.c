@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cut of a mirrored log: what a failback, a discard or a recopy sets aside before the copy goes on.
+// The cut of a mirrored log: what a failback, a discard or a recopy sets aside before mirroring goes on.
 #include "core/base/mem.h"
 #include "core/replica/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
@@ -49,8 +49,8 @@ bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
     return cuts;
 }
 
-// A compacted log is emptied from its end, so a crash can leave one that ends at the cut and still lacks what
-// compaction removed for the sake of its tail. The tail's files, which come first, give it away.
+// Finds a compacted log whose emptying a crash has interrupted, by the cutoff files of its tail. Such a log
+// can end at the cut and still lack what compaction removed for the sake of that tail.
 static int find_half_emptied(struct partition *p, struct errmsg *why)
 {
     const struct mirrored_partition *role = &p->mirror->role;
@@ -78,7 +78,7 @@ static int read_batch_before_locked(struct partition *p, log_offset end, struct 
     return err;
 }
 
-// Also for a while if the replica that may have a good copy is away.
+// Whether a repair is still possible, which includes a limited wait for an absent source.
 bool partition_mirror__may_be_repaired_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
@@ -86,7 +86,7 @@ bool partition_mirror__may_be_repaired_locked(const struct partition *p)
            p->damage.state == REPAIR_AWAITS_SOURCE;
 }
 
-// A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.
+// Delays a cut behind damage until the repair. The cut would take the damaged range too, on all replicas.
 static int await_repair_locked(struct mirror_op *op, const struct mirrored_partition *role,
                                struct errmsg *why)
 {

@@ -33,7 +33,7 @@ void partition_note_remote_read_locked(struct partition *p, log_offset offset, b
     }
 }
 
-// It follows one group at a time, until that one has state or stops asking.
+// The outage follows one group at a time, until that group has state or stops asking.
 void partition_note_share_state(struct partition *p, struct slice group, bool missing)
 {
     mutex_lock(&p->lock);
@@ -52,7 +52,7 @@ void partition_note_share_state(struct partition *p, struct slice group, bool mi
     mutex_unlock(&p->lock);
 }
 
-// In a copy that a mirror still writes, only the source can end a transaction.
+// The start of the oldest open transaction; -1 none. In a mirror's copy only the source can end one.
 static log_offset first_open_offset(struct partition *p, restriction_set set)
 {
     if (!plog_is_loaded(p->log) || restriction_holds(set, RESTRICTION_MIRROR_COPY) ||

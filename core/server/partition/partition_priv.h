@@ -31,10 +31,10 @@ struct partition_loss {
     bool unrefilled;          // no fetch has reached the high watermark since the loss
 };
 
-// How a replica's log relates to that of a restored leader. The metadata calls a diverged replica "apart".
+// How a replica's log relates to that of a restored leader.
 enum divergence {
     DIVERGED_NOT,
-    DIVERGED_UNLISTED, // the log is a copy that the controller is too old to store
+    DIVERGED_UNLISTED, // the log is a restored copy that the controller is too old to store
     DIVERGED_FOREIGN,  // the log is of another history
     DIVERGED_EARLIER,  // the log passes for an earlier state of the leader's, so a repair may read it
     DIVERGED_EMPTIED,  // the log was set aside, and the metadata does not show that yet
@@ -43,10 +43,10 @@ enum divergence {
 // A log that was not written under this metadata (partition_adoption.h).
 struct partition_adoption {
     enum divergence divergence;
-    leader_epoch least_epoch; // with a lower one, a leader must not write
-    leader_epoch abort_below; // transactions that began in the copy, in a lower epoch, are void
+    leader_epoch least_epoch; // in a lower epoch, a leader must not write
+    leader_epoch abort_below; // a transaction of the copy with a lower epoch is aborted
     int64_t fingerprint;      // of the copy; 0: this process has found none
-    log_offset apart_id;      // of the metadata's entry about the divergence; 0 none
+    log_offset diverged_id;   // of the metadata's entry about the divergence; 0 none
     log_offset copy_end;      // the batches below it may be of another cluster
 };
 
@@ -89,8 +89,8 @@ struct partition {
     struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
     bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
     bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
-    bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
-    bool realigning;             // it leads, but serves nobody until its log fits the remote tier
+    bool resigned;               // the leader has a damaged log, and serves nobody until replaced
+    bool tier_resyncing;         // the leader serves nobody until its log fits the remote tier
     bool copying;                // as of the assignment in `state`, until it has caught up
     log_offset sync_below;       // it fetches only once this is synced, since joining the ISR can end a move
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
@@ -124,44 +124,44 @@ struct partition {
 
 #define PARTITION_LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
 
-// With the lock. Its log has higher epochs than it would write.
+// Whether the log has higher epochs than the replica would write. With the lock.
 static inline bool partition_epoch_is_low(const struct partition *p)
 {
     return p->state.epoch < p->adoption.least_epoch;
 }
 
-// With the lock. Its log is a copy, and the metadata does not say yet what becomes of it.
+// Whether the log is a restored copy about which the metadata has no decision yet. With the lock.
 static inline bool partition_awaits_decision(const struct partition *p)
 {
     return p->report.states[REPORT_COPY] == REPORT_DUE || p->report.states[REPORT_COPY] == REPORT_TAKEN;
 }
 
-// With the lock. Its log is neither a copy without a decision nor diverged.
+// Whether the log is neither a restored copy without a decision nor diverged. With the lock.
 static inline bool partition_is_settled(const struct partition *p)
 {
     return p->report.states[REPORT_COPY] == REPORT_NONE && p->adoption.divergence == DIVERGED_NOT;
 }
 
-// With the lock. The controller has yet to take this cause.
+// Whether the controller has yet to take this cause. With the lock.
 static inline bool partition_must_report(const struct partition *p, enum report_cause cause)
 {
     return p->report.states[cause] == REPORT_DUE || p->report.states[cause] == REPORT_UNHEARD;
 }
 
-// With the lock. It has a log, and a broker that carries reports.
+// Whether the replica has a log, and a broker that carries reports. With the lock.
 static inline bool partition_can_report(const struct partition *p)
 {
     return p->log != NULL && p->env != NULL && p->env->ops != NULL && p->env->ops->report_log != NULL;
 }
 
-// For those who only look at it. False: not locked.
+// Takes the lock for an observer, unless it stays busy. False: not locked.
 static inline bool partition_lock_soon(struct partition *p)
 {
     return mutex_try_lock(&p->lock) ||
            mutex_lock_until(&p->lock, node_wall(p->env->node) + PARTITION_LOCK_WAIT_MS);
 }
 
-// One reference, the caller's. Takes over `log` (may be NULL); takes a reference of `rules`.
+// A new partition with one reference. Takes over `log` (may be NULL); takes a reference of `rules`.
 struct partition *partition_new(struct broker_env *env, struct uuid topic_id, partition_id index,
                                 broker_id self, struct partition_log *log, struct topic_rules *rules);
 // `bytes` were appended, which wakes followers. With `all` every fetch reads the partition again instead.
@@ -182,8 +182,8 @@ static inline bool partition_may_locked(const struct partition *p, unsigned work
 }
 // Makes the log usable: returns the error of a failed partition_load, or sets up a log without records.
 int16_t partition_load_locked(struct partition *p);
-// The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
-// that never had anything stays as it is.
+// Loads the log before a client is told its end, which nobody has checked since a clean stop. A log that
+// never had records stays idle.
 int16_t partition_know_end_locked(struct partition *p);
 // Writes the one line that says that a log was adopted.
 void partition_log_adoption(struct log_sink *sink, const struct partition_log *log);
@@ -204,7 +204,7 @@ static inline const struct plog_verified *partition_read_verified(const struct p
     return args->verified != NULL ? args->verified : &nothing;
 }
 
-// With flush.messages=1, consumers see nothing that a power failure can take from the leader.
+// The limit of the high watermark with flush.messages=1, so that consumers see only what the leader synced.
 static inline log_offset partition_unsynced_from(const struct partition *p)
 {
     bool waits = p->rules->log->flush_messages == 1 && plog_is_loaded(p->log) && plog_flush_due(p->log);
@@ -224,7 +224,7 @@ static inline void partition_want_commit_locked(struct partition *p)
 void partition_led_locked(struct partition *p, size_t bytes, size_t visible_bytes, time_ms now,
                           struct wake_list *wl);
 
-// After an append to the log. A reader that waits for records keeps its watch.
+// Adds appended batches to the tail. A reader that waits for records keeps its watch.
 static inline void partition_extend_tail_locked(struct partition *p, const struct slice *pieces,
                                                 unsigned count)
 {

@@ -39,8 +39,8 @@ bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, lead
     return *end >= 0;
 }
 
-// An epoch history that was rebuilt around damage lacks an epoch that lies wholly inside it. A follower that
-// ends in such an epoch may have the only good copy, so it must not truncate before the repair.
+// Whether a follower may end in an epoch that lies wholly in a damaged range, which a rebuilt epoch history
+// lacks. That follower may have the only intact batches, so it must not truncate before the repair.
 static bool may_end_in_lost_epoch(struct partition *p, const struct partition_read_args *args)
 {
     struct plog_damage range;
@@ -72,7 +72,7 @@ static bool diverges(struct partition *p, const struct partition_read_args *args
     return false;
 }
 
-// A repair asks what the disk has.
+// Reads from the tail in memory, except for a repair, which asks what the disk has.
 static bool read_tail(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
 {
     struct plog_read_args r = {
@@ -105,8 +105,8 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
     }
 }
 
-// A reader that keeps asking for the same records may have found them damaged, although they never left
-// memory. Several consumers, or one that waits for fetch.min.bytes, also read an offset more than once.
+// Whether a reader keeps asking for the same records, which it may have found damaged although they never
+// left memory. Several consumers, or a wait for fetch.min.bytes, also read an offset more than once.
 static bool is_stuck(struct partition *p, const struct partition_read_args *args, time_ms now)
 {
     struct repeated_read *r = &p->damage.reads[0];
@@ -155,8 +155,8 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
     return err == ERR_AGAIN && v->error != 0 ? v->error : err;
 }
 
-// A compacted log that was cut back can end in a gap. A follower learns the log end only from a batch, and
-// cannot join the ISR without it, so it gets an empty one at the last offset.
+// Makes an empty batch at the last offset, for a compacted log that a cut has left ending in a gap. A
+// follower learns the log end only from a batch, and cannot join the ISR without it.
 static void read_log_end(struct partition *p, time_ms now, struct partition_read *out)
 {
     out->memory = chunk_alloc(BATCH_HEADER_BYTES);
@@ -291,7 +291,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
             known |= p->state.replicas[i] == args->replica;
         }
         known &= args->replica != p->state.self;
-        // One that knows our epoch is ahead of us in metadata: it shall ask again.
+        // An unknown follower with the current epoch has newer metadata, and shall ask again.
         error = known                      ? KE_NONE
                 : args->current_epoch >= 0 ? KE_UNKNOWN_LEADER_EPOCH
                                            : KE_NOT_LEADER_OR_FOLLOWER;

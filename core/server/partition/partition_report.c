@@ -80,7 +80,7 @@ static void unstore(const struct partition *p, const char *key, const struct log
             log_dir_clear_loss(p->env->dirs[i].dir, key, p->index);
 }
 
-// A file that is written between two of these steps has a wider range, never a narrower one.
+// A file of losses that is written between two steps here has a wider range, never a narrower one.
 void partition_store_removal_locked(struct partition *p, enum report_cause cause, log_offset from,
                                     log_offset to)
 {
@@ -124,7 +124,7 @@ void partition_resume_removals_locked(struct partition *p)
         log_offset to = stored(p, cause, "to");
         if (to > 0 && cause != REPORT_EMPTIED)
             partition_report_removal_locked(p, cause, stored(p, cause, "from"), to);
-        else if (to > 0 && p->adoption.apart_id != 0)
+        else if (to > 0 && p->adoption.diverged_id != 0)
             partition_store_removal_locked(p, cause, stored(p, cause, "from"), to);
     }
 }
@@ -149,7 +149,7 @@ void partition_report_queue_locked(struct partition *p)
     MUST_HOLD(&p->lock);
     if (p->state.epoch < 0 || !partition_can_report(p))
         return;
-    if ((review(p) < REPORT_CAUSES || partition_void_transaction_locked(p)) && !p->report.queued) {
+    if ((review(p) < REPORT_CAUSES || partition_restored_txn_locked(p)) && !p->report.queued) {
         p->report.queued = true;
         p->env->ops->report_log(p->env->broker, p);
     }
@@ -189,7 +189,7 @@ static bool is_current(const struct partition *p, const struct log_report *sent)
            now.highest_epoch == then->highest_epoch && now.apart_id == then->apart_id;
 }
 
-// A controller without ReportLogs lists no removals, so their reports end.
+// Applies the controller's answer. A controller without ReportLogs lists no removals, so their reports end.
 static void take_answer(struct partition *p, const struct log_report *sent)
 {
     enum report_cause cause = sent->cause;
@@ -227,9 +227,9 @@ bool partition_report_advance(struct partition *p, struct log_report *report, in
     if (p->log != NULL && !keeps_loss)
         unstore(p, plog_topic(p->log), NULL);
     p->report.queued = sends || assigning;
-    bool aborts = partition_void_transaction_locked(p) != NULL;
+    bool aborts = partition_restored_txn_locked(p) != NULL;
     mutex_unlock(&p->lock);
     if (aborts)
-        partition_abort_void_transactions(p, node_wall(p->env->node));
+        partition_abort_restored_txns(p, node_wall(p->env->node));
     return sends || assigning;
 }

@@ -28,7 +28,7 @@ restriction_set partition_restrictions_locked(const struct partition *p)
         restriction_if(RESTRICTION_NOT_LEADER, p->state.role != REPLICA_LEADER) |
         restriction_if(RESTRICTION_RESIGNED, p->resigned) |
         restriction_if(RESTRICTION_LOW_EPOCH, partition_epoch_is_low(p)) |
-        restriction_if(RESTRICTION_TIER_RESYNC, p->realigning) |
+        restriction_if(RESTRICTION_TIER_RESYNC, p->tier_resyncing) |
         restriction_if(RESTRICTION_UNLOADABLE, p->load_error != KE_NONE && !plog_is_loaded(p->log));
     return set | adoption_restrictions(p) | (p->mirror != NULL ? partition_mirror_restrictions_locked(p) : 0);
 }

@@ -153,12 +153,12 @@ static bool is_online(const struct partition *p)
     return !p->deleted && p->log != NULL && !log_dir_is_offline(plog_dir(p->log));
 }
 
-bool partition_needs_realignment_locked(const struct partition *p)
+bool partition_needs_tier_resync_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
     if (!is_online(p))
         return false;
-    if (p->realigning || partition_start_to_reclaim_locked(p) >= 0)
+    if (p->tier_resyncing || partition_start_to_reclaim_locked(p) >= 0)
         return true;
     bool leads = p->state.role == REPLICA_LEADER;
     return has_objects(p) &&
@@ -166,10 +166,10 @@ bool partition_needs_realignment_locked(const struct partition *p)
             ((leads || p->tier->has_expired) && !p->tier->sought_epochs && partition_lacks_epochs_locked(p)));
 }
 
-bool partition_needs_realigner_locked(const struct partition *p)
+bool partition_needs_resyncer_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return partition_needs_realignment_locked(p) || (is_online(p) && p->tier->has_expired);
+    return partition_needs_tier_resync_locked(p) || (is_online(p) && p->tier->has_expired);
 }
 
 // An idle log is not loaded for this; the rest follows when it is.
@@ -195,15 +195,15 @@ void partition_tier_review_locked(struct partition *p, struct wake_list *wl)
         raise_log_start(p, plog_start_offset(p->log), wl);
     partition_state_committed(&p->state, plog_start_offset(p->log));
     plog_set_high_watermark(p->log, p->state.high_watermark);
-    bool served = !p->realigning;
+    bool served = !p->tier_resyncing;
     // A producer's next batch would join a transaction that has lost its marker.
     bool awaits_markers = !served && has_objects(p) && lacks_markers(p);
-    p->realigning = p->state.role == REPLICA_LEADER && head != NULL &&
-                    (awaits_markers || partition_fit_locked(p, head) != REMOTE_FITS);
-    if (p->realigning && served && wl != NULL)
+    p->tier_resyncing = p->state.role == REPLICA_LEADER && head != NULL &&
+                        (awaits_markers || partition_fit_locked(p, head) != REMOTE_FITS);
+    if (p->tier_resyncing && served && wl != NULL)
         partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
-    if (!p->tier->queued && p->env != NULL && partition_needs_realigner_locked(p))
-        p->env->realign(p);
+    if (!p->tier->queued && p->env != NULL && partition_needs_resyncer_locked(p))
+        p->env->resync_from_tier(p);
 }
 
 void partition_tier_note_damage_locked(struct partition *p)

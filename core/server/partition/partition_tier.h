@@ -20,8 +20,8 @@ struct partition_tier {
         vouched_end;     // the batches, unlike the epoch history, do not contradict the head that ends here
     time_ms rests_until; // local retention takes nothing from the idle log before then
     bool sought_epochs;  // the tier's last footer was read for lost epochs, so it is no use to wait for them
-    bool has_expired;    // local segments may go once the realigner has found their objects
-    bool queued;         // the realigner has a job for the partition
+    bool has_expired;    // local segments may go once the tier resyncer has found their objects
+    bool queued;         // the tier resyncer has a job for the partition
 };
 
 // NULL if the partition has none. Valid while the lock is held.
@@ -54,13 +54,13 @@ void partition_tier_reconfigure_locked(struct partition *p); // the topic's rule
 
 // ---- for the partition's own files ----------------------------------------------------------------------
 // After a change of the head, the role or the log: moves the log start up to the head's, makes a leader that
-// does not fit the head stop serving, and hands work that needs the store to the realigner. `wl` may be NULL
-// if nobody can be waiting for the change.
+// does not fit the head stop serving, and hands work that needs the store to the tier resyncer. `wl` may be
+// NULL if nobody can be waiting for the change.
 void partition_tier_review_locked(struct partition *p, struct wake_list *wl);
-// Whether partition_realign has something to do for this replica.
-bool partition_needs_realignment_locked(const struct partition *p);
+// Whether partition_tier_resync has something to do for this replica.
+bool partition_needs_tier_resync_locked(const struct partition *p);
 // The same, or local_retention_release has.
-bool partition_needs_realigner_locked(const struct partition *p);
+bool partition_needs_resyncer_locked(const struct partition *p);
 // Whether the log lacks the leader epochs of remote records.
 bool partition_lacks_epochs_locked(const struct partition *p);
 // Whether the producer has an open transaction that the tier holds completely.

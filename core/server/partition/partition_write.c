@@ -7,7 +7,7 @@
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_prepare.h"
 
-// A full disk is left to the append, which may have other work to do in spite of it.
+// Does a batch's file work. A full disk is left to the append, which may have other work in spite of it.
 static int prepare(struct partition *p, const uint8_t *batch, time_ms now, struct errmsg *why)
 {
     int err = plog_prepare_append(p->log, batch, now, &p->lock, why);

@@ -71,8 +71,8 @@ static void remove_from_table(struct replica_manager *m, struct partition *p)
     partition_unref(p);
 }
 
-// Checkpoints know a log only by its name. A high watermark that outlived its log would make a later topic of
-// that name look lost after a crash, so it is cleared on disk before the log goes.
+// Marks a replica as deleted. Checkpoints know a log only by its name, so its high watermark is cleared on
+// disk before the log goes. Otherwise a later topic of that name would look lost after a crash.
 static void mark_deleted(struct applying *a, const struct delta_partition *d)
 {
     struct uuid id = topic_id(d->topic);
@@ -94,7 +94,7 @@ static void mark_deleted(struct applying *a, const struct delta_partition *d)
     partition_unref(p);
 }
 
-// A failure does not stop the deletion, which may be what frees a full disk.
+// Stores the cleared high watermarks. A failure does not stop the deletion, which may free a full disk.
 static void checkpoint_watermarks(struct applying *a)
 {
     for (unsigned i = 0; i < a->m->dirs_count && a->cleared && !a->abandoned; i++) {
@@ -106,7 +106,7 @@ static void checkpoint_watermarks(struct applying *a)
     }
 }
 
-// With `keep`, the line to log, it is only set aside.
+// Deletes a replica's log. With `keep`, which is the line to log, the log is only set aside.
 static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
                        const char *keep, struct wake_list *wl)
 {
@@ -256,8 +256,8 @@ static void set_brokers(void *data, struct partition *p)
     (void)step_end(a);
 }
 
-// A replica that is removed and added again between two images keeps its log, but the controller forgets
-// where it is.
+// Reports the directory of a replica that was removed and added again between two images. That replica keeps
+// its log, but the controller forgets where it is.
 static void report_if_unassigned(struct broker_env *env, struct partition *p, const struct delta_partition *d)
 {
     struct log_dir *dir = p->dir;
@@ -268,8 +268,8 @@ static void report_if_unassigned(struct broker_env *env, struct partition *p, co
     }
 }
 
-// When one image changes both min.insync.replicas and the assignment, the higher minimum must hold in
-// between. Otherwise the leader could commit records that an eligible leader replica lacks.
+// Raises min.insync.replicas before the assignment of the same image changes. Otherwise the leader could
+// commit records that an eligible leader replica lacks.
 static void raise_min_isr(struct applying *a, const struct delta_partition *d)
 {
     struct uuid id = topic_id(d->topic);
@@ -404,7 +404,7 @@ static void set_given_up(struct applying *a, struct partition *p)
     partition_set_given_up(p, a->image);
 }
 
-static void set_apart(struct applying *a, struct partition *p)
+static void set_restores(struct applying *a, struct partition *p)
 {
     partition_set_restores(p, a->image);
 }
@@ -479,11 +479,11 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
     }
     // The private state comes before the roles. A new leader must know the last commit of its predecessor,
-    // and its part in a mirror. A copy must be held before it is led, and a replica apart before it follows.
+    // and its part in a mirror. So must a replica know of a hold or a divergence.
     apply_private(&a, PRIVATE_TIER, set_head);
     apply_private(&a, PRIVATE_MIRRORED, set_mirror);
     apply_private(&a, PRIVATE_GIVEN_UP, set_given_up); // a former log's ranges go before a copy replaces it
-    apply_private(&a, PRIVATE_RESTORE, set_apart);
+    apply_private(&a, PRIVATE_RESTORE, set_restores);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);

@@ -7,7 +7,7 @@
 #include "core/server/scheduler/stall_guard.h"
 
 struct applying {
-    struct replica_manager *m;       // whose
+    struct replica_manager *m;
     const struct image *image;       // the new one
     const struct image_delta *delta; // what changed
     struct stall_guard *guard;       // NULL: not watched

@@ -12,7 +12,7 @@
 #include "core/config/pools.h"
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/replicas/replica_internal.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/log_journal.h"
 
 #define FREE_EVERY_US 300000000  // at least: retention waits for that, if sync points are turned off
 #define CREATE_RETRY_US 10000000 // after the disk had no room for a journal

@@ -11,16 +11,16 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_applying.h"
+#include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/known_dirs.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/log_aside.h"
-#include "storage/log/journal_replay.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_witness.h"
 #include "storage/log/log_synced.h"
 #include "storage/log/log_tiered.h"
+#include "storage/log/shm_checkpoint.h"
 
 void replica_random_hex(struct replica_manager *m, char out[33])
 {
@@ -44,8 +44,8 @@ unsigned replica_find_dir(const struct replica_manager *m, struct uuid id)
     return m->dirs_count;
 }
 
-// A directory that could not even be read at the start is offline and has no id that we know: what the image
-// has in none of the others may be there, and must not begin anew elsewhere.
+// Finds a directory that was unreadable at the start, and so is offline and without a known id. A replica
+// that the image has in no other directory may be there, and must not begin anew elsewhere.
 static unsigned find_unread_dir(const struct replica_manager *m)
 {
     unsigned i = replica_find_dir(m, UUID_ZERO);
@@ -143,7 +143,7 @@ static void keep_aside(struct replica_manager *m, struct stored_log *s)
     mem_free(s);
 }
 
-// Of logs of one name in several directories the one in the directory that the image names comes first.
+// Moves the log in the directory that the image names to the front of the logs of one name.
 static struct stored_log *wanted_first(struct replica_manager *m, struct stored_log *list, struct uuid wanted)
 {
     for (struct stored_log **at = &list; *at != NULL; at = &(*at)->twin) {
@@ -205,11 +205,11 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     return log;
 }
 
-// A power failure takes the topic id of a log that was never flushed. The controller learns of that stop when
-// the broker registers, and knows from the promises whether it can have cost an acknowledged record.
+// Whether a power failure may have taken the topic id of a log that was never flushed. The durability flags
+// tell the controller at the registration whether an acknowledged record may be lost.
 static bool is_left_by_power_failure(const struct stored_log *s)
 {
-    return plog_high_watermark(s->log) <= 0 && log_witness_intact_epoch(plog_dir(s->log)) < 0;
+    return plog_high_watermark(s->log) <= 0 && shm_checkpoint_intact_epoch(plog_dir(s->log)) < 0;
 }
 
 // Whether this start has found an empty directory in place of a former one.
@@ -291,7 +291,7 @@ static void report_only_loss(struct replica_manager *m, struct partition *p, log
     partition_report_only_loss_locked(p, former_end);
 }
 
-// With the lock, for a replica that has a log. `former_end` and `cut_end` are those of loss_at_start.
+// Reports what a replica's log has lost before this start, as loss_at_start has found it. With the lock.
 static void report_at_start(struct replica_manager *m, struct partition *p, bool alone, log_offset former_end,
                             log_offset cut_end)
 {
@@ -303,7 +303,7 @@ static void report_at_start(struct replica_manager *m, struct partition *p, bool
     if (alone && journal_replay_missed(log, &from, &end) && from < plog_end_offset(log)) {
         partition_report_removal_locked(p, REPORT_MISSING, from,
                                         end); // other records have taken their offsets
-    } else if (alone && former_end == 0 && cut_end > 0 && log_synced_kept_promise(log)) {
+    } else if (alone && former_end == 0 && cut_end > 0 && log_synced_has_valid_flag(log)) {
         partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(log), LOG_LOST_WHOLE);
     } else if (alone && (former_end > 0 || cut_end > 0)) {
         report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
@@ -312,13 +312,13 @@ static void report_at_start(struct replica_manager *m, struct partition *p, bool
     }
 }
 
-// A held replica has no log, like one in a failed directory, and must not start empty in another.
-static bool is_held(const struct replica_manager *m, const char *topic, partition_id index)
+// Whether a directory withholds the replica (log_tiered.h), which then must not start empty in another.
+static bool is_withheld(const struct replica_manager *m, const char *topic, partition_id index)
 {
     char key[300];
     (void)snprintf(key, sizeof key, "%s-%d", topic, index);
     for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (m->dirs[i].dir != NULL && log_tiered_is_held(m->dirs[i].dir, key)) {
+        if (m->dirs[i].dir != NULL && log_tiered_is_withheld(m->dirs[i].dir, key)) {
             return true;
         }
     }
@@ -345,15 +345,15 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     struct uuid id = topic_id(d->topic);
     struct uuid wanted = partition_directory_of(d->after, m->env->settings->id);
     char *name = slice_dup_str(topic_name(d->topic));
-    bool held = is_held(m, name, d->index);
+    bool withheld = is_withheld(m, name, d->index);
     bool alone = d->after->replicas_count == 1;
     log_offset cut_end = 0;
-    log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted, &cut_end);
+    log_offset former_end = withheld ? 0 : loss_at_start(m, d, name, wanted, &cut_end);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     bool by_room = d->after->adding_count > 0 && !slice_is_null(autopilot_running_goal(a->image));
     unsigned dir =
         log == NULL ? choose_dir(m, d, wanted, by_room) : replica_find_dir(m, log_dir_id(plog_dir(log)));
-    if (log == NULL && !held) {
+    if (log == NULL && !withheld) {
         step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
         log = new_log(m, dir, d, name, rules);
         if (!step_end(a) && log != NULL) {
@@ -376,7 +376,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
         return NULL;
     }
     // The controller moves leadership away from a replica that it knows to be in an offline directory.
-    bool placed = log != NULL || (!held && dir < m->dirs_count && !uuid_is_zero(m->dirs[dir].id) &&
+    bool placed = log != NULL || (!withheld && dir < m->dirs_count && !uuid_is_zero(m->dirs[dir].id) &&
                                   !replica_manager_dir_is_online(m, dir));
     if (placed && !uuid_equal(m->dirs[dir].id, wanted) && m->env->ops != NULL &&
         m->env->ops->assign_replica_dir != NULL) {

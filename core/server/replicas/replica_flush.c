@@ -12,10 +12,10 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
-#include "core/server/request/error_map.h"
-#include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/disk_stats.h"
-#include "storage/log/log_journal.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/request/error_map.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_write_back.h"
 
@@ -211,12 +211,12 @@ static void flush_if_wanted(void *data, struct partition *p)
     if (p->rules->log->flush_ms != INT64_MAX)
         atomic_store(&f->manager->timed_flush, true);
     partition_want_commit_locked(p);
-    bool promised = p->log != NULL && plog_flush_promised(p->log, node_wall(node));
+    bool is_due = p->log != NULL && plog_flush_due_at(p->log, node_wall(node));
     bool rolled = p->log != NULL && plog_has_unflushed_segment(p->log);
     log_offset end = rolled ? plog_end_offset(p->log) : -1;
     log_offset flushed = rolled ? plog_recovery_point(p->log) : -1;
     mutex_unlock(&p->lock);
-    if (promised)
+    if (is_due)
         committer_want(p);
     while (rolled) { // one flush takes only a few segments
         struct wake_list wl = {.count = 0};

@@ -49,10 +49,10 @@ struct stranded {
 };
 
 struct replica_manager {
-    struct broker_env *env;             // which it completes
-    struct file_cache *files;           // descriptors of all logs
-    struct replica_dir *dirs;           // as in settings.log_dirs
-    unsigned dirs_count;                // number of them
+    struct broker_env *env;   // which it completes
+    struct file_cache *files; // descriptors of all logs
+    struct replica_dir *dirs; // as in settings.log_dirs
+    unsigned dirs_count;
     struct mutex lock;                  // guards `topics` and `doomed`
     struct hmap topics;                 // topic id -> topic_replicas
     struct hmap stored;                 // name -> stored_log; used by the applying thread only

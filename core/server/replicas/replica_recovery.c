@@ -6,10 +6,10 @@
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/foreign.h"
-#include "storage/log/journal_replay.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_witness.h"
 #include "storage/log/log_future.h"
+#include "storage/log/shm_checkpoint.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum
 #define RECOVERED_LINES_MAX 100 // of a directory, for logs in which recovery found nothing to repair
@@ -43,7 +43,7 @@ struct recovery {
     void (*step)(struct dir_recovery *d, struct found_log *f);
 };
 
-// Checkpoints written from now on would lack the logs that were not opened, so the directory goes offline.
+// Takes the directory offline, because its next checkpoints would lack the logs that were not opened.
 static void fail(struct dir_recovery *d, int err, const char *reason)
 {
     if (!atomic_exchange(&d->failed, true))
@@ -75,12 +75,12 @@ static int note_entry(void *data, const struct log_dir_entry *e)
     return 0;
 }
 
-// Without its notes, a partition that was moved from another directory would count as a copy.
+// Finds the partitions that were moved here from `from`, which would otherwise count as restored copies.
 static void find_moved(struct dir_recovery *d, const struct dir_recovery *from)
 {
     for (size_t i = 0; from != d && from->dir && i < d->count; i++) {
         struct found_log *f = &d->logs[i];
-        if (log_dir_take_notes(d->dir, from->dir, f->name, &f->topic_id)) {
+        if (log_dir_take_expected(d->dir, from->dir, f->name, &f->topic_id)) {
             f->clean = true;
             atomic_store(&d->has_copies, true);
         }
@@ -132,7 +132,7 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
     enum log_dir_kind kind;
     struct log_config defaults;
     log_config_defaults(&defaults); // the image's configuration follows
-    defaults.flush_messages = 1;    // until then, the log keeps a promise that it has made
+    defaults.flush_messages = 1;    // until then, the log keeps its durability flag
     struct plog_recovery found = {0};
     struct plog_open_args args = {.topic = topic,
                                   .topic_id = f->topic_id,
@@ -240,12 +240,12 @@ static void finish(struct dir_recovery *d, mono_us began)
     log_dir_find_losses(d->dir);
     if (d->has_copies) // after a crash, the old checkpoints would hide their records again
         (void)log_dir_checkpoint(d->dir, NULL);
-    struct errmsg doubt;
-    int err = log_witness_start(d->dir, &doubt);
+    struct errmsg why;
+    int err = shm_checkpoint_start(d->dir, &why);
     log_dir_loaded(d->dir);
     if (d->recovered > 0 && err != 0)
         log_warn(d->m->env->log, "log", "the last stop may have lost records that were not flushed",
-                 "dir=%s reason=\"%s\"", log_dir_path(d->dir), doubt.text);
+                 "dir=%s reason=\"%s\"", log_dir_path(d->dir), why.text);
     if (d->recovered > 0)
         log_info(d->m->env->log, "log", "recovered a log directory", "dir=%s logs=%u ms=%llu",
                  log_dir_path(d->dir), atomic_load(&d->recovered),
@@ -264,7 +264,7 @@ void replica_recover_all(struct replica_manager *m, struct dir_outcome *outcomes
         *d = (struct dir_recovery){.m = m, .index = i, .outcome = &outcomes[i]};
         d->dir = outcomes[i].err == 0 ? m->dirs[i].dir : NULL;
         if (d->dir)
-            log_witness_recall(d->dir);
+            shm_checkpoint_recall(d->dir);
         struct errmsg why = {""};
         int err = d->dir ? log_dir_list(d->dir, note_entry, d, &why) : 0;
         if (err != 0)

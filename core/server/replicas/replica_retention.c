@@ -18,7 +18,7 @@
 struct replica_retention {
     struct mutex lock;            // guards what follows; no other lock is taken under it
     struct retention_clock clock; // the witnesses
-    bool held_back;               // by a witness, when that was last logged
+    bool delayed;                 // by a witness's clock, when that was last logged
     int64_t wait_ms;              // kraft.log.retention.clock.wait.ms; constant
     struct log_limit warnings;    // about record times; needs no lock
 };
@@ -62,7 +62,7 @@ int64_t replica_retention_clock_lead_ms(struct replica_manager *m)
     return lead_ms;
 }
 
-// A topic that keeps records for less than the wait would fill the disk meanwhile, and has less to lose.
+// The time by which retention applies. A short retention shortens the wait, which would fill the disk.
 static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
 {
     struct replica_retention *r = m->retention;
@@ -70,9 +70,9 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
     struct clock_reading own = reading_of(m, node_wall(m->env->node));
     time_ms agreed =
         retention_clock_now(&r->clock, own, retention_ms < r->wait_ms ? retention_ms : r->wait_ms);
-    bool held_back = agreed != RETENTION_TIME_NONE && agreed < own.wall;
-    bool is_news = held_back && !r->held_back;
-    r->held_back = held_back;
+    bool delayed = agreed != RETENTION_TIME_NONE && agreed < own.wall;
+    bool is_news = delayed && !r->delayed;
+    r->delayed = delayed;
     mutex_unlock(&r->lock);
     if (is_news)
         log_warn(m->env->log, "log", "this node's clock is ahead of all others; retention uses their time",

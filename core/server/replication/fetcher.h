@@ -10,7 +10,7 @@
 //   FETCHING --new, far behind or moved to tiered storage--> ON_DISK --restarted or failed--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
-//   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK to start over
+//   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK for a full resync
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
 //   FETCHING --belongs to another kind--> CROSSING --no request in flight--> REMOVED, and FETCHING there
 //
@@ -53,7 +53,7 @@ struct followed_luggage {
     struct follower_position at;
     struct follower_source source;
     log_offset saved_start;
-    mono_us realign_after;
+    mono_us tier_resync_after;
     uint8_t failures;
     bool behind, accepted, disk_full;
 };
@@ -79,7 +79,7 @@ struct followed {
     struct disk_task *saving;       // saves the log start while fetching goes on; or NULL
     struct list_node throttle_link; // in `throttled`
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
-    mono_us realign_after;          // the store has failed: until then, fetch whatever the leader has
+    mono_us tier_resync_after;      // the store has failed: until then, fetch whatever the leader has
     bool behind;                    // of the leader's high watermark, or not known
     bool got_much;                  // in the last response, so that its commit bypasses the journal
     uint8_t state;                  // enum followed_state
@@ -171,7 +171,7 @@ void followed__start_blocking(struct followed *e, const struct follower_action *
 void followed__want_flush(struct followed *e);
 void fetcher__start_flushes(struct fetcher *f); // together, so that one commit takes them all
 void fetcher__stop_awaiting(struct fetcher *f); // any of the present tasks
-void followed__start_realign(struct followed *e);
+void followed__start_tier_resync(struct followed *e);
 void followed__abandon_task(struct followed *e);
 // Saves the log start in the background, unless that is under way, and then has it reported.
 void followed__save_start(struct followed *e);

@@ -6,13 +6,13 @@
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
-#include "core/server/partition/partition_realign.h"
-#include "core/server/upkeep/realigner.h"
+#include "core/server/partition/partition_tier_resync.h"
+#include "core/server/upkeep/tier_resyncer.h"
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task
 #define COMMIT_WAIT_MS 20            // and a synced fetcher's this long for a slow commit
-#define REALIGN_PAUSE_US 30000000    // before a follower that can do without the store tries it again
+#define TIER_RESYNC_PAUSE_US 30000000 // before a follower that can do without the store tries it again
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
 struct disk_task {
@@ -142,27 +142,27 @@ void followed__start_blocking(struct followed *e, const struct follower_action *
                   &t->job);
 }
 
-static void realign_work(struct node_job *j)
+static void tier_resync_work(struct node_job *j)
 {
     struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
-    if (partition_realign(t->partition, t->at.epoch, &t->failure) == 0)
+    if (partition_tier_resync(t->partition, t->at.epoch, &t->failure) == 0)
         t->failure.text[0] = '\0';
 }
 
-static void realign_done(struct node_job *j)
+static void tier_resync_done(struct node_job *j)
 {
     struct disk_task *t = LIST_ENTRY(j, struct disk_task, job);
     if (t->owner && t->failure.text[0])
-        t->owner->realign_after = node_now(j->loop) + REALIGN_PAUSE_US;
+        t->owner->tier_resync_after = node_now(j->loop) + TIER_RESYNC_PAUSE_US;
     task_finish(t);
 }
 
-void followed__start_realign(struct followed *e)
+void followed__start_tier_resync(struct followed *e)
 {
     struct disk_task *t = e->task = task_new(e, 0);
     t->at = e->at;
-    t->job = (struct node_job){.work = realign_work, .done = realign_done, .loop = e->fetcher->loop};
-    node_pool_run(realigner_pool(e->fetcher->broker->upkeep->realigner), &t->job);
+    t->job = (struct node_job){.work = tier_resync_work, .done = tier_resync_done, .loop = e->fetcher->loop};
+    node_pool_run(tier_resyncer_pool(e->fetcher->broker->upkeep->resyncer), &t->job);
 }
 
 static void checkpoint_work(struct node_job *j)

@@ -11,8 +11,8 @@
 #include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log_dir.h"
-#include "storage/log/log_journal.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
 #define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
@@ -119,24 +119,24 @@ void followed__retry(struct followed *e, const char *reason)
     retry(e, reason, dir != NULL && log_dir_is_full(dir));
 }
 
-static void realign(struct followed *e)
+static void resync_from_tier(struct followed *e)
 {
     enter(e, FOLLOWED_ON_DISK);
-    followed__start_realign(e);
+    followed__start_tier_resync(e);
 }
 
-static bool should_realign(const struct followed *e)
+static bool needs_tier_resync(const struct followed *e)
 {
     return e->at.restart == REMOTE_RESTART_REQUIRED ||
-           (e->at.restart == REMOTE_RESTART_PREFERRED && node_now(e->fetcher->loop) >= e->realign_after);
+           (e->at.restart == REMOTE_RESTART_PREFERRED && node_now(e->fetcher->loop) >= e->tier_resync_after);
 }
 
 static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
 {
     if (result == FOLLOW_READY && e->at.start_unchecked) {
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
-    } else if (result == FOLLOW_READY && should_realign(e)) {
-        realign(e);
+    } else if (result == FOLLOW_READY && needs_tier_resync(e)) {
+        resync_from_tier(e);
     } else if (result == FOLLOW_READY && is_misplaced(e)) {
         enter(e, FOLLOWED_CROSSING);
     } else if (result == FOLLOW_READY && write_behind_congestion(e->partition, catches_up(e)) > 0) {
@@ -228,8 +228,8 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
         enter(e, FOLLOWED_ON_DISK);
         followed__start_blocking(e, a);
     } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
-               e->at.log_start != before.log_start || e->at.apart || should_realign(e) || is_misplaced(e) ||
-               is_throttled(e) != list_is_linked(&e->throttle_link)) {
+               e->at.log_start != before.log_start || e->at.diverged || needs_tier_resync(e) ||
+               is_misplaced(e) || is_throttled(e) != list_is_linked(&e->throttle_link)) {
         proceed(e, result, why);
     }
 }
@@ -287,12 +287,12 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
         partition_follow_accept_start(e->partition);
         followed__resume(e);
         break;
-    case FOLLOWER_START_OVER:
-        partition_request_start_over(e->partition, e->at.epoch, a);
+    case FOLLOWER_FULL_RESYNC:
+        partition_request_full_resync(e->partition, e->at.epoch, a);
         followed__retry(e, "the log must be copied again, once the leader's has been read and found intact");
         break;
-    case FOLLOWER_REALIGN:
-        realign(e);
+    case FOLLOWER_TIER_RESYNC:
+        resync_from_tier(e);
         break;
     case FOLLOWER_RETRY:
         followed__retry(e, why->text);
@@ -356,7 +356,7 @@ struct followed_luggage followed_leave(struct followed *e)
                                        .at = e->at,
                                        .source = e->source,
                                        .saved_start = e->saved_start,
-                                       .realign_after = e->realign_after,
+                                       .tier_resync_after = e->tier_resync_after,
                                        .failures = e->failures,
                                        .behind = e->behind,
                                        .accepted = e->accepted,
@@ -375,7 +375,7 @@ void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage
     e->at = luggage->at;
     e->source = luggage->source;
     e->saved_start = luggage->saved_start;
-    e->realign_after = luggage->realign_after;
+    e->tier_resync_after = luggage->tier_resync_after;
     e->failures = luggage->failures;
     e->behind = luggage->behind;
     e->accepted = luggage->accepted;

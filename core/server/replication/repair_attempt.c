@@ -2,8 +2,8 @@
 // The steps of an attempt to repair a replica.
 //
 // It patches the damaged ranges (repair_ranges.c). After that:
-//  - A follower that must start over, because a range cannot be patched safely or its fetcher says so, first
-//    reads the leader's log up to its own end (the survey). It may have the last good copy of a part.
+//  - A follower that needs a full resync, because a range cannot be patched safely or its fetcher says so,
+//    first reads the leader's log up to its own end (the survey). It may have the last good copy of a part.
 //  - A leader that could neither hand over nor patch uncommitted damage resigns.
 //  - A leader moves its log start past leading segments that every replica lacks.
 #include "core/server/replication/repair_attempt_priv.h"
@@ -108,7 +108,7 @@ static struct repair_command finish(struct repair_attempt *a)
     struct partition *p = a->partition;
     struct wake_list wl = {.count = 0};
     if (a->patched) // a source may have sent records that are given up
-        partition_condemn_given_up(p);
+        partition_mark_given_up_damaged(p);
     mutex_lock(&p->lock);
     skip_missing_locked(a);
     resign_locked(a);
@@ -119,7 +119,7 @@ static struct repair_command finish(struct repair_attempt *a)
     if (a->patched)
         state = REPAIR_PARTIAL;
     bool whole = partition_end_repair_locked(p, failed ? state : REPAIR_EXPECTED) &&
-                 partition_start_over_reason_locked(p) == NULL;
+                 partition_full_resync_reason_locked(p) == NULL;
     if (whole || a->patched)
         a->history->wait_until = 0;
     else if (failed)
@@ -139,9 +139,8 @@ struct repair_command repair__cut(struct repair_attempt *a, struct follower_acti
 
 // ---- the survey -----------------------------------------------------------------------------------------
 
-// NULL if it need not or may not. While the follower copies the log it does not count for
-// min.insync.replicas.
-static const char *start_over_reason_locked(const struct repair_attempt *a)
+// The reason for a full resync, or NULL. During one, the follower does not count for min.insync.replicas.
+static const char *full_resync_reason_locked(const struct repair_attempt *a)
 {
     MUST_HOLD(&a->partition->lock);
     const struct partition_state *s = &a->partition->state;
@@ -149,7 +148,7 @@ static const char *start_over_reason_locked(const struct repair_attempt *a)
         partition_state_min_isr(s) < s->replicas_count ? partition_state_min_isr(s) : s->replicas_count - 1;
     if (!repair__follows_locked(a))
         return NULL;
-    const char *requested = partition_start_over_reason_locked(a->partition);
+    const char *requested = partition_full_resync_reason_locked(a->partition);
     bool is_spare = !partition_state_in_isr(s, s->self) || s->isr_count > needed;
     return !requested && a->wants_whole_copy && is_spare ? "the log is damaged and cannot be patched safely"
                                                          : requested;
@@ -169,8 +168,8 @@ struct repair_command repair__begin_survey(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
     mutex_lock(&p->lock);
-    bool starts_over = start_over_reason_locked(a) != NULL;
-    bool is_stuck = partition_start_over_reason_locked(p) != NULL;
+    bool resyncs = full_resync_reason_locked(a) != NULL;
+    bool is_stuck = partition_full_resync_reason_locked(p) != NULL;
     // A replica that a move is adding keeps to the move's throttle, unless it may be the only other copy.
     bool is_spare = p->copying && p->state.isr_count > 1;
     bool resumes = a->history->failures > 0 && a->history->surveyed_in == a->epoch;
@@ -182,16 +181,17 @@ struct repair_command repair__begin_survey(struct repair_attempt *a)
                                        .is_stuck = is_stuck};
     mutex_unlock(&p->lock);
     a->phase = PHASE_SURVEY;
-    return starts_over ? fetch_survey(a, 1) : finish(a);
+    return resyncs ? fetch_survey(a, 1) : finish(a);
 }
 
-static struct repair_command start_over(struct repair_attempt *a)
+static struct repair_command full_resync(struct repair_attempt *a)
 {
     mutex_lock(&a->partition->lock);
-    struct follower_action action = follower_start_over(a->survey.leader_start, start_over_reason_locked(a));
+    struct follower_action action =
+        follower_full_resync(a->survey.leader_start, full_resync_reason_locked(a));
     mutex_unlock(&a->partition->lock);
     action.step = FOLLOWER_RESTART;
-    return action.start_over != NULL ? repair__cut(a, action) : finish(a);
+    return action.full_resync != NULL ? repair__cut(a, action) : finish(a);
 }
 
 // The first failures are usually the leader's own damage, which it is about to repair.
@@ -218,7 +218,7 @@ static struct repair_command survey(struct repair_attempt *a, const struct repai
     }
     h->surveyed = a->survey.next;
     h->surveyed_in = a->epoch;
-    return a->survey.next < a->survey.to ? fetch_survey(a, REPAIR_FETCH_BYTES_MAX) : start_over(a);
+    return a->survey.next < a->survey.to ? fetch_survey(a, REPAIR_FETCH_BYTES_MAX) : full_resync(a);
 }
 
 // ---- life -----------------------------------------------------------------------------------------------
@@ -255,7 +255,7 @@ struct repair_attempt *repair_attempt_new(struct partition *p, struct repair_his
 struct repair_command repair_attempt_step(struct repair_attempt *a, const struct repair_response *response)
 {
     if (a->sources == NULL) {
-        partition_condemn_given_up(a->partition);
+        partition_mark_given_up_damaged(a->partition);
         list_sources(a);
         return repair__ask_next(a);
     }

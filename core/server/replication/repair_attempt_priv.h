@@ -20,25 +20,25 @@ struct other_replica {
 enum repair_phase {
     PHASE_COPY,   // the sources' batches replace the range from its start
     PHASE_MEND,   // single good batches replace the bad ones, also from among a source's own damage
-    PHASE_SURVEY, // the leader's log is read before a follower starts over
+    PHASE_SURVEY, // the leader's log is read before a full resync
 };
 
 struct repair_attempt {
-    struct partition *partition;    // whose
+    struct partition *partition;
     struct repair_history *history; // of the attempts before
     struct other_replica *sources;  // in the order of asking; NULL before the first step
-    int32_t sources_count;          // number of them
-    int32_t asked;                  // index of the current source
-    enum repair_phase phase;        // what the fetches are for
-    broker_id leader;               // at the first step; -1 none
-    leader_epoch epoch;             // at the first step
-    log_offset cursor;              // the ranges that end at or below it have been tried
-    struct plog_damage damage;      // the current range
-    struct repair_range range;      // the same, for the rules
-    struct plog_patch *patch;       // of that range; NULL if it is not committed
-    uint64_t bytes;                 // added to it
-    int32_t copy_from;              // index of the first source that may still be copied from
-    int32_t first_source;           // index of the source of the patch's first batch
+    int32_t sources_count;
+    int32_t asked;               // index of the current source
+    enum repair_phase phase;     // what the fetches are for
+    broker_id leader;            // at the first step; -1 none
+    leader_epoch epoch;          // at the first step
+    log_offset cursor;           // the ranges that end at or below it have been tried
+    struct plog_damage damage;   // the current range
+    struct repair_range range;   // the same, for the rules
+    struct plog_patch *patch;    // of that range; NULL if it is not committed
+    uint64_t bytes;              // added to it
+    int32_t copy_from;           // index of the first source that may still be copied from
+    int32_t first_source;        // index of the source of the patch's first batch
     log_offset source_purged;    // its purged_below, while all batches are its own; or REPAIR_PURGED_UNKNOWN
     struct repair_survey survey; // of the leader's log
     bool gives_up;               // the patch makes a gap of some offsets
@@ -54,7 +54,7 @@ struct repair_attempt {
 mono_us repair__now(const struct repair_attempt *a);
 bool repair__follows_locked(const struct repair_attempt *a);
 struct repair_command repair__cut(struct repair_attempt *a, struct follower_action action);
-// After the last range. Ends the attempt unless the follower must start over.
+// Begins the survey after the last range, or ends the attempt if the follower needs no full resync.
 struct repair_command repair__begin_survey(struct repair_attempt *a);
 
 // Goes on with the current source, the next one, or the next range.

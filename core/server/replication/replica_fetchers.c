@@ -28,22 +28,22 @@ struct change {
 
 // What one image, or one lane's hand-over, changes on one loop.
 struct update {
-    struct node_task task;        // to that loop
-    struct loop_fetchers *target; // whose
-    const struct image *image;    // one reference
-    struct change *changes;       // in order
-    size_t count, capacity;       // of `changes`
+    struct node_task task; // to that loop
+    struct loop_fetchers *target;
+    const struct image *image; // one reference
+    struct change *changes;    // in order
+    size_t count, capacity;    // of `changes`
 };
 
 struct loop_fetchers {
-    struct replica_fetchers *all; // whose
-    struct broker_loop *home;     // the loop
-    struct repairer *repairer;    // on the first loop only
-    struct hmap lanes;            // lane_key -> lane; on the loop
-    bool stopped;                 // on the loop
-    struct node_task stop_task;   // sets `stopped`
-    struct update *draft;         // not posted yet; under the lock
-    unsigned posted;              // updates that have not run yet; under the lock
+    struct replica_fetchers *all;
+    struct broker_loop *home;   // the loop
+    struct repairer *repairer;  // on the first loop only
+    struct hmap lanes;          // lane_key -> lane; on the loop
+    bool stopped;               // on the loop
+    struct node_task stop_task; // sets `stopped`
+    struct update *draft;       // not posted yet; under the lock
+    unsigned posted;            // updates that have not run yet; under the lock
 };
 
 struct lane {
@@ -58,8 +58,8 @@ struct lane {
 
 struct replica_fetchers {
     struct replica_observer observer; // of the replica manager
-    struct broker *broker;            // whose
-    struct mutex lock;                // guards the next three
+    struct broker *broker;
+    struct mutex lock; // guards the next three
     struct fetcher_routes routes;
     const struct image *image;    // that the routes follow; one reference. NULL before the first
     bool stopping;                // lanes no longer post to each other
@@ -303,7 +303,7 @@ static void cut_cb(struct node_task *t)
     bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
                (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED ||
                 e->state == FOLLOWED_ASKING_START || e->state == FOLLOWED_ASKING_UNEXPIRED);
-    if (due && c->action.step == FOLLOWER_TRUNCATE) { // starting over reports the loss by itself
+    if (due && c->action.step == FOLLOWER_TRUNCATE) { // a full resync reports the loss by itself
         mutex_lock(&p->lock);
         due = partition_check_locked(p, c->where.epoch, WORK_USE) == KE_NONE &&
               p->state.high_watermark <= c->action.offset;

@@ -49,7 +49,7 @@ int tier__list_head_copies(struct tier_step *step, const struct remote_head *hea
                       &step->call, &step->msg);
 }
 
-// A restore takes the head copy with the highest sequence.
+// Raises the next sequence above all head copies, because a restore takes the highest.
 static void pass_head_copies(struct remote_head *next, int64_t highest)
 {
     if (highest >= next->id.sequence && highest < REMOTE_NUMBER_MAX)
@@ -98,7 +98,7 @@ static bool continues(struct tier_step *step, const struct remote_head *head)
     return same;
 }
 
-// Another branch may be another copy's, so it counts only if the head's own is gone or leaves a gap.
+// Loads the latest head copy. Other branches count only if the head's own is gone or leaves a gap.
 static int find_lost_head(struct tier_step *step, bool has_gap, struct remote_head_copy *found)
 {
     struct remote_place at = step->place;
@@ -110,9 +110,8 @@ static int find_lost_head(struct tier_step *step, bool has_gap, struct remote_he
     return remote_head_copy_load_latest(step->store, &at, index, found, &step->call, &step->msg);
 }
 
-// The metadata was rebuilt, and the store has a head that it has lost. If our disks wrote that head, the
-// branch is ours again. Otherwise its objects are only borrowed, and only if records would be missing without
-// them.
+// Claims a head that the store has and rebuilt metadata has lost. If our disks wrote that head, its branch is
+// ours again. Otherwise its objects are only borrowed, and only if records would be missing without them.
 static int claim_lost_head(struct tier_step *step, bool has_gap, const struct remote_head *own)
 {
     struct remote_head_copy found;
@@ -265,9 +264,8 @@ static int cut_manifest(struct tier_step *step, struct remote_manifest *m, log_o
     return 0;
 }
 
-// The other history went on from our head and deleted its manifest. Its latest one lists our segments too,
-// except those that it has expired. If it has deleted the whole tier, a leader with an empty log would
-// otherwise wait for ever.
+// Takes the latest manifest of another history that has deleted ours. That manifest lists our unexpired
+// segments too. If the whole tier is deleted, a leader with an empty log goes on without it.
 static int replace_manifest(struct tier_step *step)
 {
     const struct remote_head *head = &step->task->head;
@@ -276,7 +274,7 @@ static int replace_manifest(struct tier_step *step)
     partition_id index = step->task->key.index;
     int rc = remote_head_copy_load_latest(step->store, &head->manifest.place, index, &latest, &step->call,
                                           &step->msg);
-    if (rc == ERR_NOTFOUND && step->view.realigning && step->view.log_end == step->view.local_start) {
+    if (rc == ERR_NOTFOUND && step->view.tier_resyncing && step->view.log_end == step->view.local_start) {
         tier__log(step, LOG_LEVEL_WARN,
                   "the restored remote records have been deleted; going on without them");
         rc = 0;
@@ -321,7 +319,7 @@ int tier__load_manifest(struct tier_step *step, struct remote_manifest *out)
     const struct tier_view *v = &step->view;
     if (rc)
         return rc;
-    if (v->realigning || !v->config.enabled || v->config.frozen)
+    if (v->tier_resyncing || !v->config.enabled || v->config.frozen)
         return err_set(&step->msg, ERR_NOTFOUND, "the store has lost the manifest: %s", missing.text);
     if (is_cleanup_paused(step)) // a new tier deletes the objects of the old one
         return err_set(&step->msg, ERR_NOTFOUND,

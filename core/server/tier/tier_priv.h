@@ -163,9 +163,9 @@ struct tier {
 
 // A leader's log at one moment.
 struct tier_view {
-    bool leads;         // else the rest is not set
-    bool realigning;    // the log does not fit the head yet, and says nothing about what the tier should hold
-    leader_epoch epoch; // of the leadership
+    bool leads;                  // else the rest is not set
+    bool tier_resyncing;         // the log does not fit the head, so it says nothing about the tier
+    leader_epoch epoch;          // of the leadership
     struct tier_config config;   // of the topic
     bool compacted;              // by the cleanup policy
     int64_t retention_ms;        // total; -1 no limit

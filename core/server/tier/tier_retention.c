@@ -65,7 +65,7 @@ static void drop_expired(struct tier_step *step, struct expiry *x, struct remote
     memmove(list->segments, list->segments + count, list->segments_count * sizeof *list->segments);
 }
 
-// One page for each commit. A page that keeps some segments stays in the store, under a narrower summary.
+// Expires from the oldest page. A page that keeps some segments stays in the store, under a narrower summary.
 static int drop_from_page(struct tier_step *step, struct expiry *x, struct remote_manifest *m)
 {
     struct remote_manifest page;

@@ -218,7 +218,7 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     struct tier_view v = {.backlog = {.first_end = -1, .due_since = PLOG_NOT_DUE, .active_since = -1}};
     // A resync needs the tier's step to take over the head.
     restriction_set set = partition_restrictions_locked(p);
-    v.realigning = restriction_holds(set, RESTRICTION_TIER_RESYNC);
+    v.tier_resyncing = restriction_holds(set, RESTRICTION_TIER_RESYNC);
     set &= ~restriction_if(RESTRICTION_TIER_RESYNC, true);
     v.leads = restriction_against(set, WORK_LEAD) == NULL &&
               partition_start_to_reclaim_locked(p) < 0; // its local start is about to fall
@@ -236,9 +236,9 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     v.log_start = p->state.log_start;
     v.local_start = partition_local_start_locked(p);
     v.log_end = p->state.log_end;
-    v.kept_from = v.realigning ? remote_end : v.local_start;
+    v.kept_from = v.tier_resyncing ? remote_end : v.local_start;
     v.upload_from = remote_end > v.local_start ? remote_end : v.local_start;
-    if (v.realigning || !v.config.enabled || v.config.frozen || !plog_is_loaded(p->log))
+    if (v.tier_resyncing || !v.config.enabled || v.config.frozen || !plog_is_loaded(p->log))
         return v;
     time_ms now = node_wall(t->broker->node);
     struct plog_copy_lag lag = {v.config.copy_lag_ms, v.config.copy_lag_bytes};
@@ -295,7 +295,7 @@ static bool may_have_lost_head(const struct tier_step *step)
            !step->view.config.delete_on_disable && !step->view.compacted;
 }
 
-// A failure has its own retries, and does not end the step.
+// Deletes the objects that are due. A failure has its own retries, and does not end the step.
 static int clean(struct tier_step *step)
 {
     struct tier_task *task = step->task;
@@ -323,7 +323,7 @@ static int serve(struct tier_step *step)
     int rc = tier__publish(step);
     if (rc || !step->has_claim) // a claim may adopt a head that moves the log's start or end
         return rc;
-    if (step->view.realigning) { // which needs the manifest, and another history may have deleted that
+    if (step->view.tier_resyncing) { // which needs the manifest, and another history may have deleted that
         struct remote_manifest m;
         task->wake_at = tier_after(step->tier, TIER_TICK_MS);
         rc = tier__load_manifest(step, &m);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Every replica applies local retention by itself and by its own clock, because it deletes only copies.
+// Every replica applies local retention by itself and by its own clock, as the store keeps the records.
 //
 // A segment goes only if:
 //  - it ends at or below the committed remote end and the high watermark;
@@ -7,7 +7,7 @@
 //  - the producer snapshot at its end is on disk;
 //  - this broker has just found its objects in the store, and the manifest that lists them.
 //
-// The last step waits for the store, so it runs on the realigner's pool. Its result is never kept.
+// The last step waits for the store, so it runs on the tier resyncer's pool. Its result is never kept.
 #include "core/server/upkeep/local_retention.h"
 
 #include "core/server/partition/partition_damage.h"
@@ -34,7 +34,7 @@ static log_offset damage_below(const struct partition *p, log_offset bound)
     return end;
 }
 
-// A tier that is being turned off is about to lose its copies, and its last commit names the local start.
+// The offset below which local segments may go. None may while the tier is being turned off and deleted.
 static log_offset bound_of(const struct partition *p)
 {
     const struct remote_head *head = &p->tier->head;
@@ -150,7 +150,7 @@ static int check_cb(void *data, const struct remote_entry *segment)
     return r->safe == r->below || (r->checks >= CHECKS_MAX && frees_a_segment) ? ERR_EXISTS : 0;
 }
 
-// The rules are applied again, because they may have changed while the store was asked.
+// Drops the checked segments. The rules apply again, as they may have changed while the store was asked.
 static bool drop_locked(struct release *r)
 {
     MUST_HOLD(&r->p->lock);
@@ -178,7 +178,7 @@ int local_retention_release(struct partition *p, bool *dropped, struct errmsg *w
     err = err == ERR_EXISTS ? 0 : err;
     lock_both(p);
     *dropped = r.safe > r.from && drop_locked(&r);
-    // Damaged segments take the older epochs with them. The realigner's next attempt reads the store's.
+    // Damaged segments take the older epochs with them. The tier resyncer's next attempt reads the store's.
     bool needs_epochs = *dropped && partition_lacks_epochs_locked(p);
     p->tier->sought_epochs &= !needs_epochs;
     p->tier->has_expired = err != 0 || needs_epochs;

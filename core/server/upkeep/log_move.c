@@ -64,7 +64,7 @@ static bool is_steady_locked(const struct log_move *move)
            move->progress.target == plog_dir(move->future) && !plog_is_being_compacted(p->log);
 }
 
-// Damage ahead of the copy makes the move wait for a repair (ERR_AGAIN), or fail if there will be none.
+// Checks for damage ahead of the move, which then waits for a repair (ERR_AGAIN), or fails without one.
 static int check_source(struct log_move *move, struct errmsg *why)
 {
     struct partition *p = move->partition;
@@ -100,7 +100,7 @@ static int find_damage(struct log_move *move, size_t max_bytes)
     return again ? ERR_AGAIN : ERR_CORRUPT;
 }
 
-// Copies at the pace of the target disk, so that the sync before the switch finds little to do.
+// Writes back at the target disk's pace, so that the sync before the switch finds little to do.
 static int write_back(struct log_move *move, struct errmsg *why)
 {
     struct plog_range range;
@@ -135,8 +135,8 @@ static void count_partition(struct replica_manager *m, const struct log_dir *dir
             (void)atomic_fetch_add(&m->dirs[i].partitions, change);
 }
 
-// If the old log cannot be retired, a restart may find either log. Nothing may be appended to the new one
-// then, so the partition goes offline together with its old directory.
+// Switches to the future log. If the old log cannot be retired, a restart may find either log, so the
+// partition goes offline with its old directory and takes no append.
 static int replace_log_locked(struct log_move *move, struct wake_list *wl, struct errmsg *why)
 {
     MUST_HOLD(&move->partition->lock);
@@ -273,7 +273,7 @@ static int prepare(struct log_move *move, struct errmsg *why)
     return fresh ? plog_future_begin(fresh, node_wall(p->env->node), why) : 0;
 }
 
-// If the source was lost, the copy may be all that is left of it and stays on disk.
+// Cancels the move. If the source was lost, the future log may be all that is left, and stays on disk.
 static void fail(struct log_move *move, bool source_lost, const char *reason)
 {
     const struct partition *p = move->partition;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The queue of moves between log directories.
 //
-// A round gives every move one step. The next one follows at once, or after a pause if no move could advance.
+// A pass gives every move one step. The next one follows at once, or after a pause if no move could advance.
 #include "core/server/upkeep/log_mover.h"
 
 #include "core/base/lock_rank.h"
@@ -13,14 +13,14 @@
 #include "core/server/upkeep/upkeep.h"
 
 #define STEP_BYTES_MAX (1 << 20) // held in memory
-#define IDLE_PAUSE_MS 20         // between rounds in which no move advanced
+#define IDLE_PAUSE_MS 20         // between passes in which no move advanced
 
 struct log_mover {
-    struct replica_manager *manager; // whose
-    struct mutex lock;               // guards `queue`
-    struct list queue;               // log_move; those that the running round has not taken
-    struct task_class class;         // of `rounds` alone
-    struct task rounds;
+    struct replica_manager *manager;
+    struct mutex lock;       // guards `queue`
+    struct list queue;       // log_move; those that the running pass has not taken
+    struct task_class class; // of `passes` alone
+    struct task passes;
 };
 
 // ---- rounds ---------------------------------------------------------------------------------------------
@@ -32,9 +32,9 @@ static size_t step_bytes(struct replica_manager *m)
 }
 
 // Moves that advanced go last, so that all share the throttle.
-static struct task_next run_round(struct task *t)
+static struct task_next run_pass(struct task *t)
 {
-    struct log_mover *mover = LIST_ENTRY(t, struct log_mover, rounds);
+    struct log_mover *mover = LIST_ENTRY(t, struct log_mover, passes);
     struct list waiting;
     struct list advanced;
     list_init(&waiting);
@@ -64,7 +64,7 @@ static void enqueue(struct log_mover *mover, struct log_move *move)
     mutex_lock(&mover->lock);
     list_add_tail(&mover->queue, &move->link);
     mutex_unlock(&mover->lock);
-    task_wake(&mover->class, &mover->rounds);
+    task_wake(&mover->class, &mover->passes);
 }
 
 int16_t log_mover_move(struct partition *p, unsigned dir)
@@ -97,7 +97,7 @@ struct log_mover *log_mover_create(struct replica_manager *m)
     struct log_mover *mover = mem_zalloc(sizeof *mover);
     mover->manager = m;
     task_class_init(&mover->class, m->env->scheduler,
-                    (struct task_class){.step = run_round, .pool = pool_create(m->env->node, POOL_LOG_MOVE)});
+                    (struct task_class){.step = run_pass, .pool = pool_create(m->env->node, POOL_LOG_MOVE)});
     mutex_init(&mover->lock, LOCK_LOG_MOVER);
     list_init(&mover->queue);
     return mover;

@@ -5,11 +5,11 @@ server_sources += files(
   'local_retention.c',
   'log_move.c',
   'log_mover.c',
-  'realigner.c',
   'replica_check.c',
   'scrubber.c',
   'shrink_check.c',
   'sync_points.c',
+  'tier_resyncer.c',
   'upkeep.c',
   'verifier.c',
 )

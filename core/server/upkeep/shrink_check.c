@@ -2,7 +2,7 @@
 // Verifies a replica that stays while its partition only loses replicas, as after a cancelled move.
 //
 // The controller completes such a reassignment when one of them reports an intact log. Damage that the check
-// finds is repaired first, while the other copies still exist. The report is repeated until the assignment
+// finds is repaired first, while the other replicas still exist. The report is repeated until the assignment
 // changes, so it needs no response.
 #include "core/base/broker_list.h"
 #include "core/base/mem.h"

@@ -3,27 +3,27 @@
 //
 // Each kind is a task that pauses for its interval after every run.
 #include "core/server/upkeep/upkeep.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_journal.h"
 #include "storage/log/log_synced.h"
 
 #include <limits.h>
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/server/broker/broker.h"
-#include "core/server/upkeep/log_mover.h"
+#include "core/server/broker/fetch_session.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/upkeep/realigner.h"
-#include "core/server/upkeep/cleaner.h"
+#include "core/server/partition/partition_tier.h"
 #include "core/server/remote/remote_cache.h"
 #include "core/server/replicas/replica_aside.h"
-#include "core/server/broker/fetch_session.h"
-#include "core/server/upkeep/local_retention.h"
-#include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_retention.h"
+#include "core/server/upkeep/cleaner.h"
+#include "core/server/upkeep/local_retention.h"
+#include "core/server/upkeep/log_mover.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/sync_points.h"
+#include "core/server/upkeep/tier_resyncer.h"
 #include "storage/log/log_prepare.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
@@ -176,7 +176,7 @@ static void work_checkpoints(struct replica_manager *m)
     }
 }
 
-static bool sync_notes_due(struct replica_manager *m)
+static bool sync_checkpoint_due(struct replica_manager *m)
 {
     bool any = false;
     for (unsigned i = 0; i < m->dirs_count; i++) {
@@ -185,7 +185,7 @@ static bool sync_notes_due(struct replica_manager *m)
     return any;
 }
 
-static void work_sync_notes(struct replica_manager *m)
+static void work_sync_checkpoint(struct replica_manager *m)
 {
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i)) {
@@ -340,7 +340,7 @@ static void start_cb(struct node_task *t)
     const struct chore_kind kinds[] = {
         {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
         {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
-        {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_notes, sync_notes_due},
+        {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_checkpoint, sync_checkpoint_due},
         {LOG_TAIL_SWEEP_MS, b->pool_short, work_tails, tails_due},
         {JOURNAL_FILES_EVERY_MS, NULL, work_journal_files, NULL},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
@@ -388,11 +388,11 @@ void upkeep_create(struct broker *b)
     scheduler_init(&u->scheduler, b->loops[0].requests.loop);
     b->env.scheduler = &u->scheduler;
     b->env.verify = verifier_add_locked;
-    b->env.realign = realigner_add_locked;
+    b->env.resync_from_tier = tier_resyncer_add_locked;
     u->mover = log_mover_create(b->replicas);
     verifier_init(&u->verifier, &b->env);
     shrink_checks_init(u);
-    u->realigner = realigner_create(b->replicas);
+    u->resyncer = tier_resyncer_create(b->replicas);
     u->scrubber = scrubber_create(b->replicas);
     replica_manager_observe(b->replicas, &u->observer);
 }
@@ -420,7 +420,7 @@ void upkeep_destroy(struct broker *b)
     cleaner_destroy(u->cleaner);
     scrubber_destroy(u->scrubber);
     log_mover_destroy(u->mover);
-    realigner_destroy(u->realigner);
+    tier_resyncer_destroy(u->resyncer);
     mem_free(u);
     b->upkeep = NULL;
 }

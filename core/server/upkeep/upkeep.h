@@ -15,7 +15,7 @@ struct upkeep {
     struct scheduler scheduler;
     struct cleaner *cleaner; // NULL until upkeep starts
     struct scrubber *scrubber;
-    struct realigner *realigner;
+    struct tier_resyncer *resyncer;
     struct log_mover *mover;
     struct task_class verifier, shrink_checks;
     struct node_task start_task, stop_task; // both can be posted at the same time

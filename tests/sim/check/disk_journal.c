@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/record/batch.h"
-#include "storage/format/journal_record.h"
+#include "storage/journal/journal_record.h"
 #include "storage/layout.h"
 
 #define PATH_BYTES 160
@@ -31,7 +31,7 @@ static void take_entry(struct search *s, const struct journal_entry *e)
 {
     if (e->partition != s->log.partition || !slice_equal_str(e->topic, s->log.topic))
         return;
-    if (e->kind == JOURNAL_END || !uuid_equal(e->topic_id, s->log.topic_id)) {
+    if (e->kind == JOURNAL_INVALIDATION || !uuid_equal(e->topic_id, s->log.topic_id)) {
         s->found = (struct disk_journal_find){.batch = SLICE_NULL};
         s->end = -1;
         s->first = true;

@@ -16,8 +16,8 @@ struct disk_journal_find {
     log_offset from;    // the journal has every batch from here to that one, so the segments must reach it
     bool founds_log;    // it also stands in for the log's directory and topic id
 };
-// The batch with `offset` in the journal of the log directory `root`. Entries that are void, freed or behind
-// a broken record do not count, and neither does a journal that a start would not replay.
+// The batch with `offset` in the journal of the log directory `root`. Entries that are invalidated, freed or
+// behind a broken record do not count, and neither does a journal that a start would not replay.
 struct disk_journal_find disk_journal_find(const struct vfs_faulty *disk, const char *root,
                                            struct disk_journal_log log, log_offset offset);
 // Chooses a byte of the header or of a record that counts. False: there is no journal.

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "storage/format/meta_properties.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/log_journal.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/store.h"
 #include "tests/sim/share.h"

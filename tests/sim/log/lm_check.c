@@ -4,7 +4,7 @@
 #include <string.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/log_journal.h"
 #include "tests/sim/log/lm_life.h"
 
 unsigned lm_bases(struct lm_life *f, int k, log_offset *bases, unsigned max)
@@ -380,7 +380,7 @@ void lm_look(struct lm_life *f, int k)
     if (lm_one_in(f->run, 3))
         check_transactions(f, k);
     unsigned open = vfs_faulty_open_files(f->disk);
-    unsigned own = 2 + log_journal_exists(f->dir); // with the lock and the sync notes
+    unsigned own = 2 + log_journal_exists(f->dir); // with the lock and the sync checkpoint
     LM_CHECK(f->run, "descriptors-and-memory-bounded", open <= LM_FILES_MAX + own,
              "%u files are open, the cache may hold %u", open, LM_FILES_MAX);
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 #include "core/base/mem.h"
 #include "core/record/builder.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log_prepare.h"
 #include "tests/sim/log/lm_life.h"
 

@@ -5,8 +5,8 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/layout.h"
-#include "storage/log/journal_replay.h"
 #include "storage/small_file.h"
 #include "tests/sim/log/lm_life.h"
 

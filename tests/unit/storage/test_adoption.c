@@ -12,7 +12,7 @@
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_unreported.h"
-#include "storage/log/log_witness.h"
+#include "storage/log/shm_checkpoint.h"
 #include "storage/repair/log_check.h"
 #include "storage/small_file.h"
 #include "storage/vfs_memory.h"
@@ -86,7 +86,7 @@ static void begin(struct broker *b)
     b->ops.open_memory = open_memory;
     fs_of(b)->ops = &b->ops;
     b->log = store_create(&b->store, "t");
-    (void)log_witness_start(b->store.dir, NULL);
+    (void)shm_checkpoint_start(b->store.dir, NULL);
     log_dir_loaded(b->store.dir);
 }
 
@@ -125,10 +125,10 @@ static void start(struct broker *b)
 {
     struct plog_recovery report;
     store_open_dir(&b->store);
-    log_witness_recall(b->store.dir);
+    shm_checkpoint_recall(b->store.dir);
     b->log = store_reopen(&b->store, "t", log_dir_was_clean(b->store.dir), &report);
     log_dir_find_losses(b->store.dir);
-    (void)log_witness_start(b->store.dir, NULL);
+    (void)shm_checkpoint_start(b->store.dir, NULL);
     log_dir_loaded(b->store.dir);
     int rc = plog_load(b->log, NULL);
     assert_int_equal(rc == ERR_CORRUPT ? plog_load_damaged(b->log, &report, NULL) : rc, 0);
@@ -573,7 +573,7 @@ static void a_checkpoint_without_its_checksum_makes_no_log_a_copy(void **state)
         small_file_write(fs_of(&b), "/data/cleaner-offset-checkpoint", SLICE_LIT("0\n1\nt 0 0\n"), NULL), 0);
     store_open_dir(&b.store);
     b.log = store_reopen(&b.store, "t", true, &report); // it stays idle
-    (void)log_witness_start(b.store.dir, NULL);
+    (void)shm_checkpoint_start(b.store.dir, NULL);
     log_dir_loaded(b.store.dir);
     log_dir__touch(b.store.dir, false);
     stop(&b, KILLED);
@@ -777,10 +777,10 @@ static void a_kill_between_the_first_write_and_its_note_is_no_loss(void **state)
     stop(&b, KILLED);
     memcpy(b.words, before_the_write, sizeof b.words);
     store_open_dir(&b.store);
-    log_witness_recall(b.store.dir);
+    shm_checkpoint_recall(b.store.dir);
     b.log = store_reopen(&b.store, "t", false, NULL);
     assert_int_equal(plog_end_offset(b.log), 6);
-    assert_int_equal(log_witness_start(b.store.dir, NULL), 0);
+    assert_int_equal(shm_checkpoint_start(b.store.dir, NULL), 0);
     end(&b);
 }
 

@@ -24,7 +24,7 @@ static int set_up(void **state)
     store_init(&w.store, 1);
     w.log = store_create(&w.store, "t");
     store_fill(&w.store, w.log, 10, 2);
-    log_dir__path(w.store.dir, LOG_DIR_DOUBT_NAME, w.doubt);
+    log_dir__path(w.store.dir, LOG_DIR_FAILED_SYNC_NAME, w.doubt);
     w.ops = vfs_faulty_fs(w.store.disk)->ops;
     return 0;
 }

@@ -45,7 +45,7 @@ static int try_give_up(struct replica *r, const struct given_up_range *range)
     struct plog_damage damage;
     int rc = plog_load(r->locks.log, NULL);
     if (rc == 0)
-        rc = plog_condemn(&r->owner, range, &changed, NULL);
+        rc = plog_mark_damaged(&r->owner, range, &changed, NULL);
     for (int left = 20; rc == 0 && plog_damage_list(r->locks.log, &damage, 1) > 0; left--) {
         assert_true(left > 0);
         rc = patch_once(r, damage.from, range);

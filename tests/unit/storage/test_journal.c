@@ -10,13 +10,13 @@
 
 #include "core/base/mem.h"
 #include "storage/format/checkpoint.h"
-#include "storage/format/journal_record.h"
 #include "storage/format/clean_mark.h"
-#include "storage/log/journal_replay.h"
+#include "storage/journal/journal_record.h"
+#include "storage/journal/journal_replay.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_future.h"
-#include "storage/log/log_journal.h"
 #include "storage/log/log_origin.h"
 #include "storage/log/log_synced.h"
 #include "storage/log/log_unreported.h"
@@ -769,11 +769,11 @@ static void a_lost_void_brings_no_truncated_record_back(void **unused)
 static void a_lost_void_lets_no_truncated_record_displace_a_later_one(void **unused)
 {
     (void)unused;
-    uint64_t void_at = log_journal__position(s.dir) - (JOURNAL_BYTES_MIN - JOURNAL_BLOCK_BYTES);
+    uint64_t invalidation_at = log_journal__position(s.dir) - (JOURNAL_BYTES_MIN - JOURNAL_BLOCK_BYTES);
     assert_int_equal(plog_truncate_to(t, 4, NULL), 0);
     assert_int_equal(commit_to(t, 2, 10), 0);
     cut_power();
-    assert_int_equal(vfs_faulty_corrupt(s.disk, JOURNAL, JOURNAL_BLOCK_BYTES + void_at + 20, 1), 0);
+    assert_int_equal(vfs_faulty_corrupt(s.disk, JOURNAL, JOURNAL_BLOCK_BYTES + invalidation_at + 20, 1), 0);
     start();
     assert_non_null(strstr(replayed.damage.text, "damaged"));
     assert_t_has(5);
@@ -873,7 +873,7 @@ static void a_journal_that_is_deleted_after_the_crash_is_reported(void **unused)
     vfs_faulty_replace(s.disk, JOURNAL, SLICE_NULL);
     start();
     assert_string_equal(replayed.damage.text, "it was deleted");
-    assert_int_equal(log_synced_promised_by(s.dir), -1);
+    assert_int_equal(log_synced_flag_epoch(s.dir), -1);
 }
 
 // ---- files that are deleted under a running directory -----------------------------------------------------

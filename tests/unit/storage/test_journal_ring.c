@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "core/record/batch.h"
+#include "storage/journal/journal_ring.h"
+#include "storage/journal/journal_scan.h"
 #include "storage/layout.h"
-#include "storage/log/journal_ring.h"
-#include "storage/log/journal_scan.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -20,7 +20,7 @@
 
 static struct store s;
 static struct journal_ring ring;
-static struct journal_note note;
+static struct journal_checkpoint note;
 static log_offset next; // of the next batch; each has one record
 
 static int setup(void **unused)
@@ -29,7 +29,7 @@ static int setup(void **unused)
     store_init(&s, 1);
     struct vfs *fs = vfs_faulty_fs(s.disk);
     next = 0;
-    note = (struct journal_note){0};
+    note = (struct journal_checkpoint){0};
     assert_int_equal(journal_ring_create(&ring, fs, "/data", (struct journal_header){SALT, RING_BYTES}), 0);
     vfs_faulty_write_back(s.disk);
     return 0;
@@ -217,7 +217,7 @@ static void a_bad_last_record_is_damage_once_it_is_noted(void **unused)
     uint64_t last = commit(10, ring.tail);
     flip(last + 50);
     assert_holds(0, 1);
-    note = (struct journal_note){.salt = SALT, .head = ring.head};
+    note = (struct journal_checkpoint){.salt = SALT, .head = ring.head};
     assert_true(scan().damaged);
 }
 
@@ -237,7 +237,8 @@ static void a_bad_header_or_another_size_is_damage(void **unused)
 static void imitate(uint64_t salt, uint64_t pos, uint64_t claimed_pos)
 {
     uint8_t bytes[JOURNAL_RECORD_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + 1];
-    struct journal_entry end = {.kind = JOURNAL_END, .topic = SLICE_LIT("t"), .topic_id = s.topic_id};
+    struct journal_entry end = {
+        .kind = JOURNAL_INVALIDATION, .topic = SLICE_LIT("t"), .topic_id = s.topic_id};
     uint8_t *entries = bytes + JOURNAL_RECORD_HEADER_BYTES;
     (void)journal_entry_encode(&end, entries);
     struct journal_record r = {claimed_pos, ring.head, ring.tail,
@@ -264,7 +265,7 @@ static void an_end_or_another_topic_id_voids_the_entries_before(void **unused)
 {
     (void)unused;
     (void)commit(10, ring.tail);
-    assert_int_equal(add_entry(JOURNAL_END, SLICE_LIT(""), 0), 0);
+    assert_int_equal(add_entry(JOURNAL_INVALIDATION, SLICE_LIT(""), 0), 0);
     (void)commit(10, ring.tail);
     assert_holds(1, 2);
     s.topic_id.b[0]++;

@@ -429,7 +429,7 @@ static void descriptors_are_bounded_whatever_the_number_of_logs(void **state)
         for (int i = 0; i < 60; i++)
             store_fill(&s, logs[i], 1, 1);
     assert_true(file_cache_open(s.files) <= 16);
-    assert_true(vfs_faulty_open_files(s.disk) <= 18); // and the lock and the sync notes
+    assert_true(vfs_faulty_open_files(s.disk) <= 18); // and the lock and the sync checkpoint
     for (int i = 0; i < 60; i++) {
         assert_int_equal(store_verify(logs[i]), 3);
         plog_drop(logs[i]);

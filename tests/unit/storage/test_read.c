@@ -385,14 +385,14 @@ static void a_flush_is_wanted_after_flush_ms_and_flush_messages_and_for_closed_s
     s.config.flush_ms = 1000;
     s.config.flush_messages = 10;
     struct partition_log *log = store_create(&s, "t");
-    assert_false(plog_flush_promised(log, s.now));
+    assert_false(plog_flush_due_at(log, s.now));
     store_fill(&s, log, 2, 1);
-    assert_false(plog_flush_promised(log, s.now + 999));
-    assert_true(plog_flush_promised(log, s.now + 1000));
+    assert_false(plog_flush_due_at(log, s.now + 999));
+    assert_true(plog_flush_due_at(log, s.now + 1000));
     store_fill(&s, log, 8, 1);
-    assert_true(plog_flush_promised(log, s.now));
+    assert_true(plog_flush_due_at(log, s.now));
     assert_int_equal(plog_flush_all(log, NULL), 0);
-    assert_false(plog_flush_promised(log, s.now + 100000));
+    assert_false(plog_flush_due_at(log, s.now + 100000));
     store_fill(&s, log, 1, 1);
     assert_int_equal(plog_roll(log, s.now, NULL), 0);
     assert_true(plog_has_unflushed_segment(log));
@@ -413,7 +413,7 @@ static void what_a_crash_left_unflushed_is_due_as_soon_as_there_is_a_flush_ms(vo
     store_open_dir(&s);
     struct plog_recovery report;
     log = store_reopen(&s, "t", false, &report);
-    assert_true(plog_flush_promised(log, s.now));
+    assert_true(plog_flush_due_at(log, s.now));
     plog_drop(log);
     store_fini(&s);
 }

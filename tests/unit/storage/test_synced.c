@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the sync notes tell a recovery, and when they are taken back.
+// What the sync checkpoint tells a recovery, and when it is taken back.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "core/base/log_digest.h"
-#include "storage/log/log_damage.h"
+#include "storage/journal/journal_replay.h"
 #include "storage/layout.h"
-#include "storage/log/journal_replay.h"
+#include "storage/log/log_damage.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
 #include "tests/unit/storage/fixture.h"
@@ -174,8 +174,8 @@ static void a_leader_that_flushes_each_record_keeps_its_promise(void **state)
     sync_notes();
     store_fill(&s, t, 1, 1); // not acknowledged yet
     restart(POWER_CUT, -1);
-    assert_true(log_synced_kept_promise(t));
-    assert_int_equal(log_synced_promised_by(s.dir), EPOCH);
+    assert_true(log_synced_has_valid_flag(t));
+    assert_int_equal(log_synced_flag_epoch(s.dir), EPOCH);
 }
 
 static void there_is_none_until_the_records_from_before_the_config_are_synced(void **state)
@@ -185,7 +185,7 @@ static void there_is_none_until_the_records_from_before_the_config_are_synced(vo
     set_flush_messages(1);
     sync_notes();
     restart(POWER_CUT, -1);
-    assert_false(log_synced_kept_promise(t));
+    assert_false(log_synced_has_valid_flag(t));
 }
 
 static void the_first_append_under_another_config_withdraws_it(void **state)
@@ -197,7 +197,7 @@ static void the_first_append_under_another_config_withdraws_it(void **state)
     store_fill(&s, t, 1, 1);
     set_flush_messages(1);
     restart(POWER_CUT, -1);
-    assert_false(log_synced_kept_promise(t));
+    assert_false(log_synced_has_valid_flag(t));
 }
 
 static void starts_stops_and_truncations_keep_it(void **state)
@@ -210,13 +210,13 @@ static void starts_stops_and_truncations_keep_it(void **state)
     static const enum stop stops[] = {POWER_CUT, POWER_CUT, CLEAN_STOP, POWER_CUT, KILL};
     for (size_t i = 0; i < sizeof stops / sizeof *stops; i++) {
         restart(stops[i], -1);
-        assert_true(log_synced_kept_promise(t));
-        assert_int_equal(log_synced_promised_by(s.dir), EPOCH);
+        assert_true(log_synced_has_valid_flag(t));
+        assert_int_equal(log_synced_flag_epoch(s.dir), EPOCH);
     }
     assert_int_equal(plog_truncate_to(t, 2, NULL), 0);
     sync_notes();
     restart(POWER_CUT, -1);
-    assert_true(log_synced_kept_promise(t));
+    assert_true(log_synced_has_valid_flag(t));
 }
 
 static void a_log_that_is_shorter_than_its_note_has_broken_it_for_good(void **state)
@@ -228,7 +228,7 @@ static void a_log_that_is_shorter_than_its_note_has_broken_it_for_good(void **st
     vfs_faulty_replace(s.disk, SEGMENT, slice_of(segment.data, segment.len / 3));
     for (int starts = 0; starts < 2; starts++) {
         restart(POWER_CUT, -1);
-        assert_false(log_synced_kept_promise(t));
+        assert_false(log_synced_has_valid_flag(t));
     }
 }
 
@@ -239,13 +239,13 @@ static void a_failed_write_breaks_it_only_once(void **state)
     sync_notes();
     log_dir_offline(s.dir, "a write has failed");
     restart(KILL, -1);
-    assert_false(log_synced_kept_promise(t));
+    assert_false(log_synced_has_valid_flag(t));
     log_synced_set_epoch(s.dir, EPOCH + 1);
     log_synced_follows(t);
     sync_notes();
     vfs_faulty_write_back(s.disk);
     restart(POWER_CUT, -1);
-    assert_true(log_synced_kept_promise(t));
+    assert_true(log_synced_has_valid_flag(t));
 }
 
 static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
@@ -257,7 +257,7 @@ static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
     append_and_flush(0);
     sync_notes();
     restart(POWER_CUT, -1);
-    assert_false(log_synced_kept_promise(t));
+    assert_false(log_synced_has_valid_flag(t));
 }
 
 static void a_log_in_doubt_makes_one_once_it_follows(void **state)
@@ -270,7 +270,7 @@ static void a_log_in_doubt_makes_one_once_it_follows(void **state)
     append_and_flush(1);
     sync_notes();
     restart(POWER_CUT, -1);
-    assert_true(log_synced_kept_promise(t));
+    assert_true(log_synced_has_valid_flag(t));
 }
 
 static void count_digests(void *data, struct uuid topic, partition_id index)
@@ -292,7 +292,7 @@ static void a_log_that_never_had_files_keeps_it(void **state)
     log_synced_each_kept(s.dir, count_digests, &digests);
     assert_int_equal(digests, 1);
     t = store_create(&s, "t");
-    assert_true(log_synced_kept_promise(t));
+    assert_true(log_synced_has_valid_flag(t));
 }
 
 TEST_GROUP("synced")

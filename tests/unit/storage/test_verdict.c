@@ -14,7 +14,7 @@
     (FOUND_BYTES | FOUND_DELETING | FOUND_FEWER | FOUND_CUT | FOUND_BELOW_RECOVERY | FOUND_BELOW_END |       \
      FOUND_OTHER_EPOCH | FOUND_HOLES)
 #define BY_STAMP_OR_SIZE                                                                                     \
-    (FOUND_IN_FRONT | FOUND_OTHER_STAMP | FOUND_MORE | FOUND_LESS | FOUND_NO_LIST | FOUND_LATER_EPOCH)
+    (FOUND_IN_FRONT | FOUND_OTHER_LIST | FOUND_MORE | FOUND_LESS | FOUND_NO_LIST | FOUND_LATER_EPOCH)
 
 #define FOR_EACH_CASE(certainty, found)                                                                      \
     for (enum log_certainty certainty = EXPECTED_AT_LEAST; (certainty) <= EXPECTED_NOTHING; (certainty)++)   \
@@ -34,7 +34,7 @@ static bool has_sign_of_a_copy(enum log_certainty certainty, unsigned found)
         return true;
     if (certainty == EXPECTED_AT_LEAST || certainty == EXPECTED_NOTHING)
         return certainty == EXPECTED_NOTHING && has(found, FOUND_BYTES);
-    if ((found & (FOUND_IN_FRONT | FOUND_OTHER_STAMP)) ||
+    if ((found & (FOUND_IN_FRONT | FOUND_OTHER_LIST)) ||
         (ends_whole_below_start && has(found, FOUND_BYTES | FOUND_BELOW_END)))
         return true;
     if (certainty == EXPECTED_AFTER_KILL)

@@ -105,11 +105,11 @@ static inline void restart(broker_id first, broker_id last)
         join(new_process(id, CRASHED));
 }
 
-// After a power cut, with a log that had synced all that it acknowledged under registration `promised_by`.
-static inline void restart_synced(broker_id id, const char *name, broker_epoch promised_by)
+// After a power cut, with a log that had synced all that it acknowledged under registration `flag_epoch`.
+static inline void restart_synced(broker_id id, const char *name, broker_epoch flag_epoch)
 {
     struct kp_broker_registration_request *in = new_process(id, CRASHED);
-    struct kp_synced_log log = {topic_id(image_topic_named(k->img, slice_str(name))), 0, promised_by};
+    struct kp_synced_log log = {topic_id(image_topic_named(k->img, slice_str(name))), 0, flag_epoch};
     kp_tag_add_synced_logs(&in->unknown_tags, &log, 1, &k->arena);
     join(in);
 }

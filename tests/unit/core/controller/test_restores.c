@@ -48,7 +48,7 @@ static void put_copy(broker_id id, int64_t fingerprint, log_offset former_end)
 static void empty(broker_id id, log_offset end)
 {
     struct restore r;
-    assert_true(restore_find_apart(k->img, topic(), 0, id, &r));
+    assert_true(restore_find_diverged(k->img, topic(), 0, id, &r));
     assert_int_equal(
         send_adoption(id, (adoption){.kind = ADOPTION_EMPTIED, .apart_id = r.id, .end_offset = end}),
         KE_NONE);
@@ -166,7 +166,7 @@ static void a_repeated_restore_sets_no_copy_aside(void **state)
     assert_true(restores_hold_topic(k->img, topic()));
 }
 
-static void another_copy_with_the_same_offsets_and_epochs_stays_apart(void **state)
+static void another_copy_with_the_same_offsets_and_epochs_stays_diverged(void **state)
 {
     put_copy(1, 5, 0);
     put_copy(2, 7, 0);
@@ -244,12 +244,12 @@ static void elect_a_copy_on_broker_3(int64_t fingerprint)
 static bool may_repair(broker_id id)
 {
     struct restore r;
-    assert_true(restore_find_apart(k->img, topic(), 0, id, &r));
+    assert_true(restore_find_diverged(k->img, topic(), 0, id, &r));
     assert_int_equal(r.state, RESTORE_REPLACED);
     return restored_log_is_current(&r.log);
 }
 
-static void a_replaced_log_stays_apart_when_a_restore_is_repeated(void **state)
+static void a_replaced_log_stays_diverged_when_a_restore_is_repeated(void **state)
 {
     all_die();
     restart(3, 3);
@@ -298,14 +298,14 @@ TEST_GROUP("restores")
         BOTH(the_copy_of_a_follower_ends_the_leader_epoch),
         BOTH(the_same_copy_on_all_replicas_is_held_until_it_is_confirmed),
         BOTH(a_repeated_restore_sets_no_copy_aside),
-        BOTH(another_copy_with_the_same_offsets_and_epochs_stays_apart),
+        BOTH(another_copy_with_the_same_offsets_and_epochs_stays_diverged),
         ONCE(a_copy_with_an_unreadable_batch_is_the_same_if_the_other_batch_agrees),
         BOTH(records_that_a_copy_has_replaced_are_a_loss),
         BOTH(the_partitions_own_records_go_before_a_longer_copy),
         BOTH(the_last_leaders_files_on_a_new_disk_go_before_shorter_logs),
         BOTH(an_older_copy_on_the_last_leaders_new_disk_hides_no_loss),
         BOTH(replicas_that_miss_the_election_of_a_copy_keep_only_the_same_copy),
-        BOTH(a_replaced_log_stays_apart_when_a_restore_is_repeated),
+        BOTH(a_replaced_log_stays_diverged_when_a_restore_is_repeated),
         ONCE(the_producer_ids_of_a_copy_are_not_given_out_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

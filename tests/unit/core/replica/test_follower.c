@@ -155,7 +155,7 @@ static void a_replica_out_of_sync_that_ends_inside_a_batch_copies_the_log_again(
     add(&all, 9, 4);
     batch_set_count(all.bytes[0], 3);
     batch_seal(all.bytes[0]);
-    assert_int_equal(decide(&at, &all).step, FOLLOWER_START_OVER);
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_FULL_RESYNC);
     struct follower_position in_sync = at;
     in_sync.in_isr = true;
     assert_int_equal(decide(&in_sync, &all).step, FOLLOWER_REJECT);
@@ -193,7 +193,7 @@ static void a_purge_does_not_restart_the_log_at_an_impossible_offset(void **stat
         response.log_start = starts[i];
         struct follower_action a = follower_on_fetch(&from, &response, NULL);
         follower_check_purged(&(struct follower_source){0}, &from, &response, &a);
-        assert_int_equal(a.step, i == 1 || i == 2 ? FOLLOWER_START_OVER : FOLLOWER_REJECT);
+        assert_int_equal(a.step, i == 1 || i == 2 ? FOLLOWER_FULL_RESYNC : FOLLOWER_REJECT);
     }
 }
 
@@ -259,7 +259,7 @@ static void a_log_start_above_the_leaders_needs_expired_records_in_between(void 
     assert_int_equal(
         follower_on_offset(&from, FOLLOWER_ASK_START, KE_TOPIC_AUTHORIZATION_FAILED, -1, NULL).step,
         FOLLOWER_ACCEPT_START);
-    assert_non_null(follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 3, NULL).start_over);
+    assert_non_null(follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 3, NULL).full_resync);
     from.retention_ms = 1000;
     struct follower_action a = follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 3, NULL);
     assert_int_equal(a.step, FOLLOWER_ASK_UNEXPIRED);
@@ -267,7 +267,7 @@ static void a_log_start_above_the_leaders_needs_expired_records_in_between(void 
     assert_int_equal(follower_on_offset(&from, a.step, KE_NONE, -1, NULL).step, FOLLOWER_ACCEPT_START);
     assert_int_equal(follower_on_offset(&from, a.step, KE_NONE, 7, NULL).step, FOLLOWER_ACCEPT_START);
     a = follower_on_offset(&from, a.step, KE_NONE, 6, NULL);
-    assert_non_null(a.start_over);
+    assert_non_null(a.full_resync);
     assert_int_equal(a.offset, 3);
 }
 

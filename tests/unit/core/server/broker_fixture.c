@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
-#include "core/metadata/release.h"
 #include "core/base/bytes.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/record_list.h"
+#include "core/metadata/release.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
@@ -18,11 +18,11 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/protocol/header.h"
 #include "core/record/builder.h"
-#include "core/server/coordinator/txn_service.h"
 #include "core/server/broker/data_plane.h"
+#include "core/server/coordinator/txn_service.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
-#include "storage/log/log_journal.h"
+#include "storage/journal/log_journal.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"

@@ -365,7 +365,7 @@ static void a_compacted_log_starts_over_after_reading_the_leaders_whole_log(void
 {
     begin_survey();
     struct repair_command c = answer(batches(3, BATCHES));
-    assert_true(c.kind == REPAIR_CUT && c.cut.start_over != NULL && c.cut.offset == 0);
+    assert_true(c.kind == REPAIR_CUT && c.cut.full_resync != NULL && c.cut.offset == 0);
 }
 
 static void a_compacted_log_is_kept_if_the_leaders_is_damaged_too(void **state)
@@ -436,8 +436,8 @@ static void a_new_replica_syncs_a_first_response_that_restarts_its_log(void **st
 static void a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact(void **state)
 {
     fixture_change(&f, follow);
-    struct follower_action request = follower_start_over(0, "purged");
-    partition_request_start_over(partition(), 1, &request);
+    struct follower_action request = follower_full_resync(0, "purged");
+    partition_request_full_resync(partition(), 1, &request);
     assert_int_equal(begin_attempt().offset, 0);
     assert_int_equal(answer(batches(0, 1)).kind, REPAIR_FETCH);
     assert_int_equal(answer((struct repair_response){.error = KE_KAFKA_STORAGE_ERROR}).kind, REPAIR_WAIT);
@@ -448,7 +448,7 @@ static void a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_i
     assert_int_equal(answer(longer).kind, REPAIR_FETCH);
     struct repair_command c = answer(longer);
     assert_true(c.kind == REPAIR_CUT && c.cut.step == FOLLOWER_RESTART &&
-                c.cut.start_over == request.start_over);
+                c.cut.full_resync == request.full_resync);
 
     (void)begin_attempt();
     assert_int_equal(answer((struct repair_response){.error = KE_TOPIC_AUTHORIZATION_FAILED}).kind,
@@ -457,10 +457,10 @@ static void a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_i
 
 static void a_failed_survey_resumes_where_it_stopped_under_the_same_leader(void **state)
 {
-    struct follower_action request = follower_start_over(0, "purged");
+    struct follower_action request = follower_full_resync(0, "purged");
     for (leader_epoch epoch = 1; epoch <= 2; epoch++) {
         fixture_change(&f, follow);
-        partition_request_start_over(partition(), epoch, &request);
+        partition_request_full_resync(partition(), epoch, &request);
         for (log_offset next = 0; next < 4; next += 2) {
             (void)begin_attempt();
             assert_int_equal(answer(batches(0, 1)).offset, next);
@@ -473,10 +473,10 @@ static void a_failed_survey_resumes_where_it_stopped_under_the_same_leader(void 
 
 static void a_new_replica_skips_the_survey_only_while_the_leader_has_another_copy(void **state)
 {
-    struct follower_action request = follower_start_over(0, "purged");
+    struct follower_action request = follower_full_resync(0, "purged");
     fixture_change(&f, follow);
     partition()->copying = true;
-    partition_request_start_over(partition(), 1, &request);
+    partition_request_full_resync(partition(), 1, &request);
     for (int32_t in_sync = 1; in_sync <= 2; in_sync++) {
         partition()->state.isr_count = in_sync;
         (void)begin_attempt();
@@ -525,11 +525,11 @@ static void the_replica_id_and_the_tags_decide_what_a_reader_is_told(void **stat
 static void an_append_or_a_new_epoch_withdraws_the_request_to_start_over(void **state)
 {
     fixture_change(&f, follow);
-    struct follower_action request = follower_start_over(0, "purged");
-    partition_request_start_over(partition(), 1, &request);
+    struct follower_action request = follower_full_resync(0, "purged");
+    partition_request_full_resync(partition(), 1, &request);
     (void)copy_batch(BATCHES, 1);
     assert_int_equal(begin_attempt().kind, REPAIR_DONE);
-    partition_request_start_over(partition(), 1, &request);
+    partition_request_full_resync(partition(), 1, &request);
     fixture_change(&f, follow);
     assert_int_equal(begin_attempt().kind, REPAIR_DONE);
 }

@@ -65,7 +65,7 @@ static void truncate_to(log_offset offset)
 
 static void set_aside(void)
 {
-    (void)act((struct follower_action){.step = FOLLOWER_RESTART, .start_over = "it has diverged"});
+    (void)act((struct follower_action){.step = FOLLOWER_RESTART, .full_resync = "it has diverged"});
     assert_int_equal(partition()->state.log_end, 0);
 }
 

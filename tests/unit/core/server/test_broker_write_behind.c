@@ -347,7 +347,8 @@ static uint64_t commit_a_large_group(void)
 
 static void a_group_commit_syncs_neither_each_log_nor_other_dirty_pages(void **state)
 {
-    assert_in_range(commit_a_large_group(), 1, 4); // the first append, the others, a seal, the sync notes
+    assert_in_range(commit_a_large_group(), 1,
+                    4); // the first append, the others, a seal, the sync checkpoint
     assert_int_equal(calls(VFS_CALL_SYNC_FS), 0);
 }
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The writing end of a journal's file: finds room for entries, and writes them a record at a time.
 //
-// It has no lock of its own. Space is reused only behind a tail that is on the disk, so a torn write destroys
-// no record that recovery expects.
+// The ring has no lock. Space is reused only behind a tail that is on the disk, so a torn write destroys no
+// record that recovery expects.
 #ifndef KRAFT_STORAGE_JOURNAL_RING_H
 #define KRAFT_STORAGE_JOURNAL_RING_H
 
-#include "storage/format/journal_record.h"
+#include "storage/journal/journal_record.h"
 #include "storage/vfs.h"
 
 struct journal_ring {
@@ -15,7 +15,7 @@ struct journal_ring {
     struct journal_header header;
     uint8_t *buffer;      // the blocks of the open record
     uint64_t head;        // end of the last record that was written
-    uint64_t tail;        // as that record has it
+    uint64_t tail;        // the tail in that record
     uint64_t open, added; // the open record's position and end
 };
 
@@ -26,8 +26,8 @@ int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir,
 int journal_ring_renew(struct journal_ring *r, const char *dir);
 void journal_ring_close(struct journal_ring *r);
 
-// The place of an entry in the open record. ERR_AGAIN: write that first. ERR_NOSPACE: less than `spare` bytes
-// would be left for later records. The entry counts only after journal_ring_add.
+// The place of an entry in the open record. ERR_AGAIN: write the record first. ERR_NOSPACE: less than `spare`
+// bytes would be left for later records. The entry counts only after journal_ring_add.
 int journal_ring_reserve(struct journal_ring *r, size_t bytes, uint64_t spare, uint8_t **out);
 static inline void journal_ring_add(struct journal_ring *r, size_t bytes)
 {

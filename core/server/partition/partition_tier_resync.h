@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Brings a replica in line with its remote tier, from the footer of the tier's last segment.
-#ifndef KRAFT_SERVER_PARTITION_REALIGN_H
-#define KRAFT_SERVER_PARTITION_REALIGN_H
+#ifndef KRAFT_SERVER_PARTITION_TIER_RESYNC_H
+#define KRAFT_SERVER_PARTITION_TIER_RESYNC_H
 
 #include "core/server/partition/partition.h"
 
@@ -12,6 +12,6 @@
 //
 // ERR_AGAIN: the replica or the head has changed, or the follower had no reason to restart. Other errors are
 // the store's and the log's. Blocks, without holding a lock while it waits for the store.
-int partition_realign(struct partition *p, leader_epoch follow_epoch, struct errmsg *why);
+int partition_tier_resync(struct partition *p, leader_epoch follow_epoch, struct errmsg *why);
 
 #endif

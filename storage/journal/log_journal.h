@@ -5,7 +5,7 @@
 // then relies on the journal until it is flushed. After a crash, journal_replay.h appends what the segments
 // lack. Three rules make that enough:
 //  - A log commits here only while its files can lack no more than an end: not between a cut and its sync.
-//  - Before its files go, and after a truncation, a log voids its entries.
+//  - Before its files go, and after a truncation, a log invalidates its entries.
 //  - Neither its first segment nor its stored start passes its recovery point while it relies on the journal.
 //
 // One thread at a time, the committer, calls the functions that do not say otherwise.
@@ -27,8 +27,8 @@ bool log_journal_exists(const struct log_dir *d); // any thread
 
 enum journal_step {
     JOURNAL_ADDED,       // all of the log is durable after log_journal_write
-    JOURNAL_WRITE_FIRST, // the next write has no room for it
-    JOURNAL_MISSING,     // it could commit here if there were a journal
+    JOURNAL_WRITE_FIRST, // the next write has no room for the log's batches
+    JOURNAL_MISSING,     // the log could commit if there were a journal
     JOURNAL_BYPASS,      // the log must be flushed: it has too much, or the journal is full
 };
 // Copies what the log has appended since its last commit into the next write. Owner's lock.
@@ -39,37 +39,38 @@ int log_journal_write(struct log_dir *d, struct errmsg *msg);
 // Raises plog_durable_offset if the log's last entry is written. Owner's lock.
 void log_journal_settle(struct partition_log *log);
 
-// The bytes of the journal that are in use, and that it has; both 0 without one. Any thread.
+// The journal's used and total bytes; both 0 without a journal. Any thread.
 void log_journal_fill(const struct log_dir *d, uint64_t *used, uint64_t *size);
-// Whether more than half of the journal is in use. To free it, flush the logs that rely on it and review it.
+// Whether more than half of the journal is in use. A flush of the logs that rely on it frees that space.
 bool log_journal_is_filling(const struct log_dir *d);
 bool log_journal_is_needed_by(const struct partition_log *log); // no lock
-int log_journal_review(struct log_dir *d, struct errmsg *msg);  // slow
+// Frees the entries that no log needs, by a record with the ring's new tail. Replaces a lost file. Slow.
+int log_journal_review(struct log_dir *d, struct errmsg *msg);
 
-// False: its file was deleted, replaced or cut. The journal then takes nothing until it is freed, and
-// the review makes it anew. Call it at intervals. Slow.
+// Whether the journal's file is still in place and whole. If not, the journal takes no entries until
+// log_journal_review has replaced the file. Call it at intervals. Slow.
 bool log_journal_check_file(struct log_dir *d);
-// Whether that has happened since the directory was opened, or the replay has found damage. Any thread.
+// Whether the file was lost since the directory was opened, or the replay has found damage. Any thread.
 bool log_journal_was_damaged(const struct log_dir *d);
 
-// ---- inside storage/log -----------------------------------------------------------------------------------
-// A log's part. Positions are those of storage/format/journal_record.h, and 0 stands for none.
+// ---- inside storage/log and storage/journal ---------------------------------------------------------------
+// A log's entries. Positions are those of storage/journal/journal_record.h, and 0 stands for none.
 struct journaled {
     _Atomic uint64_t needed_from; // at or before its first entry above the recovery point
     _Atomic uint64_t last;        // of the record with its last entry
 };
-// The same for a loaded log.
+// The offsets of a loaded log's entries.
 struct journaled_offsets {
     log_offset end;     // of its last entry
-    log_offset written; // the same, once that is durable
-    log_offset segment; // base offset of the one that has the entry's batches
-    uint64_t pos;       // in it, behind them
+    log_offset written; // `end`, once that entry is durable
+    log_offset segment; // base offset of the segment that has the entry's batches
+    uint64_t pos;       // in that segment, behind the batches
 };
 
 // The most of `start` that a checkpoint may store before the log is flushed. No lock.
 log_offset log_journal__cap_start(const struct partition_log *log, log_offset start);
 
-// A copy of the last appends, which spares the next commit a read of the segment.
+// The bytes of the last appends, which spare the next commit a read of the segment.
 struct journal_kept {
     uint8_t *batches; // mem_alloc; NULL none
     size_t len;
@@ -80,22 +81,22 @@ struct journal_kept {
 void log_journal__appended(struct partition_log *log, const struct slice *batches, unsigned count,
                            size_t bytes);
 void log_journal__drop_kept(struct partition_log *log);
-uint64_t log_journal__position(const struct log_dir *d); // that no later entry is in front of
-// A flush that began at that position has ended. `covered`: it took all that the log had added by then.
+uint64_t log_journal__position(const struct log_dir *d); // the ring's head; 0 without a journal
+// Ends a flush that began at position `began`. `covered`: the flush took all the log's entries until then.
 void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);
 // Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL.
 // Slow.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
-// Durably voids the log's entries, whether or not it still needs them. Slow.
-int log_journal__void(struct partition_log *log, struct errmsg *msg);
-// The same in two steps, so that one write serves many logs. The second needs no lock.
-int log_journal__void_later(struct partition_log *log, struct errmsg *msg);
-int log_journal__sync_voids(struct log_dir *d, struct errmsg *msg);
+// Durably invalidates the log's entries, whether or not it still needs them. Slow.
+int log_journal__invalidate(struct partition_log *log, struct errmsg *msg);
+// An invalidation in two steps, so that one write serves many logs. The second step needs no lock.
+int log_journal__invalidate_later(struct partition_log *log, struct errmsg *msg);
+int log_journal__sync_invalidations(struct log_dir *d, struct errmsg *msg);
 void log_journal__detach(struct partition_log *log);
 
 // Removes the journal, also one of 0.4.0, once the segments have everything.
 int log_journal__remove(struct log_dir *d, struct errmsg *msg);
 void log_journal__close(struct log_dir *d);
-struct journal_note log_journal__note(const struct log_dir *d); // any thread
+struct journal_checkpoint log_journal__checkpoint(const struct log_dir *d); // any thread
 
 #endif

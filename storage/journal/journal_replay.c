@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scans the journal of the last process when a directory is opened, and replays it once the logs are.
-#include "storage/log/journal_replay.h"
+#include "storage/journal/journal_replay.h"
 
 #include <stdio.h>
 
@@ -8,21 +8,21 @@
 #include "core/record/batch.h"
 #include "storage/dir_file.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/log/journal_scan.h"
+#include "storage/journal/journal_scan.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_salvage.h"
 #include "storage/small_file.h"
 
-// 0.4.0 may have run after a crash of this release, and left its own journal beside that one.
+// The journals' files, oldest first. Release 0.4.0 may have run after a crash of this release.
 static const char *const names[] = {JOURNAL_NAME, JOURNAL_0_4_NAME};
 
 struct journal_found {
-    struct journal_found *next; // a later one
+    struct journal_found *next; // a later journal
     struct vfs_file *file;
     time_ms written_at;
-    bool unreadable; // a part of it, which may have had the last records
+    bool unreadable; // a part of the file, which may have had the last records
     struct journal_scan scan;
 };
 
@@ -42,7 +42,7 @@ static int read_part(void *data, uint64_t pos, uint8_t *buf, size_t len)
     return rc;
 }
 
-// A power failure can take a new log's directory, or its topic id.
+// Restores a new log's directory and topic id, which a power failure can take.
 static int put_back_directory(struct log_dir *d, const struct journal_log *log, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
@@ -67,7 +67,7 @@ static int put_back_directories(struct log_dir *d, struct journal_found *f, stru
     LIST_FOR_EACH(it, &f->scan.logs)
     {
         const struct journal_log *log = LIST_ENTRY(it, struct journal_log, link);
-        if (log->from == 0 || log->may_be_void || !log->is_new)
+        if (log->from == 0 || log->may_be_invalid || !log->is_new)
             continue;
         int rc = put_back_directory(d, log, msg);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(d))
@@ -128,7 +128,7 @@ struct replay {
     time_ms now;
     uint64_t appended;                  // bytes
     struct strbuf aside;                // the batches that the log lacks and cannot take
-    log_offset missed_from, missed_end; // the offsets of those that cannot be void; 0 none
+    log_offset missed_from, missed_end; // of such batches that are surely valid; 0 none
 };
 
 static bool has_epoch_at(const struct partition_log *log, log_offset offset, leader_epoch epoch)
@@ -195,7 +195,7 @@ static int replay_entry(void *msg, struct journal_log *from, const struct journa
     return rc;
 }
 
-// Somebody has moved or deleted the log's directory. The batches become a stray one.
+// Stores the batches of a log whose directory was moved or deleted as a stray directory.
 static int keep_as_stray(struct log_dir *d, const struct journal_log *from, struct slice batches,
                          struct errmsg *msg)
 {
@@ -230,7 +230,7 @@ static int set_aside(struct log_dir *d, const struct journal_log *from, const st
     return log_salvage_batches(&at, batches, msg);
 }
 
-// The journal has put back what recovery has cut or lowered.
+// Raises the high watermark that recovery has lowered, once the replay has put the records back.
 static void renew_offsets(struct partition_log *log)
 {
     struct log_dir_saved saved;
@@ -256,9 +256,9 @@ static int finish_log(struct log_dir *d, const struct journal_log *from, struct 
     out->aside_logs++;
     out->aside_bytes += r->aside.len;
     if (log)
-        log->kept_promise = false;
-    else // its note may say that it never had records
-        log_synced__distrust_promises(d);
+        log->has_valid_flag = false;
+    else // the sync checkpoint may say that the log never had records
+        log_synced__distrust_flags(d);
     if (log && r->missed_end > 0 && log->adoption.kind != PLOG_COPIED_IN) { // a copy is reported as such
         log_dir_store_cut(log, LOG_UNREPLAYED_FROM, r->missed_from);
         log_dir_store_cut(log, LOG_UNREPLAYED_END, r->missed_end);
@@ -339,14 +339,14 @@ static int replay_journal(struct log_dir *d, struct journal_found *f, struct jou
 
 static bool needs_sync(const struct partition_log *log)
 {
-    bool needs = log->dir->in_doubt && log->loaded;
+    bool needs = log->dir->had_failed_sync && log->loaded;
     for (const struct journal_found *f = log->dir->journal_found; f; f = f->next)
         needs |= entries_of(f, log) != NULL;
     return needs;
 }
 
-// After the death of a process the logs have everything, but in the page cache. Their recovery points rise,
-// or consumers would have to wait for another commit.
+// Syncs the replayed logs, whose records may be only in the page cache. Their recovery points rise, or
+// consumers would have to wait for another commit.
 static int sync_logs(struct log_dir *d, struct errmsg *msg)
 {
     LIST_FOR_EACH(it, &d->logs)
@@ -380,16 +380,16 @@ int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errms
     bool has_damage = out->damage.text[0] != 0;
     if (has_damage)
         atomic_store(&d->journal_was_damaged, true);
-    if (has_damage || d->in_doubt)
-        log_synced__distrust_promises(d);
+    if (has_damage || d->had_failed_sync)
+        log_synced__distrust_flags(d);
     if (rc == 0)
-        rc = log_synced__settle_promises(d, msg); // while the evidence against them is there
-    if (rc == 0 && (d->journal_found || d->in_doubt))
+        rc = log_synced__settle_flags(d, msg); // while the evidence against them exists
+    if (rc == 0 && (d->journal_found || d->had_failed_sync))
         rc = sync_logs(d, msg);
     if (rc == 0 && (d->journal_found || has_damage))
         rc = log_journal__remove(d, msg);
     if (rc == 0)
-        log_dir__end_doubt(d);
+        log_dir__end_failed_sync(d);
     journal_replay__close(d);
     return rc;
 }

@@ -10,15 +10,15 @@
 #include "storage/log/log_dir.h"
 
 struct journal_replayed {
-    unsigned logs;        // that were continued
-    uint64_t bytes;       // appended to them
-    unsigned aside_logs;  // whose batches were set aside
-    uint64_t aside_bytes; // of those
+    unsigned logs;        // logs that were continued
+    uint64_t bytes;       // appended to those logs
+    unsigned aside_logs;  // logs whose batches were set aside
+    uint64_t aside_bytes; // of those batches
     struct errmsg damage; // what is wrong with the journal; empty: nothing
 };
 
-// Call it once all logs are open, before anything else uses them. It syncs them and removes the journal.
-// After an error the journal stays, and the directory must not be used. Slow.
+// Replays the journal, syncs the logs and removes the journal. Call it once all logs are open, before their
+// first use. After an error the journal stays, and the directory must not be used. Slow.
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg);
 
 // The end of the intact batches that recovery has cut off the log, or that the journal had; 0 if the log
@@ -30,7 +30,7 @@ bool journal_replay_missed(const struct partition_log *log, log_offset *from, lo
 bool journal_replay_was_incomplete(const struct log_dir *d);
 void journal_replay_forget_incomplete(struct log_dir *d); // once their cutoff files are gone
 
-// ---- inside storage/log -----------------------------------------------------------------------------------
+// ---- for storage/log --------------------------------------------------------------------------------------
 bool journal_replay__is_due(struct log_dir *d); // the directory has a journal
 // Scans the journal, and puts back the directories of new logs.
 int journal_replay__open(struct log_dir *d, struct errmsg *msg);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keeps the open record in a buffer that begins with its first block, and writes whole blocks.
-#include "storage/log/journal_ring.h"
+#include "storage/journal/journal_ring.h"
 
 #include <string.h>
 

@@ -2,15 +2,15 @@
 // Reads the entries that a journal still holds, through a window of fixed size.
 //
 // The newest intact record names the tail, and the records from there on must form a chain. A bad record
-// behind the newest is a write that was never acknowledged, unless the sync notes know of it. That, and one
-// that the chain lacks, is damage.
+// behind the newest is a write that was never acknowledged, unless the sync checkpoint covers it. A covered
+// bad record and a gap in the chain are damage.
 #ifndef KRAFT_STORAGE_JOURNAL_SCAN_H
 #define KRAFT_STORAGE_JOURNAL_SCAN_H
 
 #include "core/base/err.h"
 #include "core/base/hmap.h"
 #include "core/base/list.h"
-#include "storage/format/journal_record.h"
+#include "storage/journal/journal_record.h"
 #include "storage/log/log_synced.h"
 
 struct journal_file {
@@ -24,13 +24,13 @@ struct journal_file {
 struct journal_log {
     struct list_node link;
     struct uuid topic_id;
-    uint64_t from;           // place of the first entry that is not void; 0: all are
-    uint64_t sure_from;      // a missing record may have voided the entries in front of this place
+    uint64_t from;           // place of the first entry that is valid; 0 none
+    uint64_t sure_from;      // a missing record may have invalidated the entries in front of this place
     bool is_new;             // the entry at that place is a JOURNAL_FIRST_BATCHES
     log_offset base;         // of that entry
     log_offset end;          // of the last entry
-    leader_epoch last_epoch; // the same
-    bool may_be_void;        // all entries, by a missing record
+    leader_epoch last_epoch; // of the last entry
+    bool may_be_invalid;     // a missing record may have invalidated all entries
     void *data;              // the caller's
     char name[];             // "TOPIC-N"
 };
@@ -38,20 +38,20 @@ struct journal_log {
 struct journal_scan {
     struct journal_file file;
     struct journal_header header;
-    uint64_t tail, head;  // of the records that count; both 0: none
-    uint64_t last_void;   // as in struct journal_note
-    struct list logs;     // in the order of their first entries
-    struct hmap by_name;  // the same
-    struct errmsg damage; // the first that was found; empty: none
+    uint64_t tail, head;        // of the records that count; both 0: none
+    uint64_t last_invalidation; // as in struct journal_checkpoint
+    struct list logs;           // in the order of their first entries
+    struct hmap by_name;        // the same logs
+    struct errmsg damage;       // the first that was found; empty: none
 };
 
-// Only an error of `file.read` fails it. It needs journal_scan_fini also then.
-int journal_scan_init(struct journal_scan *s, struct journal_file file, struct journal_note note);
+// Scans the file. Only an error of `file.read` fails the scan, which needs journal_scan_fini also then.
+int journal_scan_init(struct journal_scan *s, struct journal_file file, struct journal_checkpoint known);
 void journal_scan_fini(struct journal_scan *s);
 
-// `is_sure`: no missing record can have voided the entry. It is valid during the call.
+// `is_sure`: no missing record can have invalidated the entry. `e` lives until the call returns.
 typedef int journal_visitor(void *data, struct journal_log *log, const struct journal_entry *e, bool is_sure);
-// Reads the file again, and visits the entries that are not void, oldest first, until one visit fails.
+// Reads the file again, and visits the valid entries, oldest first, until one visit fails.
 int journal_scan_each(struct journal_scan *s, journal_visitor *visit, void *data);
 
 #endif

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encodes and checks the header, records and entries of a journal.
-#include "storage/format/journal_record.h"
+#include "storage/journal/journal_record.h"
 
 #include <string.h>
 
@@ -113,7 +113,7 @@ bool journal_entry_next(struct slice *rest, struct journal_entry *out)
     size_t name_bytes = p[1];
     size_t batches_bytes = bytes_load_be32(p + 26);
     size_t len = JOURNAL_ENTRY_HEADER_BYTES + name_bytes + batches_bytes;
-    if (len > rest->len || p[0] < JOURNAL_BATCHES || p[0] > JOURNAL_END)
+    if (len > rest->len || p[0] < JOURNAL_BATCHES || p[0] > JOURNAL_INVALIDATION)
         return false;
     *out = (struct journal_entry){.kind = (enum journal_entry_kind)p[0],
                                   .topic = slice_of(p + JOURNAL_ENTRY_HEADER_BYTES, name_bytes),
@@ -123,7 +123,7 @@ bool journal_entry_next(struct slice *rest, struct journal_entry *out)
     memcpy(&out->topic_id, p + 6, sizeof out->topic_id);
     log_offset end;
     if (out->partition < 0 || !is_topic_name(out->topic) ||
-        (out->kind != JOURNAL_END && !journal_batches_are_sound(out->batches, &end)))
+        (out->kind != JOURNAL_INVALIDATION && !journal_batches_are_sound(out->batches, &end)))
         return false;
     *rest = slice_of(p + len, rest->len - len);
     return true;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks the whole ring for the newest record, and then the records from its tail on.
-#include "storage/log/journal_scan.h"
+#include "storage/journal/journal_scan.h"
 
 #include <stdio.h>
 
@@ -54,7 +54,7 @@ static void note_damage(struct journal_scan *s, uint64_t pos)
 // A walk along the chain of records.
 struct chain {
     uint64_t lap;
-    uint64_t next; // where it has come to
+    uint64_t next; // position of the next record
     void (*lacks)(struct journal_scan *s, uint64_t pos);
     int (*take)(struct journal_scan *s, void *data, const struct journal_entry *e, uint64_t place);
     void *data;
@@ -97,19 +97,19 @@ static int walk_chain(struct journal_scan *s, struct chain *c)
     return rc;
 }
 
-// ---- the first reading: what is void ----------------------------------------------------------------------
-static void doubt_all(struct journal_scan *s)
+// ---- the first reading: what is valid ---------------------------------------------------------------------
+static void suspect_all(struct journal_scan *s)
 {
     LIST_FOR_EACH(it, &s->logs)
     {
-        LIST_ENTRY(it, struct journal_log, link)->may_be_void = true;
+        LIST_ENTRY(it, struct journal_log, link)->may_be_invalid = true;
     }
 }
 
 static void note_missing(struct journal_scan *s, uint64_t pos)
 {
-    if (s->last_void >= pos)
-        doubt_all(s);
+    if (s->last_invalidation >= pos)
+        suspect_all(s);
     note_damage(s, pos);
 }
 
@@ -136,7 +136,7 @@ static struct journal_log *obtain_log(struct journal_scan *s, const struct journ
 static int note_entry(struct journal_scan *s, void *data, const struct journal_entry *e, uint64_t place)
 {
     struct journal_log *log = obtain_log(s, e);
-    if (e->kind == JOURNAL_END) {
+    if (e->kind == JOURNAL_INVALIDATION) {
         log->from = 0;
         return 0;
     }
@@ -146,13 +146,13 @@ static int note_entry(struct journal_scan *s, void *data, const struct journal_e
     bool continues = base == log->end && e->epoch_before == log->last_epoch;
     if (begins)
         log->from = place;
-    if (begins || (log->may_be_void && !continues)) {
+    if (begins || (log->may_be_invalid && !continues)) {
         log->sure_from = place;
         log->is_new = e->kind == JOURNAL_FIRST_BATCHES;
         log->base = base;
     }
     log->topic_id = e->topic_id;
-    log->may_be_void = false;
+    log->may_be_invalid = false;
     for (struct batch_iter it = batch_iter_of(e->batches); batch_iter_next(&it);) {
         log->end = batch_next_offset(it.batch);
         log->last_epoch = batch_leader_epoch(it.batch);
@@ -160,14 +160,14 @@ static int note_entry(struct journal_scan *s, void *data, const struct journal_e
     return 0;
 }
 
-int journal_scan_init(struct journal_scan *s, struct journal_file file, struct journal_note note)
+int journal_scan_init(struct journal_scan *s, struct journal_file file, struct journal_checkpoint known)
 {
-    *s = (struct journal_scan){.file = file, .last_void = note.last_void, .damage = {""}};
+    *s = (struct journal_scan){.file = file, .last_invalidation = known.last_invalidation, .damage = {""}};
     list_init(&s->logs);
     hmap_init(&s->by_name, HMAP_SLICE);
     uint8_t block[JOURNAL_BLOCK_BYTES] = {0};
     int rc = file.size >= sizeof block ? file.read(file.data, 0, block, sizeof block) : 0;
-    if (rc == 0 && note.salt == 0 && bytes_load_be64(block) == 0) // its creation was cut short
+    if (rc == 0 && known.salt == 0 && bytes_load_be64(block) == 0) // its creation was cut short
         return 0;
     if (rc || !journal_header_decode(slice_of(block, sizeof block), &s->header)) {
         (void)err_set(&s->damage, ERR_CORRUPT, "its header is damaged");
@@ -178,10 +178,10 @@ int journal_scan_init(struct journal_scan *s, struct journal_file file, struct j
     rc = each_record(s, 0, s->header.ring_bytes, note_newest, NULL);
     if (rc == 0)
         rc = walk_chain(s, &(struct chain){.lacks = note_missing, .take = note_entry});
-    if (note.salt != 0 && note.salt != s->header.salt) {
+    if (known.salt != 0 && known.salt != s->header.salt) {
         (void)err_set(&s->damage, ERR_CORRUPT, "it is not the one that was last in use");
-        doubt_all(s);
-    } else if (s->head < note.head) {
+        suspect_all(s);
+    } else if (s->head < known.head) {
         note_missing(s, s->head);
     }
     return rc;
@@ -205,10 +205,10 @@ static int visit_entry(struct journal_scan *s, void *data, const struct journal_
     const struct visit *v = data;
     char name[NAME_BYTES];
     struct journal_log *log = hmap_get(&s->by_name, name_of(e, name));
-    if (!log || log->from == 0 || place < log->from || e->kind == JOURNAL_END ||
+    if (!log || log->from == 0 || place < log->from || e->kind == JOURNAL_INVALIDATION ||
         !uuid_equal(log->topic_id, e->topic_id))
         return 0;
-    return v->visitor(v->data, log, e, !log->may_be_void && place >= log->sure_from);
+    return v->visitor(v->data, log, e, !log->may_be_invalid && place >= log->sure_from);
 }
 
 int journal_scan_each(struct journal_scan *s, journal_visitor *visit, void *data)

@@ -65,8 +65,8 @@ bool journal_record_find(struct journal_header header, struct journal_window win
 
 enum journal_entry_kind {
     JOURNAL_BATCHES = 1,
-    JOURNAL_FIRST_BATCHES = 2, // the same, of a log whose directory need not be on the disk yet
-    JOURNAL_END = 3,           // the log's earlier entries are void; it has no batches
+    JOURNAL_FIRST_BATCHES = 2, // batches of a log whose directory need not be on the disk yet
+    JOURNAL_INVALIDATION = 3,  // invalidates the log's earlier entries; has no batches
 };
 struct journal_entry {
     enum journal_entry_kind kind;

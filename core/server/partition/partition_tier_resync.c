@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// The steps of a realignment:
+// The steps of a resync from the tier:
 //
 //  1. Have the records repaired that the replica had left to the store, if the store has dropped them.
-//  2. Copy the head. If only the epoch history contradicts it, ask the batches, and believe them.
-//  3. Without the locks, read the manifest and the last footer. Before a restart, also look for the objects
-//  of
-//     the local records.
+//  2. Take the head. If only the epoch history contradicts it, ask the batches, and believe them.
+//  3. Without the locks, read the manifest and the last footer, and before a restart find the local
+//     records' objects.
 //  4. If the log does not fit, set aside what the tier does not have, and restart the log at the remote end.
 //  5. As leader, write the markers that were lost with the old end of the log.
 //
 // A crash between any two steps leaves a log that still does not fit, or open transactions, and the next
 // attempt finds either.
-#include "core/server/partition/partition_realign.h"
+#include "core/server/partition/partition_tier_resync.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
@@ -25,8 +24,8 @@
 #include "storage/repair/log_verify.h"
 
 struct attempt {
-    struct partition *p;         // whose
-    leader_epoch follow_epoch;   // see partition_realign
+    struct partition *p;
+    leader_epoch follow_epoch;   // see partition_tier_resync
     leader_epoch epoch;          // of the replica at the second step
     struct remote_head head;     // at the second step
     struct remote_footer footer; // of its last segment; empty if it has none
@@ -84,8 +83,8 @@ static int reclaim_locked(struct attempt *a)
     return plog_prefix_settle(p->log, start, &p->lock, a->why);
 }
 
-// Damage or compaction can leave an epoch history that is wrong, and a restart would drop a good log for it.
-// A verified batch has the epoch that the history says.
+// Whether a verified batch confirms that the log contradicts the head. Damage or compaction can leave a wrong
+// epoch history, and a restart would drop a good log for it.
 static bool batch_contradicts(struct partition *p, const struct remote_head *head)
 {
     struct plog_read_args args = {.offset = head->end - 1, .bound = p->state.log_end, .min_one = true};
@@ -113,7 +112,8 @@ static int begin_locked(struct attempt *a)
     }
     if (a->follow_epoch >= 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS)
         return err_set(a->why, ERR_AGAIN, "the leader's log starts above the remote end known here");
-    a->restarts = (p->realigning || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS;
+    a->restarts =
+        (p->tier_resyncing || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS;
     a->local_start = partition_local_start_locked(p);
     a->checked_end = p->state.log_end;
     return 0;
@@ -155,7 +155,7 @@ static int check_object_cb(void *data, const struct remote_entry *segment)
     return ERR_EXISTS;
 }
 
-// A restart empties the log, which may have the last copy of an object that the store has lost.
+// Finds the local records' objects before a restart, since the log may have records that the store has lost.
 static int check_objects(struct attempt *a)
 {
     if (!a->restarts || a->local_start >= a->checked_end)
@@ -293,7 +293,7 @@ static int finish_locked(struct attempt *a)
     int err = check_locked(a);
     if (err != 0)
         return err;
-    if ((p->realigning || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS)
+    if ((p->tier_resyncing || a->follow_epoch >= 0) && partition_fit_locked(p, &a->head) != REMOTE_FITS)
         err = a->restarts ? restart_locked(a) : err_set(a->why, ERR_AGAIN, "the replica has changed");
     bool fits = err == 0 && a->head.objects > 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS;
     if (fits && partition_lacks_epochs_locked(p) && plog_start_offset(p->log) <= a->head.end) {
@@ -321,7 +321,7 @@ static int lock_and_run(struct attempt *a, int (*step)(struct attempt *a))
     return err;
 }
 
-int partition_realign(struct partition *p, leader_epoch follow_epoch, struct errmsg *why)
+int partition_tier_resync(struct partition *p, leader_epoch follow_epoch, struct errmsg *why)
 {
     struct attempt a = {.p = p, .follow_epoch = follow_epoch, .why = why};
     (void)partition_load(p); // the first steps notice a failure

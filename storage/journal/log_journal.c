@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides what a log may commit to the journal, and how much of the journal is still needed.
 //
-// Every log with entries behind the tail is owed the room to void them, so voiding never waits for a flush of
-// other logs.
-#include "storage/log/log_journal.h"
+// The ring keeps room for an invalidation of every log with entries, so no invalidation waits for a flush.
+#include "storage/journal/log_journal.h"
 
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/journal_ring.h"
+#include "storage/journal/journal_ring.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_presence.h"
 #include "storage/small_file.h"
 
 #define ENTRIES_IN_RING_MIN 8     // limits an entry in a small journal
-#define UNUSED_BYTES_MAX 512      // at the end of a lap, in front of a record that voids a log
+#define UNUSED_BYTES_MAX 512      // at the end of a lap, in front of an invalidation
 #define KEPT_BYTES_MAX (8U << 10) // beyond that, reading the segment costs little for each byte
 #define FREE_JOURNALS_MIN 2       // the disk must have room for this many
 
@@ -22,13 +21,13 @@ struct log_journal {
     uint64_t salt, ring_bytes; // the ring's
     struct mutex lock;         // for `ring` and `owed`; held during a write
     struct journal_ring ring;
-    uint64_t owed;               // at least the bytes for voiding each log that has entries
-    _Atomic uint64_t head, tail; // the ring's, for other threads
-    _Atomic uint64_t written;    // the head, once there is a record; else 0
-    _Atomic uint64_t last_void;  // position of the last record that voids a log; 0 none
-    _Atomic uint64_t voided;     // the same, once that and its note are durable
-    atomic_bool pinned;          // a log has gone that needed it, so no space is freed any more
-    bool lacks_file;             // so it takes no entries; for the committer
+    uint64_t owed;                        // at least the bytes to invalidate each log that has entries
+    _Atomic uint64_t head, tail;          // the ring's, for other threads
+    _Atomic uint64_t written;             // the head, once there is a record; else 0
+    _Atomic uint64_t last_invalidation;   // position of the last record with an invalidation; 0 none
+    _Atomic uint64_t invalidation_synced; // the same, once record and sync checkpoint are durable
+    atomic_bool pinned;                   // a log with needed entries has gone, so no space is freed
+    bool lacks_file;                      // the file is lost, so no entries are taken; for the committer
 };
 
 static struct log_journal *journal_of(const struct log_dir *d)
@@ -72,7 +71,7 @@ int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct 
                               .tail = ring.tail};
     mutex_init(&j->lock, LOCK_JOURNAL);
     atomic_store(&d->journal, j);
-    return log_synced_sync(d, msg); // from now on, a start notices if it is missing
+    return log_synced_sync(d, msg); // from now on, a start notices a missing journal
 }
 
 bool log_journal_check_file(struct log_dir *d)
@@ -151,12 +150,12 @@ int log_journal_write(struct log_dir *d, struct errmsg *msg)
     return rc;
 }
 
-struct journal_note log_journal__note(const struct log_dir *d)
+struct journal_checkpoint log_journal__checkpoint(const struct log_dir *d)
 {
     const struct log_journal *j = journal_of(d);
     if (j == NULL)
-        return (struct journal_note){0};
-    return (struct journal_note){j->salt, atomic_load(&j->written), atomic_load(&j->last_void)};
+        return (struct journal_checkpoint){0};
+    return (struct journal_checkpoint){j->salt, atomic_load(&j->written), atomic_load(&j->last_invalidation)};
 }
 
 // ---- one log ----------------------------------------------------------------------------------------------
@@ -169,7 +168,7 @@ static struct journal_entry entry_of(const struct partition_log *log, enum journ
                                   .epoch_before = -1};
 }
 
-static uint64_t bytes_to_void(const struct partition_log *log)
+static uint64_t invalidation_bytes(const struct partition_log *log)
 {
     return JOURNAL_RECORD_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + strlen(log->topic);
 }
@@ -253,7 +252,7 @@ static enum journal_step add_entry(struct log_journal *j, struct partition_log *
         entry_of(log, log->metadata == METADATA_UNSYNCED ? JOURNAL_FIRST_BATCHES : JOURNAL_BATCHES);
     e.epoch_before = epoch_cache_at(&log->loaded->epochs, from - 1);
     e.batches.len = s->size - pos;
-    uint64_t owed = j->owed + (has_entries(j, log) ? 0 : bytes_to_void(log));
+    uint64_t owed = j->owed + (has_entries(j, log) ? 0 : invalidation_bytes(log));
     uint8_t *at;
     int rc = journal_ring_reserve(&j->ring, journal_entry_bytes(&e), owed + UNUSED_BYTES_MAX, &at);
     if (rc == ERR_AGAIN)
@@ -329,7 +328,7 @@ void log_journal__flushed(struct partition_log *log, uint64_t began, bool covere
         atomic_store(&log->journaled.needed_from, began);
 }
 
-// A sync of the file system needs neither space for side files nor a descriptor.
+// The fallback is a sync of the file system, which needs neither space for side files nor a descriptor.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     int rc = log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;
@@ -339,14 +338,14 @@ int log_journal__flush(struct partition_log *log, struct mutex *lock, struct err
     return 0;
 }
 
-int log_journal__void_later(struct partition_log *log, struct errmsg *msg)
+int log_journal__invalidate_later(struct partition_log *log, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(log->dir);
     if (log->loaded)
         log->loaded->journaled = (struct journaled_offsets){0};
     int rc = 0;
     if (j != NULL && has_entries(j, log)) {
-        struct journal_entry e = entry_of(log, JOURNAL_END);
+        struct journal_entry e = entry_of(log, JOURNAL_INVALIDATION);
         uint8_t *at = NULL;
         mutex_lock(&j->lock);
         while (rc == 0 && journal_ring_reserve(&j->ring, journal_entry_bytes(&e), 0, &at) == ERR_AGAIN)
@@ -355,7 +354,7 @@ int log_journal__void_later(struct partition_log *log, struct errmsg *msg)
             MUST(at != NULL);
             (void)journal_entry_encode(&e, at);
             journal_ring_add(&j->ring, journal_entry_bytes(&e));
-            atomic_store(&j->last_void, j->ring.open);
+            atomic_store(&j->last_invalidation, j->ring.open);
         }
         mutex_unlock(&j->lock);
     }
@@ -364,24 +363,24 @@ int log_journal__void_later(struct partition_log *log, struct errmsg *msg)
     return rc;
 }
 
-int log_journal__sync_voids(struct log_dir *d, struct errmsg *msg)
+int log_journal__sync_invalidations(struct log_dir *d, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(d);
-    uint64_t last = j ? atomic_load(&j->last_void) : 0;
-    if (j == NULL || last == atomic_load(&j->voided))
+    uint64_t last = j ? atomic_load(&j->last_invalidation) : 0;
+    if (j == NULL || last == atomic_load(&j->invalidation_synced))
         return 0;
     int rc = log_journal_write(d, msg);
     if (rc == 0 || rc == ERR_NOTFOUND)
         rc = log_synced_sync(d, msg) ? ERR_IO : 0; // ERR_OFFLINE would say that nothing has changed
     if (rc == 0)
-        atomic_store(&j->voided, last); // a race can lower it, which costs one more sync
+        atomic_store(&j->invalidation_synced, last); // a race can lower it, which costs one more sync
     return rc;
 }
 
-int log_journal__void(struct partition_log *log, struct errmsg *msg)
+int log_journal__invalidate(struct partition_log *log, struct errmsg *msg)
 {
-    int rc = log_journal__void_later(log, msg);
-    return rc ? rc : log_journal__sync_voids(log->dir, msg);
+    int rc = log_journal__invalidate_later(log, msg);
+    return rc ? rc : log_journal__sync_invalidations(log->dir, msg);
 }
 
 void log_journal__detach(struct partition_log *log)
@@ -407,7 +406,7 @@ bool log_journal_is_filling(const struct log_dir *d)
     return atomic_load(&j->head) - atomic_load(&j->tail) + j->owed > j->ring.header.ring_bytes / 2;
 }
 
-// No log needs the old one. Without room the journal stays out of use.
+// Replaces a lost file that no log needs. Without room the journal stays out of use.
 static int renew_file(struct log_dir *d, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(d);
@@ -419,7 +418,7 @@ static int renew_file(struct log_dir *d, struct errmsg *msg)
     int rc = journal_ring_renew(&j->ring, d->path);
     if (rc == 0) {
         j->owed = 0;
-        rc = write_record(d, j->ring.tail, msg); // or it would end in front of its note
+        rc = write_record(d, j->ring.tail, msg); // or the file would end before its sync checkpoint
     }
     mutex_unlock(&j->lock);
 
@@ -429,7 +428,7 @@ static int renew_file(struct log_dir *d, struct errmsg *msg)
     return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
 }
 
-// Only the committer adds entries, so no log comes to need the journal meanwhile.
+// The new tail is the oldest needed entry. Only the committer adds entries, so no need arises meanwhile.
 int log_journal_review(struct log_dir *d, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(d);
@@ -446,7 +445,7 @@ int log_journal_review(struct log_dir *d, struct errmsg *msg)
     LIST_FOR_EACH(it, &d->logs)
     {
         const struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        owed += atomic_load(&log->journaled.last) >= tail ? bytes_to_void(log) : 0;
+        owed += atomic_load(&log->journaled.last) >= tail ? invalidation_bytes(log) : 0;
     }
     bool frees = tail > atomic_load(&j->tail) + JOURNAL_BLOCK_BYTES && !atomic_load(&j->pinned);
     is_needed |= atomic_load(&j->pinned);
