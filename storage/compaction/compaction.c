@@ -76,7 +76,7 @@ struct compaction *compaction_begin(const struct compaction_plan *plan, const st
     c->plan = *plan;
     c->config = log_config_ref(log->config);
     c->log_dir = log->dir;
-    plog__place(log, c->dir, &c->at);
+    c->at = plog__place(log);
     c->epoch_limit = l->epoch_limit;
     c->sources_count = l->count - 1;
     c->sources = mem_calloc(c->sources_count, sizeof *c->sources);
@@ -199,11 +199,11 @@ static int process_batch(struct compaction *c, struct errmsg *msg)
     if (rc == ERR_NOTFOUND)
         source_close(c);
     if (rc)
-        return rc == ERR_CORRUPT ? segment_reader_error(&c->reader, c->dir, msg) : 0;
+        return rc == ERR_CORRUPT ? segment_reader_error(&c->reader, c->at.dir, msg) : 0;
     rc = c->phase == COMPACTION_MAP ? compaction__map_batch(c, b.data, msg)
                                     : compaction__copy_batch(c, b.data, msg);
     if (rc) {
-        err_prefix(msg, "%s/%020lld.log at byte %llu", c->dir, (long long)c->sources[c->source].base,
+        err_prefix(msg, "%s/%020lld.log at byte %llu", c->at.dir, (long long)c->sources[c->source].base,
                    (unsigned long long)c->reader.pos);
         return rc;
     }

@@ -50,8 +50,7 @@ struct compaction {
     struct compaction_plan plan;
     struct log_config *config; // one reference
     struct log_dir *log_dir;
-    char dir[LAYOUT_PATH_BYTES];           // of the partition
-    struct segment_place at;               // points to `dir`
+    struct segment_place at;               // of the log's segments
     struct compaction_source *sources;     // all closed segments
     log_offset epoch_limit;                // the log's
     unsigned sources_count;                // of them

@@ -23,8 +23,8 @@
 static int create_file(struct compaction *c, enum layout_kind kind, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
-    if (!layout_path(path, c->dir, c->output.segment->base, kind, LAYOUT_CLEANED))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", c->dir);
+    if (!layout_path(path, c->at.dir, c->output.segment->base, kind, LAYOUT_CLEANED))
+        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", c->at.dir);
     int rc = ERR_CANCELED;
     struct vfs_file *file = NULL;
     mutex_lock(c->options.io_lock); // the path must not lead into a new topic of the same name
@@ -48,7 +48,7 @@ static int write_file(struct compaction *c, enum layout_kind kind, struct iovec 
     if (rc == 0 && sync)
         rc = file->fs->ops->sync(file);
     c->io_bytes += bytes.iov_len;
-    return rc ? err_set(msg, rc, "cannot write %s/%020lld%s.cleaned: %s", c->dir,
+    return rc ? err_set(msg, rc, "cannot write %s/%020lld%s.cleaned: %s", c->at.dir,
                         (long long)c->output.segment->base, layout_suffix[kind], err_text(rc))
               : 0;
 }
@@ -100,7 +100,7 @@ int compaction__output_added(struct compaction *c, size_t from, struct errmsg *m
     const uint8_t *b = (const uint8_t *)c->output.buffer.data + from;
     if (s->size + batch_size(b) > INT32_MAX || batch_last_offset(b) - s->base > INT32_MAX)
         return err_set(msg, ERR_TOO_LARGE, "%s/%020lld.log would exceed 2 GiB or 2^31 offsets when rewritten",
-                       c->dir, (long long)s->base);
+                       c->at.dir, (long long)s->base);
     if (s->size == 0)
         s->first_timestamp = batch_max_timestamp(b);
     sparse_index_note(s->index, s->base, c->config->index_interval_bytes, s->size, batch_size(b),
@@ -148,7 +148,7 @@ void compaction__output_discard(struct compaction *c)
     // A .cleaned file that stayed would make recovery undo a later swap that is already committed.
     int rc = ours ? segment_remove_files(s->base, &c->at, LAYOUT_CLEANED, false) : 0;
     if (rc)
-        log_dir_offline(c->log_dir, "cannot remove the .cleaned files of %s: %s", c->dir, err_text(rc));
+        log_dir_offline(c->log_dir, "cannot remove the .cleaned files of %s: %s", c->at.dir, err_text(rc));
     mutex_unlock(c->options.io_lock);
     segment_free(s, c->at.files);
     release(&c->output);
@@ -247,7 +247,7 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     plog__note_purge(log, c->output.purged_below);
     mutex_unlock(c->options.lock);
 
-    *replaced = (struct plog_doomed){.fs = c->at.fs, .dir_path = mem_strdup(c->dir), .count = count};
+    *replaced = (struct plog_doomed){.fs = c->at.fs, .dir_path = mem_strdup(c->at.dir), .count = count};
     replaced->bases = mem_calloc(count, sizeof *replaced->bases);
     bool had_holes = false;
     for (unsigned i = 0; i < count; i++) {

@@ -38,9 +38,7 @@ static bool is_overdue(struct partition_log *log, unsigned from, unsigned to, ti
     time_ms deadline = now - log->config->max_compaction_lag_ms;
     if (deadline <= 0)
         return false;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     for (unsigned i = from; i < to; i++) {
         struct segment *s = log->loaded->segments[i];
         segment_read_first(s, &at);

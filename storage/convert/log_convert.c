@@ -73,7 +73,7 @@ static int clear_up(const struct segment_place *at, struct errmsg *msg)
 
 int log_convert_settle(struct vfs *fs, const char *dir, struct errmsg *msg)
 {
-    struct segment_place at = {.fs = fs, .dir = dir};
+    struct segment_place at = segment_place_of(fs, NULL, dir);
     int rc = forget_checksums(&at, msg);
     return rc ? rc : clear_up(&at, msg);
 }
@@ -317,7 +317,7 @@ int log_convert_segment(const struct convert_options *o, const char *dir, const 
 {
     struct conversion c = {.o = o,
                            .source = s,
-                           .at = {.fs = o->fs, .dir = dir},
+                           .at = segment_place_of(o->fs, NULL, dir),
                            .dry_run = dry_run,
                            .next = s->base,
                            .epoch = s->epoch};

@@ -6,6 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
+#include "core/record/batch.h"
 
 struct producer_slot {
     struct producer_entry e; // first: the public part
@@ -618,4 +619,17 @@ enum producer_verdict producer_states_check_marker(const struct producer_states 
     if (late || marker->producer_epoch < e->producer_epoch)
         return PRODUCER_FENCED;
     return marker->coordinator_epoch < e->coordinator_epoch ? PRODUCER_OLD_MARKER : PRODUCER_OK;
+}
+
+struct producer_batch producer_batch_of(const uint8_t *batch)
+{
+    return (struct producer_batch){.producer_id = batch_producer_id(batch),
+                                   .producer_epoch = batch_producer_epoch(batch),
+                                   .base_sequence = batch_base_sequence(batch),
+                                   .last_sequence = batch_last_sequence(batch),
+                                   .base_offset = batch_base_offset(batch),
+                                   .last_offset = batch_last_offset(batch),
+                                   .max_timestamp = batch_max_timestamp(batch),
+                                   .transactional = batch_is_transactional(batch),
+                                   .control = batch_is_control(batch)};
 }

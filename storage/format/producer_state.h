@@ -32,6 +32,7 @@ struct producer_batch {
     bool transactional;
     bool control;
 };
+struct producer_batch producer_batch_of(const uint8_t *batch);
 
 enum producer_verdict {
     PRODUCER_OK,           // append it

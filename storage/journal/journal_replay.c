@@ -224,9 +224,7 @@ static int set_aside(struct log_dir *d, const struct journal_log *from, const st
     struct slice batches = strbuf_slice(&r->aside);
     if (r->log == NULL)
         return keep_as_stray(d, from, batches, msg);
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(r->log, dir, &at);
+    struct segment_place at = plog__place(r->log);
     return log_salvage_batches(&at, batches, msg);
 }
 

@@ -179,7 +179,6 @@ const char *plog_topic(const struct partition_log *log);
 partition_id plog_partition(const struct partition_log *log);
 struct uuid plog_topic_id(const struct partition_log *log);
 struct log_dir *plog_dir(const struct partition_log *log);
-struct log_config *plog_config(const struct partition_log *log); // borrowed
 log_offset plog_start_offset(const struct partition_log *log);   // first offset that may be read; no lock
 log_offset plog_end_offset(const struct partition_log *log);     // next offset; no lock
 log_offset plog_recovery_point(const struct partition_log *log); // everything below is on disk; no lock
@@ -209,7 +208,6 @@ enum plog_append_flags {
 struct plog_append_result {
     log_offset first_offset; // base offset of the first batch
     log_offset last_offset;  // last offset of the last batch
-    bool rolled;             // a new segment was begun
     bool flush_due;          // flush.messages is reached: flush before answering
 };
 // Appends whole batches, in order, with one write (a second one only where a roll falls between two of them).
@@ -226,10 +224,6 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
 // ones appended.
 int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms now, struct errmsg *msg);
 
-// May this batch be appended by a leader? See producer_state.h. Batches without producer id are always
-// PRODUCER_OK.
-enum producer_verdict plog_check_producer(struct partition_log *log, const struct producer_batch *b,
-                                          struct producer_duplicate *dup);
 struct producer_states *
 plog_producers(struct partition_log *log); // loaded log; for DescribeProducers and transactions
 
@@ -316,16 +310,6 @@ struct plog_timestamp {
     time_ms timestamp;  // of the record; -1 none
     leader_epoch epoch; // of the batch; -1 none
 };
-// First record at or after log start and below `bound` with timestamp >= `timestamp`, exact inside compressed
-// batches. May read and decompress: slow when cold. ERR_CORRUPT, ERR_IO.
-int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
-                        struct plog_timestamp *out, struct errmsg *msg);
-// Searches by time among the records at or after offset `from`.
-int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
-                             struct plog_timestamp *out, struct errmsg *msg);
-// The record with the largest timestamp below `bound`, the first of them (ListOffsets -3). Slow when cold.
-int plog_find_max_timestamp(struct partition_log *log, log_offset bound, struct plog_timestamp *out,
-                            struct errmsg *msg);
 
 // ---- transactions -----------------------------------------------------------------------------------------
 log_offset
@@ -363,11 +347,6 @@ struct plog_doomed {
     uint64_t bytes;    // what they hold
     int64_t delay_ms;  // file.delete.delay.ms
 };
-// One step of retention by start offset, time and size: never past `high_watermark`, nor the active segment
-// unless it is over time itself (then it is rolled first). Takes segments out of the log at once.
-// `out->count` 0: nothing.
-int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermark, struct plog_doomed *out,
-                struct errmsg *msg);
 // Takes out the segments wholly below the log start offset only, whatever the cleanup policy (metadata log
 // after a snapshot).
 int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, struct errmsg *msg);
@@ -433,8 +412,6 @@ int plog_reserve(struct partition_log *log, uint64_t bytes, struct errmsg *msg);
 // Full path of the partition's directory into a caller's buffer; for files beside the log (sidecars,
 // quorum-state). no lock
 void plog_path(const struct partition_log *log, char *buf, size_t size);
-// Base offsets of the segments, ascending; returns how many there are (fills at most `max`).
-unsigned plog_segment_bases(struct partition_log *log, log_offset *bases, unsigned max);
 // Creates the partition's directory and first segment now instead of at the first append.
 int plog_materialize(struct partition_log *log, time_ms now, struct errmsg *msg);
 

@@ -291,16 +291,15 @@ static int check_topic(struct partition_log *log, const char *dir, struct errmsg
 
 int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES];
     struct survey v = {.log = log,
+                       .at = plog__place(log),
                        .found = found,
                        .had_from = higher(plog_start_offset(log), log->expected.first),
                        .had_to = log->expected.end,
                        .epoch = -1,
                        .highest = -1};
-    plog__place(log, dir, &v.at);
     log_offset start = 0;
-    int rc = check_topic(log, dir, msg);
+    int rc = check_topic(log, v.at.dir, msg);
     if (rc == ERR_INVALID) {
         log->on_disk = false;
         log->metadata = METADATA_MISSING;

@@ -287,7 +287,7 @@ static unsigned run_length(const struct partition_log *log, const struct segment
 }
 
 static int append_runs(struct partition_log *log, const struct slice *batches, unsigned count, bool may_roll,
-                       time_ms now, struct plog_append_result *out, struct errmsg *msg)
+                       time_ms now, struct errmsg *msg)
 {
     for (unsigned at = 0; at < count;) {
         struct segment *s = plog__active(log);
@@ -296,7 +296,6 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
             int rc = plog__roll(log, next_base(log, first), now, NULL, msg);
             if (rc)
                 return rc;
-            out->rolled = s != plog__active(log);
             s = plog__active(log);
         }
         unsigned n = may_roll ? run_length(log, s, batches, at, count, now) : count;
@@ -320,7 +319,7 @@ bool plog_flush_due(const struct partition_log *log)
 int plog_append(struct partition_log *log, const struct slice *batches, unsigned count, int flags,
                 time_ms now, struct plog_append_result *out, struct errmsg *msg)
 {
-    *out = (struct plog_append_result){-1, -1, false, false};
+    *out = (struct plog_append_result){-1, -1, false};
     MUST(count > 0);
     MUST(!log->appends_held);
     int rc = plog__need(log, msg);
@@ -351,7 +350,7 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
         rc = flags & PLOG_ACKNOWLEDGED ? plog__sync_recovered_names(log, NULL, msg)
                                        : plog__sync_before_append(log, NULL, msg);
     if (rc == 0)
-        rc = append_runs(log, batches, count, !(flags & PLOG_NO_ROLL), now, out, msg);
+        rc = append_runs(log, batches, count, !(flags & PLOG_NO_ROLL), now, msg);
     if (rc) {
         struct errmsg why;
         if (plog__load(&log->end) > before &&
@@ -395,16 +394,14 @@ int plog_reserve(struct partition_log *log, uint64_t bytes, struct errmsg *msg)
         return rc;
     if (!s)
         return err_set(msg, ERR_STATE, "%s-%d has no segment yet", log->topic, (int)log->partition);
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     struct vfs_file *f;
     rc = segment_open(s, &at, 0, &f, msg);
     if (rc)
         return rc;
     rc = at.fs->ops->allocate(f, s->size, bytes);
     vfs_file_unref(f);
-    return rc ? err_set(msg, rc, "cannot reserve %llu bytes for %s: %s", (unsigned long long)bytes, dir,
+    return rc ? err_set(msg, rc, "cannot reserve %llu bytes for %s: %s", (unsigned long long)bytes, at.dir,
                         err_text(rc))
               : 0;
 }

@@ -65,9 +65,7 @@ static void adopt_recovered_indexes(struct partition_log *log, struct segment *s
 {
     if (!segment_unsynced_sides(s) || s->index || segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN)
         return;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     if (segment_load_offsets(s, &at, NULL) == 0)
         (void)segment_load_times(s, &at, NULL);
     segment_index_drop(s);

@@ -53,10 +53,6 @@ const char *log_dir_warning(const struct log_dir *d)
 {
     return d->warning.text;
 }
-struct file_cache *log_dir__files(const struct log_dir *d)
-{
-    return d->files;
-}
 void log_dir_loaded(struct log_dir *d)
 {
     d->loaded = true;
@@ -354,11 +350,9 @@ static int take_mark(struct log_dir *d, bool must_scan, struct errmsg *msg)
 static int note_manifest(void *data, const struct manifest_entry *e)
 {
     struct log_dir *d = data;
-    char name[LOG_DIR_NAME_BYTES];
-    int n = snprintf(name, sizeof(name), SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
-    if (n <= 0 || n >= (int)sizeof(name))
+    struct log_dir_saved *s = log_dir__obtain(&d->saved, e->topic, e->partition);
+    if (!s)
         return ERR_CORRUPT;
-    struct log_dir_saved *s = log_dir__obtain(&d->saved, name, e->topic.len, e->partition);
     s->manifest = true;
     s->topic_id = e->topic_id;
     s->start = e->start;
@@ -547,14 +541,12 @@ void log_dir__touch(struct log_dir *d, bool watermark_only)
 
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bool good)
 {
-    char name[LOG_DIR_NAME_BYTES];
-    (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     mutex_lock(&d->mutex);
     if (!good)
         d->close_failed = true;
     d->close_unsynced = d->close_unsynced || (good && log->changed);
     if (atomic_load(&log->on_disk)) { // what the checkpoints have of one that failed must stay in them
-        struct log_dir_saved *s = log_dir__obtain(&d->closed, name, strlen(log->topic), log->partition);
+        struct log_dir_saved *s = log_dir__obtain(&d->closed, slice_str(log->topic), log->partition);
         s->manifest = good;
         s->damaged = atomic_load(&log->damaged);
         s->changed |= log->changed;
@@ -625,7 +617,7 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
         rc = sync_closed(d, msg);
     if (rc == 0 && !log_dir_is_offline(d)) {
         struct manifest_sums sums;
-        rc = log_dir__write_all(d, true, &sums, msg);
+        rc = log_dir__write_all(d, &sums, msg);
         bool clean = rc == 0 && d->loaded && !d->close_failed && !d->journal_found;
         if (clean && log_journal_exists(d))
             rc = log_journal__remove(d, msg);

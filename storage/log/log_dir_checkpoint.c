@@ -9,15 +9,18 @@
 #include "storage/small_file.h"
 
 // ---- what is known of partitions --------------------------------------------------------------------------
-struct log_dir_saved *log_dir__obtain(struct hmap *map, const char *name, size_t topic_len,
-                                      partition_id partition)
+struct log_dir_saved *log_dir__obtain(struct hmap *map, struct slice topic, partition_id partition)
 {
+    char name[LOG_DIR_NAME_BYTES];
+    int n = snprintf(name, sizeof(name), SLICE_FMT "-%d", SLICE_ARG(topic), (int)partition);
+    if (n <= 0 || n >= (int)sizeof(name))
+        return NULL;
     struct log_dir_saved *s = hmap_get(map, slice_str(name));
     if (s)
         return s;
     s = mem_zalloc(sizeof(*s));
     s->name = mem_strdup(name);
-    s->topic_len = topic_len;
+    s->topic_len = topic.len;
     s->partition = partition;
     s->recovery = s->watermark = s->start = s->first_base = -1;
     (void)hmap_put(map, slice_str(s->name), s);
@@ -91,11 +94,9 @@ struct reading {
 static int note_entry(void *data, const struct checkpoint_entry *e)
 {
     struct reading *r = data;
-    char name[LOG_DIR_NAME_BYTES];
-    int n = snprintf(name, sizeof(name), SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
-    if (n <= 0 || n >= (int)sizeof(name))
+    struct log_dir_saved *s = log_dir__obtain(&r->d->saved, e->topic, e->partition);
+    if (!s)
         return ERR_CORRUPT;
-    struct log_dir_saved *s = log_dir__obtain(&r->d->saved, name, e->topic.len, e->partition);
     *(log_offset *)((char *)s + r->field) = e->offset;
     return 0;
 }
@@ -275,16 +276,16 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     return rc;
 }
 
-int log_dir__write_all(struct log_dir *d, bool force, struct manifest_sums *sums, struct errmsg *msg)
+int log_dir__write_all(struct log_dir *d, struct manifest_sums *sums, struct errmsg *msg)
 {
-    bool hw = force || atomic_load(&d->touched_hw), rest = force || atomic_load(&d->touched);
-    return hw || rest || log_dir_is_offline(d) ? write_checkpoints(d, hw, rest, sums, msg) : 0;
+    return write_checkpoints(d, true, true, sums, msg);
 }
 
 int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg)
 {
     struct manifest_sums sums;
-    return log_dir__write_all(d, false, &sums, msg);
+    bool hw = atomic_load(&d->touched_hw), rest = atomic_load(&d->touched);
+    return hw || rest || log_dir_is_offline(d) ? write_checkpoints(d, hw, rest, &sums, msg) : 0;
 }
 
 int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg)
@@ -317,5 +318,5 @@ int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id part
     bool there =
         hmap_get(&d->gone, slice_str(name)) || (!d->rewritten && hmap_get(&d->saved, slice_str(name)));
     mutex_unlock(&d->mutex);
-    return there ? write_checkpoints(d, true, true, &sums, msg) : 0;
+    return there ? log_dir__write_all(d, &sums, msg) : 0;
 }

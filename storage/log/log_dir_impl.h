@@ -98,7 +98,6 @@ struct log_dir {
     atomic_bool touched_hw, touched;     // checkpointed values have changed
 };
 
-struct file_cache *log_dir__files(const struct log_dir *d);
 void log_dir__attach(struct log_dir *d, struct partition_log *log);
 void log_dir__detach(struct log_dir *d, struct partition_log *log);
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
@@ -117,8 +116,8 @@ bool log_dir__give_reserve(struct log_dir *d); // unlinks the reserve file; fals
 void log_dir__touch(struct log_dir *d, bool watermark_only); // a checkpointed value has changed
 // What is known of a partition; NULL-named where nothing is. `name` is not to be freed.
 void log_dir__saved(struct log_dir *d, const char *topic, partition_id partition, struct log_dir_saved *out);
-struct log_dir_saved *log_dir__obtain(struct hmap *map, const char *name, size_t topic_len,
-                                      partition_id partition);
+// Finds or adds the partition's entry. NULL: the name is too long.
+struct log_dir_saved *log_dir__obtain(struct hmap *map, struct slice topic, partition_id partition);
 void log_dir__map_clear(struct hmap *map);
 void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that is no longer in the list
 // Removes a former log's entries from the checkpoint files before a new log takes its name, or the next start
@@ -137,6 +136,6 @@ int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, boo
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);
-int log_dir__write_all(struct log_dir *d, bool force, struct manifest_sums *sums, struct errmsg *msg);
+int log_dir__write_all(struct log_dir *d, struct manifest_sums *sums, struct errmsg *msg);
 
 #endif

@@ -98,7 +98,8 @@ bool log_dir_take_expected(struct log_dir *d, const struct log_dir *from, const 
     if (!noted || !noted->manifest || !log_origin_lists_all(d->origin) ||
         hmap_get(&d->saved, slice_str(name)))
         return false;
-    struct log_dir_saved *own = log_dir__obtain(&d->saved, name, noted->topic_len, noted->partition);
+    struct log_dir_saved *own =
+        log_dir__obtain(&d->saved, slice_of(name, noted->topic_len), noted->partition);
     char *key = own->name;
     *own = *noted;
     own->name = key;

@@ -257,5 +257,5 @@ int log_dir_save_losses(struct log_dir *d, struct errmsg *msg)
     bool changed = d->losses_changed;
     mutex_unlock(&d->mutex);
     mutex_unlock(&d->writer);
-    return changed ? log_dir__write_all(d, true, &sums, msg) : 0;
+    return changed ? log_dir__write_all(d, &sums, msg) : 0;
 }

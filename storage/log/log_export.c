@@ -66,9 +66,7 @@ int plog_roll_unlocking(struct partition_log *log, time_ms now, struct mutex *lo
 static int read_aborted(struct partition_log *log, unsigned i, struct mutex *lock, struct txn_index *out,
                         struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     log_offset base = log->loaded->segments[i]->base;
     int64_t checksum = segment_checksum(log->loaded->segments[i], LAYOUT_TXNINDEX);
     mutex_unlock(lock);

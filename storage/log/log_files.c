@@ -157,7 +157,7 @@ static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *ch
 {
     if (l->count == 0)
         return 0;
-    struct segment_place at = {.fs = fs, .dir = dir};
+    struct segment_place at = segment_place_of(fs, NULL, dir);
     int rc = drop_incomplete_swaps(&at, l, msg);
     for (unsigned i = 0; i < l->count && rc == 0; i++) {
         enum layout_state state = l->list[i].what.state;

@@ -127,9 +127,7 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     *f = (struct plog_flush){.log = log, .up_to = -1};
     if (!l || !l->count || log_dir_is_offline(log->dir))
         return false;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     f->generation = l->generation;
     f->result = write_side_files(log);
     f->changes = changes_of(log);
@@ -156,7 +154,7 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     f->active = plog__active(log)->base;
     f->size = plog__active(log)->size;
     if (f->changes.names != l->names_synced || f->changes.marks != l->marks_synced)
-        f->sync_dir = mem_strdup(dir);
+        f->sync_dir = mem_strdup(at.dir);
     f->sync_own_name = !l->own_name_synced;
     return f->result || f->count || f->sync_dir || f->up_to > plog__load(&log->recovery);
 }

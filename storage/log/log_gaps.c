@@ -16,12 +16,6 @@ int plog__gap_limit_write(const struct partition_log *log, log_offset limit, boo
     return plog__write_limit(log, LOG_GAP_LIMIT_NAME, limit, durable, msg);
 }
 
-// If the limit is not known, the end of the load lowers and rewrites it.
-int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg)
-{
-    return plog__read_limit(log, LOG_GAP_LIMIT_NAME, &log->loaded->gap_limit, msg);
-}
-
 bool plog__may_be_compacted(const struct partition_log *log)
 {
     return log->loaded->gap_limit >= 0 || plog__load(&log->clean_offset) > 0 || log->config->cleanup_compact;

@@ -192,8 +192,7 @@ void plog__dir(const struct partition_log *log,
 void plog__future_dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES]);
 struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args *args); // not attached
 void plog__free(struct partition_log *log);
-// The place of the log's segments. It points to `dir`, which is filled in.
-void plog__place(const struct partition_log *log, char dir[LAYOUT_PATH_BYTES], struct segment_place *at);
+struct segment_place plog__place(const struct partition_log *log); // of the log's segments
 // The .log of a segment, counted; its path is made only where it must be opened.
 int plog__open(struct partition_log *log, struct segment *s, struct vfs_file **out, struct errmsg *msg);
 // A file of the partition's directory by its name; see small_file.h. One that cannot be read is damaged, and
@@ -386,7 +385,6 @@ int plog__adopt(struct partition_log *log, unsigned found, struct errmsg *msg);
 void plog__describe_adoption(struct partition_log *log); // gives its plog_adoption the log's offsets
 
 // ---- gaps between segments (log_gaps.c) -------------------------------------------------------------------
-int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg);
 bool plog__may_be_compacted(const struct partition_log *log);
 // Writes the file only. No lock.
 int plog__gap_limit_write(const struct partition_log *log, log_offset limit, bool durable,

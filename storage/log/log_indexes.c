@@ -70,7 +70,6 @@ int plog__lack(struct segment *s, enum plog_lack_kind kind, struct plog_lack *la
 // ---- the copy ---------------------------------------------------------------------------------------------
 struct index_load {
     struct segment copy;
-    char dir[LAYOUT_PATH_BYTES];
     struct segment_place at;
     int64_t interval; // index.interval.bytes
     bool closed;      // it is not the active segment
@@ -79,7 +78,7 @@ struct index_load {
 
 static void load_init(struct index_load *w, const struct partition_log *log, unsigned i)
 {
-    plog__place(log, w->dir, &w->at);
+    w->at = plog__place(log);
     segment_copy_init(&w->copy, log->loaded->segments[i], w->at.files);
     w->interval = log->config->index_interval_bytes;
     w->closed = i + 1 < log->loaded->count;

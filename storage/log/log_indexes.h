@@ -33,8 +33,9 @@ int plog_cached_aborted_in(struct partition_log *log, log_offset from, log_offse
 // Frees the indexes that were not used since the previous call.
 void plog_drop_idle_indexes(struct partition_log *log);
 
+// A search for the first record in [from, bound) with at least this timestamp, also in compressed batches.
 struct plog_time_search {
-    bool largest;      // as plog_find_max_timestamp; else as plog_find_timestamp_from
+    bool largest;      // instead, the first record of the log below `bound` with the largest timestamp
     time_ms timestamp; // unless `largest`
     log_offset from, bound;
 };

@@ -8,15 +8,14 @@
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
                         struct plog_recovery *report, struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    char path[LAYOUT_PATH_BYTES];
+    struct segment_place at = plog__place(log);
     log->size = 0;
     for (unsigned i = 0; i < files->sets_count; i++) {
         const struct log_file_set *set = &files->sets[i];
         struct vfs_stat st;
-        if (!layout_path(path, dir, set->base, LAYOUT_LOG, LAYOUT_PLAIN))
-            return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", dir);
+        if (!layout_path(path, at.dir, set->base, LAYOUT_LOG, LAYOUT_PLAIN))
+            return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at.dir);
         int rc = at.fs->ops->stat(at.fs, path, &st);
         if (rc)
             return err_set(msg, rc, "cannot stat %s: %s", path, err_text(rc));
@@ -47,16 +46,14 @@ static int load_tail(struct partition_log *log, log_offset expected_end, struct 
         plog__store(&log->end, plog__load(&log->start));
         return 0;
     }
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     log_offset next;
     int rc = plog__index(log, l->count - 1, true, msg);
     if (rc == 0)
         rc = segment_scan_tail(s, &at, &next, msg);
     if (rc == 0 && expected_end && next != expected_end)
-        rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, but ended at %lld at its clean shutdown", dir,
-                     (long long)next, (long long)expected_end);
+        rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, but ended at %lld at its clean shutdown",
+                     at.dir, (long long)next, (long long)expected_end);
     if (rc)
         return rc;
     segment_read_first(s, &at);
@@ -112,8 +109,8 @@ static int compare_files(struct partition_log *log, const struct log_files *file
                          unsigned *found, struct errmsg *msg)
 {
     int rc = plog__checksums_load(log, files, clean, msg);
-    if (rc == 0 && files->has_gap_limit)
-        rc = plog__gap_limit_load(log, msg);
+    if (rc == 0 && files->has_gap_limit) // if it is not known, the end of the load lowers and rewrites it
+        rc = plog__read_limit(log, LOG_GAP_LIMIT_NAME, &log->loaded->gap_limit, msg);
     if (rc == 0 && files->has_epoch_limit)
         rc = plog__epoch_limit_load(log, msg);
     if (rc == 0 && files->has_restored && log->size == 0)

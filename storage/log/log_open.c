@@ -21,10 +21,11 @@ void plog__dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES])
                    (int)log->partition);
 }
 
-void plog__place(const struct partition_log *log, char dir[LAYOUT_PATH_BYTES], struct segment_place *at)
+struct segment_place plog__place(const struct partition_log *log)
 {
-    plog__dir(log, dir);
-    *at = (struct segment_place){log_dir_fs(log->dir), log_dir__files(log->dir), dir};
+    struct segment_place at = {.fs = log->dir->fs, .files = log->dir->files};
+    plog__dir(log, at.dir);
+    return at;
 }
 
 void plog_path(const struct partition_log *log, char *buf, size_t size)
@@ -54,7 +55,7 @@ void plog__unload(struct partition_log *log)
     if (!l)
         return;
     for (unsigned i = 0; i < l->count; i++)
-        segment_free(l->segments[i], log_dir__files(log->dir));
+        segment_free(l->segments[i], log->dir->files);
     mem_free(l->segments);
     epoch_cache_fini(&l->epochs);
     producer_states_free(l->producers);
@@ -438,9 +439,7 @@ static int close_log(struct partition_log *log, bool one_of_many, struct errmsg 
     struct log_loaded *l = log->loaded;
     if (rc == 0 && l && log->changed && log->on_disk) {
         struct segment *s = plog__active(log);
-        char dir[LAYOUT_PATH_BYTES];
-        struct segment_place at;
-        plog__place(log, dir, &at);
+        struct segment_place at = plog__place(log);
         plog__snapshots_drop_stale(log);
         if (s)
             sparse_index_close(s->index, s->base);

@@ -188,10 +188,8 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
 static int add_front(struct partition_log *log, log_offset offset, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
     struct vfs_file *file;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     struct segment *s = segment_new(offset > BATCH_OFFSETS_MAX ? offset - BATCH_OFFSETS_MAX : 0);
     s->created = l->segments[0]->created;
     (void)plog__hole_add(log, s,
@@ -240,9 +238,7 @@ int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct err
 
 int plog_prefix_settle(struct partition_log *log, log_offset offset, struct mutex *lock, struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     mutex_unlock(lock);
     int rc = segment_sync_names(&at, msg);
     if (rc == 0)

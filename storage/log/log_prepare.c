@@ -79,9 +79,7 @@ static int create_segment(const struct segment_place *at, log_offset base, int64
 int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
                       struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     int rc = create_segment(&at, base, bytes_to_reserve(log), now, out, msg);
     log->loaded->names_changed += rc == 0;
     return rc;
@@ -122,9 +120,7 @@ static int create_dir(const struct partition_log *log, const struct segment_plac
 
 int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     bool with_id = log->metadata == METADATA_MISSING && !uuid_is_zero(log->topic_id);
     int64_t reserve = bytes_to_reserve(log);
     struct segment *first = NULL;
@@ -153,10 +149,8 @@ int plog__open_active(struct partition_log *log, struct mutex *lock, struct errm
     struct segment *s = plog__active(log);
     if (file_slot_is_open(&s->file))
         return 0;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
     struct vfs_file *file;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     plog__release(log, lock);
     int rc = segment_open(s, &at, 0, &file, msg);
     if (rc == 0)
@@ -171,9 +165,7 @@ int plog__sync_recovered_names(struct partition_log *log, struct mutex *lock, st
 {
     if (!plog__names_are_unproven(log->loaded))
         return 0;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     plog__release(log, lock);
     int rc = segment_sync_names(&at, msg);
     plog__reacquire(log, lock);
@@ -397,9 +389,7 @@ int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct m
     struct segment *old = plog__active(log);
     if (base == old->base) // it is empty, like a new one
         return 0;
-    char dir[LAYOUT_PATH_BYTES];
-    struct roll r = {.log = log, .base = base};
-    plog__place(log, dir, &r.at);
+    struct roll r = {.log = log, .at = plog__place(log), .base = base};
     int rc = plog__sync_recovered_names(log, lock, msg);
     if (rc == 0)
         rc = log_synced__lower(log, lock, msg);

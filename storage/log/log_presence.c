@@ -159,7 +159,7 @@ static bool is_current(const struct review *r, const struct segment_view *v)
 static int take_copy(struct review *r, const struct segment_view *v, struct vfs_file *open,
                      struct vfs_file *copy, const char *copy_path)
 {
-    struct segment_place at = {.fs = r->fs, .dir = r->dir};
+    struct segment_place at = segment_place_of(r->fs, NULL, r->dir);
     if (!is_current(r, v))
         return ERR_AGAIN;
     struct segment *s = v->segment;
@@ -170,7 +170,7 @@ static int take_copy(struct review *r, const struct segment_view *v, struct vfs_
         rc = r->fs->ops->rename(r->fs, copy_path, v->path);
     if (rc)
         return rc;
-    file_cache_put(log_dir__files(r->log->dir), &s->file, copy);
+    file_cache_put(r->log->dir->files, &s->file, copy);
     s->patch = NULL;
     r->log->loaded->names_changed++;
     return 0;
@@ -263,7 +263,7 @@ static bool find_open_file(struct review *r, const struct segment_view *v, struc
     uint64_t size = 0;
     mutex_lock(r->owner->lock);
     bool current = is_current(r, v);
-    *out = current ? file_cache_peek(log_dir__files(r->log->dir), &v->segment->file) : NULL;
+    *out = current ? file_cache_peek(r->log->dir->files, &v->segment->file) : NULL;
     mutex_unlock(r->owner->lock);
     if (*out && r->fs->ops->size(*out, &size) == 0 && size < v->size) {
         vfs_file_unref(*out);

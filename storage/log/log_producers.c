@@ -23,15 +23,6 @@ struct producer_states *plog_producers(struct partition_log *log)
     return plog__need(log, &msg) ? NULL : plog__producers(log);
 }
 
-enum producer_verdict plog_check_producer(struct partition_log *log, const struct producer_batch *b,
-                                          struct producer_duplicate *dup)
-{
-    struct errmsg msg;
-    if (b->producer_id < 0 || plog__need(log, &msg) || !log->loaded->producers)
-        return PRODUCER_OK;
-    return producer_states_check(log->loaded->producers, b, dup);
-}
-
 unsigned plog_expire_producers(struct partition_log *log, time_ms now)
 {
     if (!log->loaded || !log->loaded->producers)
@@ -86,17 +77,7 @@ void plog__feed_producers(struct partition_log *log, struct producer_states *p, 
 {
     if (!batch_has_producer(batch))
         return;
-    struct producer_batch b = {
-        .producer_id = batch_producer_id(batch),
-        .producer_epoch = batch_producer_epoch(batch),
-        .base_sequence = batch_base_sequence(batch),
-        .last_sequence = batch_last_sequence(batch),
-        .base_offset = batch_base_offset(batch),
-        .last_offset = batch_last_offset(batch),
-        .max_timestamp = batch_max_timestamp(batch),
-        .transactional = batch_is_transactional(batch),
-        .control = batch_is_control(batch),
-    };
+    struct producer_batch b = producer_batch_of(batch);
     if (!b.control) {
         producer_states_append(p, &b);
         return;

@@ -55,10 +55,8 @@ int plog__reader_open_plain(struct segment_reader *r, struct partition_log *log,
     int rc = plog__open(log, s, &file, msg);
     if (rc)
         return rc;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
     struct segment plain = {.base = s->base, .size = s->size, .epoch_limit = INT64_MAX};
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     if (indexed)
         (void)segment_load_offsets(&plain, &at, NULL);
     segment_reader_init(r, &plain, file);

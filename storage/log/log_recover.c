@@ -406,9 +406,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
                   struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    struct recovery r = {.log = log, .report = report, .epoch = -1};
-    plog__place(log, dir, &r.at);
+    struct recovery r = {.log = log, .at = plog__place(log), .report = report, .epoch = -1};
     report->scanned = true;
     // A recovery point that is a segment's base says nothing of the side files of the one before: they are
     // written at the roll.
@@ -439,7 +437,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     plog__store(&log->end, l->count ? r.next : plog__load(&log->start));
     if (plog__load(&log->end) < intact_below)
         return err_set(msg, ERR_CORRUPT,
-                       "%s ends at offset %lld, but offset %lld was on disk: the disk has lost data", dir,
-                       (long long)plog__load(&log->end), (long long)intact_below);
+                       "%s ends at offset %lld, but offset %lld was on disk: the disk has lost data",
+                       r.at.dir, (long long)plog__load(&log->end), (long long)intact_below);
     return 0;
 }

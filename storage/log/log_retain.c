@@ -162,7 +162,7 @@ static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
             l->segments[i + 1]->sides_unsynced |= SIDE_SNAPSHOTS;
         gone->bytes += s->size;
         log->size -= s->size;
-        segment_free(s, log_dir__files(log->dir));
+        segment_free(s, log->dir->files);
     }
     l->count -= gone->count;
     memmove(l->segments, l->segments + gone->count, l->count * sizeof(struct segment *));
@@ -181,11 +181,9 @@ int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *
 {
     struct log_loaded *l = log->loaded;
     MUST(count < l->count && l->segments[count]->base <= plog__load(&log->start));
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     *out = (struct plog_doomed){
-        .fs = at.fs, .dir_path = mem_strdup(dir), .delay_ms = log->config->file_delete_delay_ms};
+        .fs = at.fs, .dir_path = mem_strdup(at.dir), .delay_ms = log->config->file_delete_delay_ms};
     out->bases = mem_calloc(count, sizeof(*out->bases));
     struct segment **leaving = mem_calloc(count, sizeof(struct segment *));
     memcpy(leaving, l->segments, count * sizeof(struct segment *));
@@ -203,22 +201,6 @@ int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *
         return plog__failed(log, rc, msg, "retention failed");
     }
     return 0;
-}
-
-int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermark, struct plog_doomed *out,
-                struct errmsg *msg)
-{
-    struct plog_retention rules = {.now = now, .expiry_time = now, .high_watermark = high_watermark};
-    return plog_retain_by(log, &rules, out, msg);
-}
-
-int plog_retain_by(struct partition_log *log, const struct plog_retention *rules, struct plog_doomed *out,
-                   struct errmsg *msg)
-{
-    *out = (struct plog_doomed){.count = 0};
-    unsigned count;
-    int rc = plog_retain_begin(log, rules, NULL, &count, msg);
-    return count ? plog_retain_finish(log, count, NULL, out, msg) : rc;
 }
 
 // Appends are held throughout: one would land in a segment that has been chosen to go.
@@ -313,7 +295,7 @@ int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, st
 
 void plog_doomed_remove(struct plog_doomed *d)
 {
-    struct segment_place at = {.fs = d->fs, .dir = d->dir_path};
+    struct segment_place at = segment_place_of(d->fs, NULL, d->dir_path);
     for (unsigned i = 0; i < d->count; i++) // what cannot be removed now is removed at the next load
         (void)segment_remove_files(d->bases[i], &at, LAYOUT_DELETE, true);
     plog_doomed_fini(d);

@@ -13,12 +13,9 @@ struct plog_retention {
     bool only_below_start;     // ignore retention.ms and retention.bytes; the log start does not move
     time_ms *kept_for;         // may be NULL; takes the time of the segment at which retention.ms has stopped
 };
-// As plog_retain.
-int plog_retain_by(struct partition_log *log, const struct plog_retention *rules, struct plog_doomed *out,
-                   struct errmsg *msg);
 
-// The same in two steps that release `lock` for the disk, as in log_prepare.h. The caller holds the I/O lock
-// over both, and adopts the new log start between them.
+// Retention by start offset, time and size, in two steps that release `lock` for the disk, as in
+// log_prepare.h. The caller holds the I/O lock over both, and adopts the new log start between them.
 //
 // Picks the `*chosen` oldest segments, rolls if the active one is among them, and moves the log start past
 // them. Appends are held during the roll only.

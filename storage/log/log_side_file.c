@@ -26,7 +26,7 @@ int plog__read_file(const struct partition_log *log, const char *name, char **ou
         return rc;
     rc = ERR_IO;
     for (int tries = 0; tries < 2 && rc == ERR_IO; tries++)
-        rc = file_cache_read_small(log_dir__files(log->dir), log_dir_fs(log->dir), path, out, len, msg);
+        rc = file_cache_read_small(log->dir->files, log_dir_fs(log->dir), path, out, len, msg);
     if (rc != ERR_IO)
         return rc;
     *out = mem_zalloc(1);
@@ -40,8 +40,7 @@ int plog__replace_file(const struct partition_log *log, const char *name, struct
     char path[LAYOUT_PATH_BYTES];
     int rc = path_of(log, name, path, msg);
     return rc ? rc
-              : file_cache_replace_small(log_dir__files(log->dir), log_dir_fs(log->dir), path, bytes, durable,
-                                         msg);
+              : file_cache_replace_small(log->dir->files, log_dir_fs(log->dir), path, bytes, durable, msg);
 }
 
 static void note_mark_changed(const struct partition_log *log)

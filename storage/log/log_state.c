@@ -23,10 +23,6 @@ struct log_dir *plog_dir(const struct partition_log *log)
 {
     return log->dir;
 }
-struct log_config *plog_config(const struct partition_log *log)
-{
-    return log->config;
-}
 log_offset plog_start_offset(const struct partition_log *log)
 {
     return plog__load(&log->start);
@@ -96,23 +92,13 @@ unsigned plog_segments(struct partition_log *log)
     return plog__need(log, &msg) ? 0 : log->loaded->count;
 }
 
-unsigned plog_segment_bases(struct partition_log *log, log_offset *bases, unsigned max)
-{
-    unsigned count = plog_segments(log);
-    for (unsigned i = 0; i < count && i < max; i++)
-        bases[i] = log->loaded->segments[i]->base;
-    return count;
-}
-
 // ---- segments ---------------------------------------------------------------------------------------------
 int plog__open(struct partition_log *log, struct segment *s, struct vfs_file **out, struct errmsg *msg)
 {
-    *out = file_cache_peek(log_dir__files(log->dir), &s->file);
+    *out = file_cache_peek(log->dir->files, &s->file);
     if (*out)
         return 0;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     return segment_open(s, &at, 0, out, msg);
 }
 

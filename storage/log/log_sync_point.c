@@ -140,9 +140,7 @@ void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock)
 {
     if (!plog_needs_sync_point(log))
         return;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     plog__snapshots_drop_stale(log);
     remove_superseded(log, &at, lock);
 
@@ -154,8 +152,8 @@ void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock)
         return;
     struct file_end *files = mem_calloc(POINT_FILES, sizeof *files);
     sparse_index_close(s->index, s->base); // so that a clean stop has nothing to add
-    struct log_sync_point point = copy_indexes(l, s, dir, files);
-    copy_producers(log, dir, files);
+    struct log_sync_point point = copy_indexes(l, s, at.dir, files);
+    copy_producers(log, at.dir, files);
 
     mutex_unlock(lock);
     struct errmsg why = {""};

@@ -75,10 +75,9 @@ struct tiered_listing {
 
 static int note_start_cb(void *data, const struct checkpoint_entry *e)
 {
-    char name[LOG_DIR_NAME_BYTES];
-    int n = snprintf(name, sizeof name, SLICE_FMT "-%d", SLICE_ARG(e->topic), (int)e->partition);
-    if (n > 0 && n < (int)sizeof name)
-        log_dir__obtain(data, name, e->topic.len, e->partition)->start = e->offset;
+    struct log_dir_saved *s = log_dir__obtain(data, e->topic, e->partition);
+    if (s)
+        s->start = e->offset;
     return 0;
 }
 
@@ -121,7 +120,7 @@ static int hold_if_tiered(struct log_dir *d, const char *name)
                  : is_tiered(d->fs, d->path, name, saved ? saved->start : -1, &tiered);
     if (tiered) {
         struct log_dir_saved *withheld =
-            log_dir__obtain(&d->withheld, name, (size_t)(strrchr(name, '-') - name),
+            log_dir__obtain(&d->withheld, slice_of(name, (size_t)(strrchr(name, '-') - name)),
                             (partition_id)strtol(strrchr(name, '-') + 1, NULL, 10));
         withheld->recovery = saved && saved->recovery > 0 ? saved->recovery : 0;
         withheld->watermark = saved && saved->watermark > 0 ? saved->watermark : 0;

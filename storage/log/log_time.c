@@ -189,22 +189,3 @@ int plog_search_time(struct partition_log *log, const struct plog_time_search *s
         w.from = search->from < w.bound ? search->from : w.bound;
     return find_first(log, &w, out, msg);
 }
-
-int plog_find_timestamp(struct partition_log *log, time_ms timestamp, log_offset bound,
-                        struct plog_timestamp *out, struct errmsg *msg)
-{
-    return plog_find_timestamp_from(log, timestamp, 0, bound, out, msg);
-}
-
-int plog_find_timestamp_from(struct partition_log *log, time_ms timestamp, log_offset from, log_offset bound,
-                             struct plog_timestamp *out, struct errmsg *msg)
-{
-    struct plog_time_search search = {.timestamp = timestamp, .from = from, .bound = bound};
-    return plog_search_time(log, &search, NULL, out, msg);
-}
-
-int plog_find_max_timestamp(struct partition_log *log, log_offset bound, struct plog_timestamp *out,
-                            struct errmsg *msg)
-{
-    return plog_search_time(log, &(struct plog_time_search){.largest = true, .bound = bound}, NULL, out, msg);
-}

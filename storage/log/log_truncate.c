@@ -163,9 +163,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
                     struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     bool closed = false;
     l->generation++;
     plog__hints_clear(log);
@@ -178,9 +176,9 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
         closed = true;
     }
     if (rc == 0 && closed) { // removed names must not come back after a crash behind what is written next
-        rc = file_cache_sync_dir(at.files, at.fs, dir);
+        rc = file_cache_sync_dir(at.files, at.fs, at.dir);
         if (rc)
-            rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
+            rc = err_set(msg, rc, "cannot sync the directory %s: %s", at.dir, err_text(rc));
     }
     if (rc)
         return rc;
@@ -280,9 +278,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     l->generation++;
     plog__hints_clear(log);
     shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN);
@@ -301,9 +297,9 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         l->checksums.written = CHECKSUM_UNKNOWN;
     }
     if (rc == 0 && had) {
-        rc = file_cache_sync_dir(at.files, at.fs, dir);
+        rc = file_cache_sync_dir(at.files, at.fs, at.dir);
         if (rc)
-            rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
+            rc = err_set(msg, rc, "cannot sync the directory %s: %s", at.dir, err_text(rc));
     }
     if (rc == 0)
         rc = plog__gaps_end_at(log, 0, msg);
@@ -336,11 +332,11 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         plog__segment_add(log, s);
         plog__check_invariant(log);
         (void)plog__checksums_write(log, NULL);
-        rc = file_cache_sync_dir(at.files, at.fs, dir); // its name is all that tells where the log goes on
-        if (rc == 0)                                    // the log itself may be new
+        rc = file_cache_sync_dir(at.files, at.fs, at.dir); // its name is all that tells where the log goes on
+        if (rc == 0)                                       // the log itself may be new
             rc = file_cache_sync_dir(at.files, at.fs, log_dir_path(log->dir));
         if (rc)
-            (void)err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
+            (void)err_set(msg, rc, "cannot sync the directory %s: %s", at.dir, err_text(rc));
         else
             plog__note_first(log);
     }

@@ -46,9 +46,7 @@ int plog__read_aborted(const struct segment_place *at, log_offset base, int64_t 
 static int read_aborted(struct partition_log *log, struct segment *s, struct txn_index *out,
                         struct errmsg *msg)
 {
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
+    struct segment_place at = plog__place(log);
     int64_t checksum = segment_checksum(s, LAYOUT_TXNINDEX);
     int rc = s->has_aborted ? plog__read_aborted(&at, s->base, &checksum, out, msg) : 0;
     if (rc == 0 && s->has_aborted)
@@ -86,9 +84,8 @@ int plog__store_aborted(struct partition_log *log, struct segment *s, const stru
     size_t len;
     txn_index_encode(t, &data, &len);
     struct vfs *fs = log_dir_fs(log->dir);
-    int rc =
-        len ? file_cache_replace_small(log_dir__files(log->dir), fs, path, slice_of(data, len), false, msg)
-            : small_file_remove(fs, path, msg);
+    int rc = len ? file_cache_replace_small(log->dir->files, fs, path, slice_of(data, len), false, msg)
+                 : small_file_remove(fs, path, msg);
     if (rc == 0) {
         s->has_aborted = len > 0;
         segment_set_checksum(s, LAYOUT_TXNINDEX, crc32c(data, len));

@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Files and look-ups of one segment.
 #include "storage/log/segment.h"
+#include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/format/txn_index.h"
 #include "storage/log/segment_reader.h"
+
+struct segment_place segment_place_of(struct vfs *fs, struct file_cache *files, const char *dir)
+{
+    struct segment_place at = {.fs = fs, .files = files};
+    (void)snprintf(at.dir, sizeof at.dir, "%s", dir);
+    return at;
+}
 
 struct segment *segment_new(log_offset base)
 {

@@ -84,8 +84,10 @@ struct segment {
 struct segment_place {
     struct vfs *fs;
     struct file_cache *files;
-    const char *dir; // partition directory
+    char dir[LAYOUT_PATH_BYTES]; // partition directory
 };
+// `files` may be NULL for a caller that opens no segment.
+struct segment_place segment_place_of(struct vfs *fs, struct file_cache *files, const char *dir);
 
 struct segment *segment_new(log_offset base);
 void segment_free(struct segment *s, struct file_cache *files); // closes its file

@@ -102,7 +102,7 @@ static int begin(struct plog_patch *p, log_offset offset, struct errmsg *msg)
         return err_set(msg, ERR_NOTFOUND, "offset %lld is not damaged", (long long)offset);
     if (l->compaction)
         return err_set(msg, ERR_BUSY, "the log is being compacted");
-    struct vfs_file *shared = file_cache_peek(log_dir__files(log->dir), &s->file);
+    struct vfs_file *shared = file_cache_peek(log->dir->files, &s->file);
     if (shared) { // the patch reads through a handle of its own, which this one would not notice
         file_trust_drop(shared, 0, s->size);
         vfs_file_unref(shared);
@@ -120,8 +120,7 @@ static int open_old(struct plog_patch *p, struct errmsg *msg)
         !layout_path(p->path, p->dir, p->base, LAYOUT_LOG, LAYOUT_TMP))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", p->dir);
     struct vfs_file *file;
-    int rc = file_cache_open_other(log_dir__files(p->log_dir), log_dir_fs(p->log_dir), path, VFS_WRITE, &file,
-                                   msg);
+    int rc = file_cache_open_other(p->log_dir->files, log_dir_fs(p->log_dir), path, VFS_WRITE, &file, msg);
     p->old = rc ? NULL : file;
     return rc == ERR_NOTFOUND ? 0 : rc;
 }

@@ -62,7 +62,7 @@ int plog_patch__open_new(struct plog_patch *p, size_t held_bytes, struct errmsg 
     if (rc)
         return rc;
     mutex_lock(p->owner.io_lock);
-    rc = file_cache_open_other(log_dir__files(p->log_dir), log_dir_fs(p->log_dir), p->path,
+    rc = file_cache_open_other(p->log_dir->files, log_dir_fs(p->log_dir), p->path,
                                VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file, msg);
     mutex_unlock(p->owner.io_lock);
     if (rc)
@@ -118,7 +118,8 @@ static int describe_fresh(const struct plog_patch *p, struct segment *fresh, str
     }
     struct segment_pin pin = {.file = p->file ? p->file : p->old};
     fresh->pin = &pin;
-    int rc = segment_rebuild_index(fresh, &(struct segment_place){.dir = p->dir}, p->index_interval, msg);
+    struct segment_place at = segment_place_of(p->log_dir->fs, NULL, p->dir);
+    int rc = segment_rebuild_index(fresh, &at, p->index_interval, msg);
     fresh->pin = NULL;
     return rc;
 }
@@ -190,7 +191,7 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
         if (segment_checksum(old, LAYOUT_TXNINDEX) != CHECKSUM_UNKNOWN)
             segment_set_checksum(fresh, LAYOUT_TXNINDEX, old->checksums[LAYOUT_TXNINDEX]);
         log->size -= old->size;
-        segment_free(old, log_dir__files(log->dir));
+        segment_free(old, log->dir->files);
         l->segments[i] = fresh;
     }
     plog__hole_patched(log, p->hole);
@@ -276,7 +277,7 @@ static int rename_file(const struct plog_patch *p, struct errmsg *msg)
 static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
 {
     struct partition_log *log = *p->owner.log;
-    struct segment_place at = {log_dir_fs(p->log_dir), log_dir__files(p->log_dir), p->dir};
+    struct segment_place at = segment_place_of(p->log_dir->fs, p->log_dir->files, p->dir);
     mutex_lock(p->owner.lock);
     const struct segment *old = plog_patch__segment(p);
     int rc = old ? 0 : err_set(msg, ERR_CANCELED, "the log has changed");
@@ -313,7 +314,7 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
 
 static int keep_and_install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
 {
-    struct segment_place at = {log_dir_fs(p->log_dir), log_dir__files(p->log_dir), p->dir};
+    struct segment_place at = segment_place_of(p->log_dir->fs, p->log_dir->files, p->dir);
     struct salvage_args args = {.at = &at, .pos = p->hole->pos, .size = p->hole->end, .next = p->hole->from};
     char kept[LAYOUT_PATH_BYTES] = "";
     int rc = p->gives_up && p->old && hole_bytes(p) > 0 ? log_salvage_damage(&args, p->old, kept, msg) : 0;
@@ -354,7 +355,7 @@ int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
         plog_patch__free(p);
         return rc;
     }
-    segment_free(fresh, log_dir__files(p->log_dir));
+    segment_free(fresh, p->log_dir->files);
     plog_patch_abort(p);
     return rc;
 }

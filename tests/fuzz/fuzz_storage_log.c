@@ -11,6 +11,7 @@
 #include "storage/log/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/sim/log/log_calls.h"
 
 static void put_file(struct vfs *fs, const char *path, const void *data, size_t len)
 {

@@ -23,12 +23,6 @@ TEST_HOOKS = {
     'fetch_sessions_busy': 'shows a session that is never given back',
     'mlog_first_index': "shows what the quorum's log has dropped",
     'voter_set_equal_config': "holds the voters against libraft's own decoder",
-    'plog_config': "shows a log's settings to its model",
-    'plog_segment_bases': 'shows where a log has rolled',
-    'plog_check_producer': "shows a log's producers without an append",
-    'plog_retain': 'retention in one call, without a partition around the log',
-    'plog_find_timestamp': 'the search by time, likewise',
-    'plog_find_max_timestamp': 'the search for the largest timestamp, likewise',
 }
 
 # Headers whose functions a higher layer defines on purpose.

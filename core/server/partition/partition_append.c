@@ -73,19 +73,6 @@ static void write_out(struct stretch *s)
     s->pending = 0;
 }
 
-static struct producer_batch producer_of(const uint8_t *batch)
-{
-    return (struct producer_batch){.producer_id = batch_producer_id(batch),
-                                   .producer_epoch = batch_producer_epoch(batch),
-                                   .base_sequence = batch_base_sequence(batch),
-                                   .last_sequence = batch_last_sequence(batch),
-                                   .base_offset = batch_base_offset(batch),
-                                   .last_offset = batch_last_offset(batch),
-                                   .max_timestamp = batch_max_timestamp(batch),
-                                   .transactional = batch_is_transactional(batch),
-                                   .control = batch_is_control(batch)};
-}
-
 // The youngest batch of this producer in the stretch, or NULL.
 static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id)
 {
@@ -106,7 +93,7 @@ static bool is_compared_with_log(const struct stretch *s, const struct append_en
     if (!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0)
         return false;
     const struct producer_states *states = plog_producers(p->log);
-    struct producer_batch b = producer_of(e->batch);
+    struct producer_batch b = producer_batch_of(e->batch);
     struct producer_duplicate dup;
     return states != NULL && producer_states_check(states, &b, &dup) == PRODUCER_DUPLICATE &&
            partition_may_be_namesake_locked(p, e->batch, &dup);
@@ -132,7 +119,7 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
             return false;
         }
     }
-    struct producer_batch b = producer_of(e->batch);
+    struct producer_batch b = producer_batch_of(e->batch);
     struct producer_duplicate dup = {0};
     struct producer_states *states = plog_producers(s->p->log);
     // Until the repair, a retry of a batch in the damaged range would look new.

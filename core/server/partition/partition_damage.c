@@ -24,21 +24,6 @@ struct damage_stats damage_stats(struct broker_env *env)
                                  .unrepairable = atomic_load(&t->unrepairable)};
 }
 
-void damage_listen(struct broker_env *env, struct damage_listener *l)
-{
-    env->damage.listener = l;
-}
-
-void damage_count_repair(struct broker_env *env)
-{
-    (void)atomic_fetch_add(&env->damage.repairs, 1);
-}
-
-void damage_count_copied(struct broker_env *env, uint64_t bytes)
-{
-    (void)atomic_fetch_add(&env->damage.bytes_copied, bytes);
-}
-
 bool damage_may_log(struct broker_env *env)
 {
     return log_limit_allow(&env->damage.log_limit, node_clock(env->node), LOG_PERIOD_US, LOG_LINES, NULL);

@@ -68,9 +68,6 @@ struct plog_owner partition_log_owner(struct partition *p);
 struct damage_listener {
     void (*found)(struct damage_listener *l, struct partition *p);
 };
-void damage_listen(struct broker_env *env, struct damage_listener *l); // before the first image
-void damage_count_repair(struct broker_env *env);
-void damage_count_copied(struct broker_env *env, uint64_t bytes);
 bool damage_may_log(struct broker_env *env); // limits the lines of a broker with many damaged replicas
 // Ends an attempt to repair, in `state` if damage remains. True: the log has no damage any more, or is gone.
 bool partition_end_repair_locked(struct partition *p, enum repair_state state);

@@ -24,7 +24,7 @@ time_ms replica_retention_time_locked(struct replica_manager *m, const struct pa
 // retention.ms has stopped at a segment of time `newest`. Warns if that is in the future. With the same lock.
 void replica_retention_note_kept_locked(struct replica_manager *m, const struct partition *p, time_ms newest);
 
-// One step of retention, with the errors of plog_retain; moves the partition's log start. With both of the
+// One step of retention, with the errors of log_retain.h; moves the partition's log start. With both of the
 // partition's locks held; `lock` is released for the disk.
 int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
                                   struct wake_list *wl);

@@ -274,7 +274,7 @@ struct repairer *repairer_create(struct broker *b, struct replica_fetchers *fetc
                                         .pool = pool_create(b->node, POOL_REPAIR),
                                         .slots = pool_specs[POOL_REPAIR].threads});
     list_init(&r->attempts);
-    damage_listen(&b->env, &r->listener);
+    b->env.damage.listener = &r->listener; // before the first image
     return r;
 }
 

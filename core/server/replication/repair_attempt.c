@@ -260,7 +260,7 @@ struct repair_command repair_attempt_step(struct repair_attempt *a, const struct
         return repair__ask_next(a);
     }
     if (response != NULL)
-        damage_count_copied(a->partition->env, response->records.len);
+        (void)atomic_fetch_add(&a->partition->env->damage.bytes_copied, response->records.len);
     return a->phase == PHASE_SURVEY ? survey(a, response) : repair__take_response(a, response);
 }
 

@@ -56,7 +56,7 @@ static bool close_patch(struct repair_attempt *a)
         return false;
     a->patched = true;
     if (!a->gives_up)
-        damage_count_repair(p->env);
+        (void)atomic_fetch_add(&p->env->damage.repairs, 1);
     mutex_lock(&p->lock);
     log_patch_locked(a, end);
     partition_note_damage_locked(p);

@@ -6,6 +6,7 @@
 #include "core/record/batch.h"
 #include "storage/journal/log_journal.h"
 #include "tests/sim/log/lm_life.h"
+#include "tests/sim/log/log_calls.h"
 
 unsigned lm_bases(struct lm_life *f, int k, log_offset *bases, unsigned max)
 {

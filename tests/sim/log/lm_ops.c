@@ -8,6 +8,7 @@
 #include "storage/journal/log_journal.h"
 #include "storage/log/log_prepare.h"
 #include "tests/sim/log/lm_life.h"
+#include "tests/sim/log/log_calls.h"
 
 #define RUN_MAX 4 // batches of one append
 

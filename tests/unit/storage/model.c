@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "tests/sim/log/log_calls.h"
 
 uint64_t model_random(struct model *m, uint64_t below)
 {

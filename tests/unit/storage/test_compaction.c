@@ -6,6 +6,7 @@
 #include <cmocka.h>
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/damage_fixture.h"
 #include "tests/unit/test_group.h"

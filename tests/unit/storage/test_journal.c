@@ -20,6 +20,7 @@
 #include "storage/log/log_origin.h"
 #include "storage/log/log_synced.h"
 #include "storage/log/log_unreported.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

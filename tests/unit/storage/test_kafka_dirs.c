@@ -19,6 +19,7 @@
 #include "storage/log/segment.h"
 #include "storage/small_file.h"
 #include "storage/format/txn_index.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/test_group.h"
 
 #define LOGS_MAX 64

@@ -10,6 +10,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/repair/log_check.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

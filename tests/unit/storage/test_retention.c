@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "storage/log/log_retain.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

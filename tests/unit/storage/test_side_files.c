@@ -11,6 +11,7 @@
 #include "storage/log/log_damage.h"
 #include "storage/log/log_purge.h"
 #include "storage/small_file.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"

@@ -10,6 +10,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

@@ -74,9 +74,7 @@ static void expect_durable_indexes(void)
     assert_true(slice_equal(vfs_faulty_peek(s.disk, SEGMENT ".timeindex", true), slice_of(bytes, len)));
     mem_free(bytes);
     struct segment copy;
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log_of_t, dir, &at);
+    struct segment_place at = plog__place(log_of_t);
     segment_copy_init(&copy, plog__active(log_of_t), s.files);
     assert_int_equal(segment_load_offsets(&copy, &at, NULL), 0); // they match their checksums
     assert_int_equal(segment_load_times(&copy, &at, NULL), 0);

@@ -16,6 +16,7 @@
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/record/batch.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/fixture.h"
 #include "storage/file_cache.h"
 #include "storage/log/log_impl.h"
@@ -172,7 +173,7 @@ static void two_threads_load_the_idle_log(struct shared *s)
 static void *cache_another_file(void *data)
 {
     struct shared *s = data;
-    struct file_cache *files = log_dir__files(s->log->dir);
+    struct file_cache *files = s->log->dir->files;
     struct file_slot slot = {0};
     while (!atomic_load(&s->done)) {
         struct vfs_file *file;

@@ -17,6 +17,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 

@@ -14,6 +14,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/upkeep.h"
+#include "tests/sim/log/log_calls.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 
