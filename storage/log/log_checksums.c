@@ -3,6 +3,7 @@
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
 #include "storage/log/log_checksums.h"
+#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prepare.h"
@@ -174,7 +175,7 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
     return rc && rc != ERR_NOSPACE ? rc : plog__checksums_write(log, msg);
 }
 
-void plog__checksums_format(const struct partition_log *log, struct strbuf *text)
+static void format_list(const struct partition_log *log, struct strbuf *text)
 {
     const struct log_loaded *l = log->loaded;
     struct checksums c = {.epochs = l->checksums.epochs,
@@ -210,8 +211,12 @@ static int replace_or_remove(struct partition_log *log, struct slice text, struc
                              struct errmsg *msg)
 {
     shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN);
+    bool has_new_start = plog_start_offset(log) != log->loaded->checksums.start;
     if (lock)
         mutex_unlock(lock);
+    // Once the list is replaced, only the file of losses shows that the oldest segments were missing.
+    if (has_new_start && log_dir__has_losses(log->dir))
+        log_dir_write_losses(log->dir);
     int rc = plog__replace_file(log, CHECKSUMS_NAME, text, false, msg);
     // An outdated list of segments would make the next load miss those that were removed on purpose.
     bool removed = rc && plog__remove_file(log, CHECKSUMS_NAME, NULL) == 0;
@@ -238,7 +243,7 @@ static int bring_up_to_date(struct partition_log *log, struct mutex *lock, struc
         return rc;
     }
     struct strbuf text;
-    plog__checksums_format(log, &text);
+    format_list(log, &text);
     uint32_t crc = crc32c(text.data, text.len), names = l->names_changed;
     bool outdated = crc != l->checksums.written;
     rc = outdated ? replace_or_remove(log, strbuf_slice(&text), lock, msg) : 0;

@@ -37,6 +37,5 @@ int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *loc
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg);
 // For log_dir_open: removes the files of all partitions that the checkpoints name, durably.
 int log_dir__forget_checksums(struct log_dir *d, struct errmsg *msg);
-void plog__checksums_format(const struct partition_log *log, struct strbuf *text); // initializes `text`
 
 #endif

@@ -169,6 +169,14 @@ void log_dir_find_losses(struct log_dir *d)
         log_dir_write_losses(d);
 }
 
+bool log_dir__has_losses(struct log_dir *d)
+{
+    mutex_lock(&d->mutex);
+    bool has_losses = hmap_count(&d->losses) > 0;
+    mutex_unlock(&d->mutex);
+    return has_losses;
+}
+
 void log_dir_write_losses(struct log_dir *d)
 {
     mutex_lock(&d->writer);

@@ -28,6 +28,7 @@ void log_dir_settle_losses(struct log_dir *d);
 int log_dir_save_losses(struct log_dir *d, struct errmsg *msg);
 // Writes only the file of losses, if it has changed. After a failure the next checkpoint does. Slow.
 void log_dir_write_losses(struct log_dir *d);
+bool log_dir__has_losses(struct log_dir *d); // stored ones count too
 
 // Bounds of the whole batches that a start sets aside. Only the metadata tells whether they are a loss.
 #define LOG_CUT_END "cut-to"                  // of those behind a torn or corrupt one

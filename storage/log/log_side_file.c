@@ -6,7 +6,6 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 static int path_of(const struct partition_log *log, const char *name, char path[LAYOUT_PATH_BYTES],
@@ -163,18 +162,10 @@ static void prepare_aborted(struct partition_log *log, struct mutex *lock)
 
 static void prepare_checksums(struct partition_log *log, struct mutex *lock)
 {
-    struct log_loaded *l = log->loaded;
-    struct strbuf text;
-    plog__checksums_format(log, &text);
-    uint32_t crc = crc32c(text.data, text.len), names = l->names_changed;
-    shm_checkpoint__list_crc(log, LIST_CRC_UNKNOWN);
-    if (crc != l->checksums.written && replace_unlocking(log, CHECKSUMS_NAME, strbuf_slice(&text), lock)) {
-        l->checksums.written = crc;
-        l->checksums.names = names + 1; // its own
-        plog__note_written(l, SMALL_CHECKSUMS);
-    }
-    shm_checkpoint__list_crc(log, l->checksums.written);
-    strbuf_fini(&text);
+    struct errmsg why = {""};
+    int rc = plog__checksums_write_unlocking(log, lock, &why);
+    if (rc)
+        (void)plog__failed(log, rc, &why, "flush failed");
 }
 
 void plog_prepare_flush(struct partition_log *log, struct mutex *lock)

@@ -4,7 +4,6 @@
 // Each kind is a task that pauses for its interval after every run.
 #include "core/server/upkeep/upkeep.h"
 #include "storage/journal/log_journal.h"
-#include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
 
 #include <limits.h>
@@ -39,16 +38,6 @@
 
 // ---- retention ------------------------------------------------------------------------------------------
 
-// Once the log's files have its new start, only the report shows that segments were missing.
-static void write_missing_unlocking(struct partition *p)
-{
-    if (partition_must_report(p, REPORT_MISSING)) {
-        mutex_unlock(&p->lock);
-        log_dir_write_losses(partition_log_dir(p));
-        mutex_lock(&p->lock);
-    }
-}
-
 void replica_retain(struct replica_manager *m, struct partition *p)
 {
     time_ms now = node_wall(m->env->node);
@@ -62,9 +51,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
         plog_drop_idle_indexes(p->log);
         partition_note_damage_locked(p); // an earlier step may have loaded the log
         if (p->rules->log->cleanup_delete || partition_starts_remotely_locked(p)) {
-            write_missing_unlocking(p);
             (void)replica_retention_step_locked(m, p, &files, &wl);
-            write_missing_unlocking(p); // that step may have loaded the log
             (void)plog_note_start(p->log, &p->lock);
         }
     }

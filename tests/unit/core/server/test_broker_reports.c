@@ -3,6 +3,7 @@
 #include "core/controller/loss/restores.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/upkeep/upkeep.h"
+#include "storage/log/log_checksums.h"
 #include "storage/log/log_dir_losses.h"
 #include "tests/unit/core/server/damaged_broker.h"
 
@@ -192,6 +193,17 @@ static void skipped_segments_are_stored_before_the_new_start_and_not_under_the_l
     assert_sends(REPORT_NONE, REPORT_MISSING, 0, 2);
 }
 
+// A compaction, a repair or a flush replaces the list of segments too.
+static void skipped_segments_are_stored_before_any_new_list(void **state)
+{
+    mutex_lock(&partition()->lock);
+    partition_skip_missing_locked(partition(), 2);
+    assert_int_equal(plog__checksums_write(partition()->log, NULL), 0);
+    mutex_unlock(&partition()->lock);
+    fixture_lose_power(&f);
+    assert_sends(REPORT_NONE, REPORT_MISSING, 0, 2);
+}
+
 static void move_away(struct record_list *l)
 {
     static int32_t replicas[] = {OTHER};
@@ -229,6 +241,7 @@ TEST_GROUP("broker_reports")
         REPORT_TEST(a_log_that_was_set_aside_keeps_its_offsets_across_a_crash),
         REPORT_TEST(an_unheard_cause_lets_a_loss_pass),
         REPORT_TEST(skipped_segments_are_stored_before_the_new_start_and_not_under_the_lock),
+        REPORT_TEST(skipped_segments_are_stored_before_any_new_list),
         REPORT_TEST(a_replica_that_has_moved_away_still_reports_its_truncation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
