@@ -108,12 +108,14 @@ static void a_source_that_could_revive_records_behind_a_given_up_range_is_asked_
     flip(2, IN_RECORDS, 0);
     damage(1);
     struct given_up_range range = {.from = 1, .to = 2};
-    partition()->damage.given_up = mem_dup(&range, sizeof range);
+    partition()->damage.given_up = &range;
     partition()->damage.given_up_count = 1;
     struct repair_response r = batches(3, 4);
     r.state.purged_below = 4;
     assert_int_equal(begin_attempt().offset, 2);
     assert_int_equal(keep_answering(r), REPAIR_WAIT);
+    partition()->damage.given_up = NULL;
+    partition()->damage.given_up_count = 0;
 }
 
 // A repeated attempt reads the range again. The patch must not take the new part for a compaction gap.

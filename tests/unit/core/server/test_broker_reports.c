@@ -5,6 +5,7 @@
 #include "core/server/upkeep/upkeep.h"
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_dir_losses.h"
+#include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/damaged_broker.h"
 
 #define LOSSES_PATH "/data/" LOG_DIR_LOSSES_NAME
@@ -12,6 +13,24 @@
 static struct log_report report; // of the last round
 static unsigned begun;           // calls of broker_ops.report_log
 static log_offset apart_id;      // in the images of the next starts; 0 none
+
+// Memory that is allocated between these two is the broker's, so its crash frees it.
+static void enter_broker(void)
+{
+    world_leave(f.world, world_host_node(f.host));
+}
+
+static void leave_broker(void)
+{
+    (void)world_enter_none(f.world);
+}
+
+static void load(void)
+{
+    enter_broker();
+    assert_int_equal(partition_load(partition()), KE_NONE);
+    leave_broker();
+}
 
 static void on_report(struct broker *b, struct partition *p)
 {
@@ -45,7 +64,7 @@ static int start_following(void **state)
     (void)copy_batch(BATCHES, 0);
     (void)copy_batch(BATCHES + 1, 0);
     fixture_restart(&f, true);
-    assert_int_equal(partition_load(partition()), KE_NONE);
+    load();
     return 0;
 }
 
@@ -53,8 +72,10 @@ static enum follow_result act(struct follower_action action)
 {
     struct follower_position at = {.epoch = 1, .log_end = partition()->state.log_end};
     struct wake_list wl = {.count = 0};
+    enter_broker();
     enum follow_result result = partition_follow_blocking(partition(), &at, &action, 0, &wl, NULL);
     wake_list_send(&wl);
+    leave_broker();
     return result;
 }
 
@@ -114,7 +135,7 @@ static void no_moment_of_a_truncation_forgets_it(void **state)
         has_failed = vfs_faulty_failed(disk) > 0;
         vfs_faulty_heal(disk);
         fixture_restart(&f, false);
-        assert_int_equal(partition_load(partition()), KE_NONE);
+        load();
         if (partition()->state.log_end < BATCHES + 2)
             assert_sends(REPORT_NONE, REPORT_TRUNCATED, BATCHES, BATCHES + 2);
         assert_int_equal(teardown(state), 0);
@@ -184,11 +205,13 @@ static void an_unheard_cause_lets_a_loss_pass(void **state)
 // Requests wait for the partition's lock, so the disk is left to the retention step.
 static void skipped_segments_are_stored_before_the_new_start_and_not_under_the_lock(void **state)
 {
+    enter_broker();
     mutex_lock(&partition()->lock);
     partition_skip_missing_locked(partition(), 2);
     assert_false(vfs_faulty_exists(world_host_disk(f.host), LOSSES_PATH));
     mutex_unlock(&partition()->lock);
     replica_retain(f.broker.replicas, partition());
+    leave_broker();
     fixture_lose_power(&f);
     assert_sends(REPORT_NONE, REPORT_MISSING, 0, 2);
 }
@@ -196,10 +219,12 @@ static void skipped_segments_are_stored_before_the_new_start_and_not_under_the_l
 // A compaction, a repair or a flush replaces the list of segments too.
 static void skipped_segments_are_stored_before_any_new_list(void **state)
 {
+    enter_broker();
     mutex_lock(&partition()->lock);
     partition_skip_missing_locked(partition(), 2);
     assert_int_equal(plog__checksums_write(partition()->log, NULL), 0);
     mutex_unlock(&partition()->lock);
+    leave_broker();
     fixture_lose_power(&f);
     assert_sends(REPORT_NONE, REPORT_MISSING, 0, 2);
 }
