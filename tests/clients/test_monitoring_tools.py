@@ -146,7 +146,7 @@ def test_prometheus_alerts_on_damage_from_before_the_first_scrape(brokers, backg
     prometheus = start_prometheus(background, tmp_path, brokers.nodes)
 
     def alerts():
-        return {(a['labels']['alertname'], a['labels']['instance'], a['state']) for a in get(prometheus, '/api/v1/alerts')['data']['alerts']}
+        return {(a['labels']['alertname'], a['labels'].get('instance'), a['state']) for a in get(prometheus, '/api/v1/alerts')['data']['alerts']}
     instance = f'{kraft.HOST}:{brokers[2].http_port}'
     until('the alerts', lambda: {('KraftDamageFound', instance, 'firing'), ('KraftReplicaDamaged', instance, 'pending')} <= alerts())
 
