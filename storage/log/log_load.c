@@ -133,7 +133,9 @@ static int complete_epochs(struct partition_log *log, bool clean, struct errmsg 
     int rc = 0;
     if (end > proven_from && (l->epochs.count == 0 || l->epochs.list[0].start > proven_from))
         rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
-    return rc ? rc : plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
+    if (rc)
+        return rc;
+    return plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
 }
 
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
