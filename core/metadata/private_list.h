@@ -21,6 +21,10 @@ PRIVATE(RESTORE, "restore/", TOPIC, SWEPT,
     "controller/loss/restores.h")
 PRIVATE(RECOVERY, "recovery", CLUSTER, KEPT, "GENERATION = EPOCH END-OFFSET HASH", "recovery/generation.h")
 
+PRIVATE(EVENT, "event/", NAME, KEPT,
+    "# = TYPE STATE TIME TOPIC-ID PRINCIPAL; #subject = NAME; DETAIL = VALUE", "controller/history/history.h")
+PRIVATE(DEFAULTS, "defaults", CLUSTER, KEPT, "undo.ms = TIME", "controller/history/history.h")
+
 PRIVATE(DELETED_TOPICS, "deleted.topics/", NUMBER, KEPT, "TOPIC-ID = OFFSET", "controller/deleted_topics.h")
 PRIVATE(GROWING, "growing", CLUSTER, KEPT, "TOPIC-ID = NAME", "controller/topic_growth.h")
 PRIVATE(DERIVED_CONFIGS, "derived-configs", CLUSTER, KEPT, "min.insync.replicas = VALUE", "controller/controller_min_isr.c")

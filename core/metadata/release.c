@@ -41,6 +41,7 @@ static const struct {
     [CAPABILITY_GIVE_UP] = {RELEASE_0_4, false, "give up damaged records", NULL, NULL},
     [CAPABILITY_RESTORES] = {RELEASE_0_4, false, "set a replaced log aside", NULL, NULL},
     [CAPABILITY_AUTOPILOT_NOTES] = {RELEASE_0_4, false, "heal beside a plan or within a broker", NULL, NULL},
+    [CAPABILITY_HISTORY] = {RELEASE_0_5, false, "keep a history for an undo", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

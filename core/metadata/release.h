@@ -61,6 +61,7 @@ enum capability {
     CAPABILITY_GIVE_UP,         // a damaged range becomes a gap on every replica; stock nodes lack it too
     CAPABILITY_RESTORES, // a replica sets aside a log that a copy has replaced; stock nodes lack it too
     CAPABILITY_AUTOPILOT_NOTES, // stored absences, healing in any plan or broker; stock nodes lack it too
+    CAPABILITY_HISTORY,         // what is deleted is kept for an undo; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

@@ -6,6 +6,7 @@
 // in the metadata log before it is known then, so that no partition on disk is taken for stray and none is
 // missed.
 #include "core/protocol/kraft_tags.h"
+#include "core/server/controller_client/history_reports.h"
 #include "core/server/upkeep/upkeep.h"
 #include "core/server/server_priv.h"
 
@@ -53,6 +54,14 @@ static void op_producer_id(struct broker *b, struct node_loop *loop, void *data,
 {
     struct server *s = b->ops_data;
     producer_ids_next(s->producer_ids, loop, data, done);
+}
+
+static void op_report_history(struct broker *b, struct node_loop *loop,
+                              const struct kp_report_history_request *report, void *data,
+                              void (*done)(void *data, int16_t error))
+{
+    struct server *s = b->ops_data;
+    history_report(b, s->broker_loop, s->forwards, loop, report, data, done);
 }
 
 struct offline_notice {
@@ -165,6 +174,7 @@ static node_id op_controller(struct broker *b)
 static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .create_own_topic = op_create_own_topic,
                                       .next_producer_id = op_producer_id,
+                                      .report_history = op_report_history,
                                       .log_dir_offline = op_dir_offline,
                                       .log_dir_space_changed = op_space_changed,
                                       .assign_replica_dir = op_assign_dir,

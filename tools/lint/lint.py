@@ -57,7 +57,7 @@ REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', '
 SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
     'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'health', 'api')))
 APIS = core(*('server/api/' + subject for subject in (
-    'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror')))
+    'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror', 'history')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])

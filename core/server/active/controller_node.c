@@ -14,11 +14,14 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/controller/controller_tokens.h"
+#include "core/controller/history/controller_history.h"
 #include "core/controller/partition_invariant.h"
 #include "core/metadata/replay.h"
 #include "core/server/active/retired_controllers.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/quota_meter.h"
+
+#define HISTORY_SWEEP_US 5000000
 
 static uint64_t random_next(void *data)
 {
@@ -136,6 +139,12 @@ static void sweep_tokens(struct controller_node *cn, struct controller *c, struc
         cn->tokens_swept = c->now;
 }
 
+static void sweep_history(struct controller_node *cn, struct controller *c, struct record_list *records)
+{
+    if (c->now >= cn->history_due && !controller_sweep_history(c, records))
+        cn->history_due = c->now + HISTORY_SWEEP_US;
+}
+
 static void decide_expire(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     controller_expire_sessions(c, records);
@@ -145,6 +154,8 @@ static void decide_expire(struct controller_op *op, struct controller *c, struct
         sweep_tokens(op->node, c, records);
     if (records->count == 0)
         retired_controllers_forget(op->node, c, records);
+    if (records->count == 0)
+        sweep_history(op->node, c, records);
 }
 
 static void decide_fence(struct controller_op *op, struct controller *c, struct record_list *records)

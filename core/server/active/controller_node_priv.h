@@ -64,6 +64,7 @@ struct controller_node {
     struct node_timer balance_timer;     // preferred leaders
     struct node_timer unclean_timer;     // unclean elections
     mono_us tokens_swept;                // when expired delegation tokens were last removed; 0: never
+    mono_us history_due;                 // when the history is swept next
     bool mover_queued;                   // a step of the move plan is queued or in flight
     uint32_t mover_cursor;               // where the next one continues
     struct autopilot_host *autopilot;    // moves that nobody has asked for

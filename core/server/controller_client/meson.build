@@ -8,6 +8,7 @@ server_sources += files(
   'controller_registration.c',
   'dir_assignments.c',
   'forward.c',
+  'history_reports.c',
   'internal_topics.c',
   'kafka_probe.c',
   'load_reports.c',

@@ -18,6 +18,7 @@
 struct broker; // opaque here: the first argument of the ops
 struct budget_share;
 struct kp_create_topics_request_creatable_topic;
+struct kp_report_history_request;
 struct log_dir;
 struct partition;
 struct request;
@@ -78,6 +79,11 @@ struct broker_ops {
     // COORDINATOR_LOAD_IN_PROGRESS while no block is there.
     void (*next_producer_id)(struct broker *b, struct node_loop *loop, void *data,
                              void (*done)(void *data, int16_t error, int64_t producer_id));
+    // Reports to the controller's history (core/controller/history/history.h); the broker's id and epoch are
+    // filled in. `report` must live until `done`, which gets an enum kafka_error within a few seconds.
+    void (*report_history)(struct broker *b, struct node_loop *loop,
+                           const struct kp_report_history_request *report, void *data,
+                           void (*done)(void *data, int16_t error));
     // A log directory went offline: tells the controller at the next heartbeat. Any thread.
     void (*log_dir_offline)(struct broker *b, const struct uuid *dir);
     // A log directory has become full or has room again: tells the controller now. Any thread.

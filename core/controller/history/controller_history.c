@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeHistory, AlterHistory and ReportHistory, and the sweep of old events.
+#include "core/controller/history/controller_history.h"
+
+#include "core/controller/history/event_kind.h"
+#include "core/protocol/gen/alter_history_request.h"
+#include "core/protocol/gen/alter_history_response.h"
+#include "core/protocol/gen/describe_history_request.h"
+#include "core/protocol/gen/describe_history_response.h"
+#include "core/protocol/gen/report_history_request.h"
+#include "core/protocol/gen/report_history_response.h"
+#include "core/security/authorize.h"
+
+static const struct event_kind *const kinds[EVENT_TYPES] = {&topic_deleted_kind, &records_removed_kind,
+                                                            &offsets_changed_kind};
+
+static int64_t configured_undo_ms(const struct controller *c)
+{
+    struct controller_config_info info = {.value = SLICE_NULL};
+    struct slice value =
+        image_config_value(c->image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(UNDO_TIME_KEY));
+    if (slice_is_null(value) && c->opts->configs) {
+        c->opts->configs->info(c->opts->configs->data, c->image, CONFIG_RESOURCE_BROKER,
+                               SLICE_LIT(UNDO_TIME_KEY), c->arena, &info);
+        value = info.value;
+    }
+    return history_undo_ms(c->image, value);
+}
+
+int64_t controller__undo_ms(const struct controller *c)
+{
+    return release_cluster_can(c->image, CAPABILITY_HISTORY, NULL) ? configured_undo_ms(c) : 0;
+}
+
+struct event controller__event(struct controller *c, enum event_type type, struct uuid topic_id,
+                               struct slice subject, const struct record_list *records)
+{
+    const struct request_context *by = c->caller;
+    return (struct event){
+        .id = c->next_offset + records->count,
+        .type = type,
+        .time = c->wall,
+        .topic_id = topic_id,
+        .subject = subject,
+        .by = slice_str(by ? arena_printf(c->arena, "%.*s:%.*s", SLICE_ARG(by->principal_type),
+                                          SLICE_ARG(by->principal_name))
+                           : "")};
+}
+
+static enum acl_resource resource_of(const struct event *e)
+{
+    return e->type == EVENT_OFFSETS_CHANGED ? ACL_GROUP : ACL_TOPIC;
+}
+
+static bool may_see(const struct controller *c, const struct event *e)
+{
+    return !c->caller || authorize_quiet(c->caller, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
+           authorize_quiet(c->caller, ACL_DESCRIBE, resource_of(e), e->subject);
+}
+
+void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
+                                 struct kp_describe_history_response *out)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    int64_t undo_ms = configured_undo_ms(c);
+    kp_describe_history_response_init(out);
+    out->undo_ms = controller__undo_ms(c);
+    out->entries = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *out->entries);
+    for (const struct event *e = events; e < events + count; e++) { // the response outlives the image
+        if ((in->id >= 0 && in->id != e->id) || !may_see(c, e))
+            continue;
+        out->entries[out->entries_count++] = (struct kp_describe_history_response_entry){
+            .id = e->id,
+            .type = slice_str(event_type_name(e->type)),
+            .state = slice_str(event_state_name(e->state)),
+            .time_ms = e->time,
+            .until_ms = undo_ms > INT64_MAX - e->time ? INT64_MAX : e->time + undo_ms,
+            .subject = arena_dup_slice(c->arena, e->subject),
+            .principal = arena_dup_slice(c->arena, e->by),
+            .what = kinds[e->type]->describe(c, e)};
+    }
+}
+
+// Erasing needs the right that the event itself needed.
+static struct refusal accept_event(struct controller *c, const struct event *e, struct record_list *records)
+{
+    if (c->caller && !authorize_quiet(c->caller, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME) &&
+        !authorize(c->caller, ACL_DELETE, resource_of(e), e->subject))
+        return controller__refuse(
+            c, resource_of(e) == ACL_GROUP ? KE_GROUP_AUTHORIZATION_FAILED : KE_TOPIC_AUTHORIZATION_FAILED,
+            "Accepting this entry needs DELETE on '%.*s', or ALTER on the cluster.", SLICE_ARG(e->subject));
+    if (e->state == EVENT_UNDOING)
+        return controller__refuse(c, KE_INVALID_REQUEST, "The entry is being undone.");
+    event_delete(records, c->image, e->id);
+    return NO_REFUSAL;
+}
+
+static struct refusal alter(struct controller *c, const struct kp_alter_history_request *in,
+                            struct undo *undo, struct record_list *records)
+{
+    struct event e;
+    if (!event_find(c->image, in->id, &e) || !may_see(c, &e))
+        return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "The history has no entry %lld.",
+                                  (long long)in->id);
+    if (in->action == HISTORY_ACCEPT)
+        return accept_event(c, &e, records);
+    if (in->action != HISTORY_UNDO || !kinds[e.type]->undo)
+        return controller__refuse(c, KE_INVALID_REQUEST, "The action is not known.");
+    if (e.state != EVENT_KEPT)
+        return controller__refuse(c, KE_DUPLICATE_RESOURCE, "The entry %s.",
+                                  e.state == EVENT_UNDONE ? "has been undone" : "is being undone");
+    struct refusal gate = controller__require(c, CAPABILITY_HISTORY, KE_UNSUPPORTED_VERSION);
+    return gate.code != KE_NONE ? gate : kinds[e.type]->undo(c, &e, undo, records);
+}
+
+void controller_alter_history(struct controller *c, const struct kp_alter_history_request *in,
+                              struct kp_alter_history_response *out, struct record_list *records)
+{
+    uint32_t before = records->count;
+    struct undo undo = {.name = in->name, .outcome = SLICE_NULL};
+    struct refusal no = alter(c, in, &undo, records);
+    if (no.code != KE_NONE || in->validate_only)
+        records->count = before;
+    kp_alter_history_response_init(out);
+    out->error_code = (int16_t)no.code;
+    out->error_message = no.text;
+    out->topic = arena_dup_slice(c->arena, undo.name);
+    out->outcome = undo.outcome;
+}
+
+void controller_report_history(struct controller *c, const struct kp_report_history_request *in,
+                               struct kp_report_history_response *out, struct record_list *records)
+{
+    enum event_type type;
+    kp_report_history_response_init(out);
+    out->error_code = (int16_t)controller__check_epoch(c, in->broker_id, in->broker_epoch);
+    if (out->error_code != KE_NONE)
+        return;
+    if (!event_type_parse(in->type, &type) || !kinds[type]->report)
+        out->error_code = KE_INVALID_REQUEST;
+    else
+        out->error_code = (int16_t)kinds[type]->report(c, in, records).code;
+}
+
+bool controller_sweep_history(struct controller *c, struct record_list *records)
+{
+    int32_t count = 0, newer[EVENT_TYPES] = {0};
+    const struct event *events = events_list(c->image, c->arena, &count);
+    int64_t undo_ms = count > 0 ? configured_undo_ms(c) : 0;
+    bool is_undoing = false;
+    for (int32_t i = count - 1; i >= 0; i--) {
+        const struct event *e = &events[i];
+        if (records->count >= CONTROLLER_ELECTIONS_MAX)
+            return true;
+        is_undoing |= e->state == EVENT_UNDOING;
+        if (e->state == EVENT_UNDOING && kinds[e->type]->go_on)
+            kinds[e->type]->go_on(c, e, records);
+        else if (++newer[e->type] > EVENTS_OF_TYPE_MAX || undo_ms == 0 || c->wall - e->time >= undo_ms)
+            event_delete(records, c->image, e->id);
+    }
+    return is_undoing;
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// The controller's operations on the history (history.h).
+#ifndef KRAFT_CONTROLLER_CONTROLLER_HISTORY_H
+#define KRAFT_CONTROLLER_CONTROLLER_HISTORY_H
+
+#include "core/controller/controller.h"
+
+struct kp_alter_history_request;
+struct kp_alter_history_response;
+struct kp_describe_history_request;
+struct kp_describe_history_response;
+struct kp_report_history_request;
+struct kp_report_history_response;
+
+enum history_action { HISTORY_UNDO, HISTORY_ACCEPT };
+
+void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
+                                 struct kp_describe_history_response *out);
+void controller_alter_history(struct controller *c, const struct kp_alter_history_request *in,
+                              struct kp_alter_history_response *out, struct record_list *records);
+void controller_report_history(struct controller *c, const struct kp_report_history_request *in,
+                               struct kp_report_history_response *out, struct record_list *records);
+// Moves undos on, and deletes the events whose time is over. True: an undo is under way, or more is left
+// than fitted, so call again soon.
+bool controller_sweep_history(struct controller *c, struct record_list *records);
+
+#endif

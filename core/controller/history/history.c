@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// Stores, finds and lists the history's events.
+#include "core/controller/history/history.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "core/config/check.h"
+
+#define HEAD SLICE_LIT("#")
+#define SUBJECT SLICE_LIT("#subject")
+#define DEFAULT_MS SLICE_LIT("undo.ms")
+
+static const char *const type_names[EVENT_TYPES] = {"topic_deleted", "records_removed", "offsets_changed"};
+static const char *const state_names[EVENT_STATES] = {"kept", "undoing", "undone"};
+
+static int index_of(const char *const *names, int count, struct slice name)
+{
+    for (int i = 0; i < count; i++)
+        if (slice_equal_str(name, names[i]))
+            return i;
+    return -1;
+}
+
+const char *event_type_name(enum event_type type)
+{
+    return type_names[type];
+}
+
+bool event_type_parse(struct slice name, enum event_type *out)
+{
+    int index = index_of(type_names, EVENT_TYPES, name);
+    if (index >= 0)
+        *out = (enum event_type)index;
+    return index >= 0;
+}
+
+const char *event_state_name(enum event_state state)
+{
+    return state_names[state];
+}
+
+struct id_text {
+    char digits[24];
+};
+
+static struct private_section section_of(log_offset id, struct id_text *text)
+{
+    (void)snprintf(text->digits, sizeof text->digits, "%lld", (long long)id);
+    return named_section(PRIVATE_EVENT, slice_str(text->digits));
+}
+
+bool event_of_resource(int8_t type, struct slice name, log_offset *id)
+{
+    struct private_section s;
+    return private_section_parse(PRIVATE_EVENT, type, name, &s) && config_read_long(s.name, id);
+}
+
+void event_store(struct record_list *records, const struct event *e)
+{
+    char topic[UUID_TEXT_BYTES];
+    uuid_format(e->topic_id, topic);
+    const char *head = arena_printf(records->arena, "%s %s %lld %s %.*s", type_names[e->type],
+                                    state_names[e->state], (long long)e->time, topic, SLICE_ARG(e->by));
+    event_set_detail(records, e->id, HEAD, slice_str(head));
+    event_set_detail(records, e->id, SUBJECT, e->subject);
+}
+
+void event_delete(struct record_list *records, const struct image *image, log_offset id)
+{
+    struct id_text text;
+    private_section_clear(records, image, section_of(id, &text));
+}
+
+bool event_find(const struct image *image, log_offset id, struct event *out)
+{
+    struct slice head = event_detail(image, id, HEAD);
+    *out = (struct event){.id = id, .subject = event_detail(image, id, SUBJECT)};
+    if (slice_is_null(head) || slice_is_null(out->subject) ||
+        !event_type_parse(private_state_take_word(&head), &out->type))
+        return false;
+    int state = index_of(state_names, EVENT_STATES, private_state_take_word(&head));
+    out->time = private_state_take_number(&head);
+    if (state < 0 || !uuid_parse(private_state_take_word(&head), &out->topic_id))
+        return false;
+    out->state = (enum event_state)state;
+    out->by = head;
+    return true;
+}
+
+static int by_id(const void *left, const void *right)
+{
+    const struct event *a = left, *b = right;
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+struct event *events_list(const struct image *image, struct arena *arena, int32_t *count)
+{
+    size_t room = 0;
+    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_EVENT, &w);)
+        room++;
+    struct event *events = arena_alloc(arena, (room + 1) * sizeof *events);
+    *count = 0;
+    for (struct private_walk w = {0}; room > 0 && private_state_next(image, PRIVATE_EVENT, &w);) {
+        log_offset id;
+        *count += config_read_long(w.at.section.name, &id) && event_find(image, id, &events[*count]);
+    }
+    qsort(events, (size_t)*count, sizeof *events, by_id);
+    return events;
+}
+
+void event_set_detail(struct record_list *records, log_offset id, struct slice key, struct slice value)
+{
+    struct id_text text;
+    private_section_set(records, section_of(id, &text), key, value);
+}
+
+struct slice event_detail(const struct image *image, log_offset id, struct slice key)
+{
+    struct id_text text;
+    return private_section_get(image, section_of(id, &text), key);
+}
+
+const struct image_config_entry *event_details(const struct image *image, log_offset id, int32_t *count)
+{
+    struct id_text text;
+    const struct image_config *all = private_section_entries(image, section_of(id, &text));
+    int32_t first = 0;
+    while (first < all->entries_count && slice_compare(all->entries[first].key, SUBJECT) <= 0)
+        first++;
+    *count = all->entries_count - first;
+    return *count > 0 ? all->entries + first : NULL;
+}
+
+int64_t history_undo_ms(const struct image *image, struct slice configured)
+{
+    struct slice text =
+        slice_is_null(configured) ? private_state_get(image, PRIVATE_DEFAULTS, DEFAULT_MS) : configured;
+    int64_t ms = 0;
+    return !slice_is_null(text) && config_read_long(text, &ms) && ms > 0 ? ms : 0;
+}
+
+void history_begin(struct record_list *records)
+{
+    private_state_set(records, PRIVATE_DEFAULTS, DEFAULT_MS,
+                      slice_str(arena_printf(records->arena, "%lld", UNDO_MS_FORMATTED)));
+}

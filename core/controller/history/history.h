@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// The history's stored events: requests that removed something which can still be brought back.
+//
+// An event is a section of the private state (private_state.h). Brokers keep the bytes that it describes for
+// as long as their metadata has it, so deleting the section erases them. Its *details* are the further keys
+// of the section, whose meaning belongs to its kind (event_kind.h).
+#ifndef KRAFT_CONTROLLER_HISTORY_H
+#define KRAFT_CONTROLLER_HISTORY_H
+
+#include "core/metadata/private_state.h"
+
+#define UNDO_TIME_KEY "kraft.undo.ms"
+#define UNDO_MS_FORMATTED (24LL * 3600 * 1000) // its default in a cluster that this release has formatted
+
+enum event_type {
+    EVENT_TOPIC_DELETED,
+    EVENT_RECORDS_REMOVED, // by DeleteRecords or a lowered retention
+    EVENT_OFFSETS_CHANGED, // a group's offsets were reset or deleted
+    EVENT_TYPES
+};
+// As it is stored and sent.
+const char *event_type_name(enum event_type type);
+bool event_type_parse(struct slice name, enum event_type *out);
+
+enum event_state {
+    EVENT_KEPT,    // it can be undone
+    EVENT_UNDOING, // brokers are bringing it back
+    EVENT_UNDONE,
+    EVENT_STATES
+};
+const char *event_state_name(enum event_state state);
+
+struct event {
+    log_offset id; // metadata offset of its first record
+    enum event_type type;
+    enum event_state state;
+    time_ms time;         // by the controller's clock
+    struct uuid topic_id; // zero for a group
+    struct slice subject; // name of the topic or the group
+    struct slice by;      // principal, as TYPE:NAME
+};
+
+// Appends the two records that store an event, or change its state or time.
+void event_store(struct record_list *records, const struct event *e);
+// Appends the records that delete an event with its details.
+void event_delete(struct record_list *records, const struct image *image, log_offset id);
+// False: there is no such event, or it is of a later release. *out points into the image.
+bool event_find(const struct image *image, log_offset id, struct event *out);
+// All events, oldest first. They point into the image. It costs all configs.
+struct event *events_list(const struct image *image, struct arena *arena, int32_t *count);
+// Whether a config resource holds an event, and which.
+bool event_of_resource(int8_t type, struct slice name, log_offset *id);
+
+// Appends the record that sets a detail, or deletes it if `value` is null. Keys begin with a letter or a
+// digit.
+void event_set_detail(struct record_list *records, log_offset id, struct slice key, struct slice value);
+// Null if it is not set.
+struct slice event_detail(const struct image *image, log_offset id, struct slice key);
+// All details of an event, sorted by key.
+const struct image_config_entry *event_details(const struct image *image, log_offset id, int32_t *count);
+
+// How long events are kept; 0: none is. `configured` is the node's value of UNDO_TIME_KEY, null if unset.
+int64_t history_undo_ms(const struct image *image, struct slice configured);
+// Appends the bootstrap record that gives a new cluster UNDO_MS_FORMATTED.
+void history_begin(struct record_list *records);
+
+#endif
