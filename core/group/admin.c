@@ -193,10 +193,15 @@ int16_t group_delete(struct shard *s, struct shard_call *call, struct slice grou
         return shard_refuse(
             call, KE_POLICY_VIOLATION,
             "It has offsets from before a mirror's drill, which the discard must bring back.");
+    if (former_offsets_are_held(s, group_id) || topic_positions_are_held(g))
+        return KE_COORDINATOR_LOAD_IN_PROGRESS;
     int16_t error = (int16_t)(g->share ? share_group_prepare_deletion(g->share, call) : KE_NONE);
     if (error != KE_NONE || call->awaits)
         return error;
     log_info(s->log, "group", "group deleted", "group=" SLICE_FMT, SLICE_ARG(group_id));
+    struct former_offsets former = former_offsets_begin(s, g, CHANGE_GROUP_DELETED);
+    former_offsets_add_all(&former, g);
     group_erase(g);
+    former_offsets_report(s, call, group_id, &former);
     return KE_NONE;
 }

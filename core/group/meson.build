@@ -18,10 +18,13 @@ group_sources = files(
   'consumer_topics.c',
   'embedded.c',
   'footprint.c',
+  'former_offsets.c',
+  'history_report.c',
   'migration.c',
   'names.c',
   'drill_offsets.c',
   'switched_offsets.c',
+  'offset_history.c',
   'offset_requests.c',
   'offsets.c',
   'outside_commit.c',
@@ -45,9 +48,10 @@ group_sources = files(
   'streams_records.c',
   'streams_target.c',
   'summary.c',
+  'topic_positions.c',
   'topology.c',
   'unsettled.c',
 )
-group_deps = [shard_dep, share_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
+group_deps = [shard_dep, share_dep, controller_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)
 group_dep = declare_dependency(link_with: group_lib, include_directories: root_inc, dependencies: group_deps)

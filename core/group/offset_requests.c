@@ -6,6 +6,7 @@
 #include "core/group/embedded.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
+#include "core/group/outside_commit.h"
 #include "core/group/streams.h"
 #include "core/group/switched_offsets.h"
 #include "core/metadata/mirrors.h"
@@ -68,7 +69,7 @@ struct commit {
 static const struct committed_offset *stored_offset(const struct group *g, const struct image_topic *t,
                                                     partition_id index)
 {
-    return g ? offsets_find(hmap_get(&g->offsets, topic_name(t)), index) : NULL;
+    return g ? offsets_find(offsets_of(g, topic_name(t)), index) : NULL;
 }
 
 // A mirror has decided on the offset that it read, and a client may have committed another one since.
@@ -220,12 +221,8 @@ static int64_t growth(const struct group *g, const struct commit *c)
 // Nothing but the client id tells a tool's reset from the commit of a consumer that is no member.
 static bool is_reset(const struct shard_call *call, const struct commit *c)
 {
-    const struct slice java = SLICE_LIT("adminclient-");
-    bool is_java_admin =
-        call->client_id.len > java.len && memcmp(call->client_id.data, java.data, java.len) == 0;
     return c->in->generation_id_or_member_epoch < 0 &&
-           (slice_equal_str(call->client_id, "kraft-admin") ||
-            slice_equal_str(call->client_id, "kraft-console") || is_java_admin ||
+           (group_client_is_tool(call->client_id) ||
             kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET));
 }
 
@@ -241,6 +238,16 @@ static struct kp_unknown_tags first_use_tags(const struct group *g, const struct
     return tags;
 }
 
+static bool replaces_awaited(const struct group *g, const struct commit *c)
+{
+    if (!g || hmap_count(&group_shard_of(g->shard)->history.awaited) == 0)
+        return false;
+    for (size_t i = 0; i < c->count; i++)
+        if (offsets_are_orphans(g, topic_name(c->accepted[i].topic)))
+            return true;
+    return false;
+}
+
 static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct commit c,
                               struct kp_offset_commit_response *out)
 {
@@ -252,6 +259,10 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
     int16_t error = check_committer(g, call, &c);
     if (error != KE_NONE || c.count == 0)
         return error;
+    if (former_offsets_are_held(s, in->group_id))
+        return KE_COORDINATOR_LOAD_IN_PROGRESS;
+    if (replaces_awaited(g, &c)) // a producer may have been fenced by the time the call runs again
+        return topic_positions_defer(s, call, !c.transactional);
     if (!group_may_grow(s, g, in->group_id, growth(g, &c)))
         return KE_INVALID_COMMIT_OFFSET_SIZE;
     if (!g)
@@ -354,7 +365,8 @@ static void fetch_all(struct group *g, struct shard_call *call, const offset_que
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
         const struct topic_offsets *stored = slot->value;
         const struct image_topic *t = image_topic_named(g->shard->image, stored->name);
-        if (!t || !authorize_quiet(call->ctx, ACL_DESCRIBE, ACL_TOPIC, stored->name))
+        if (!t || !offsets_of(g, stored->name) ||
+            !authorize_quiet(call->ctx, ACL_DESCRIBE, ACL_TOPIC, stored->name))
             continue;
         fetched_topic *to = &out->topics[out->topics_count++];
         to->name = arena_dup_slice(call->arena, stored->name);
@@ -375,7 +387,7 @@ static int16_t fetch_topic(struct shard *s, struct group *g, struct shard_call *
 {
     const struct image_topic *t;
     int16_t error = find_topic(s, call, ACL_DESCRIBE, asked->name, asked->topic_id, &t);
-    const struct topic_offsets *stored = g && error == KE_NONE ? hmap_get(&g->offsets, topic_name(t)) : NULL;
+    const struct topic_offsets *stored = g && error == KE_NONE ? offsets_of(g, topic_name(t)) : NULL;
     if (error == KE_UNKNOWN_TOPIC_OR_PARTITION)
         error = KE_NONE; // it simply has no offsets
     to->name = asked->name;
@@ -447,6 +459,9 @@ int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
         return KE_GROUP_ID_NOT_FOUND;
     if (g->classic && !group_is_empty(g) && !slice_equal(g->classic->protocol_type, CONSUMER_PROTOCOL_TYPE))
         return KE_NON_EMPTY_GROUP;
+    if (former_offsets_are_held(s, in->group_id) || topic_positions_are_held(g))
+        return KE_COORDINATOR_LOAD_IN_PROGRESS;
+    struct former_offsets former = former_offsets_begin(s, g, CHANGE_OFFSETS_DELETED);
     struct hmap subscribed;
     hmap_init_for_peers(&subscribed, HMAP_SLICE);
     bool known = group_subscribed_topics(g, &subscribed);
@@ -462,12 +477,15 @@ int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
                 error = KE_GROUP_SUBSCRIBED_TO_TOPIC;
             if (error == KE_NONE && drill_offsets_need(g, name, index))
                 error = KE_POLICY_VIOLATION;
-            if (error == KE_NONE &&
-                (offsets_find(hmap_get(&g->offsets, name), index) || offsets_are_pending(g, name, index)))
+            const struct committed_offset *o = error == KE_NONE ? stored_offset(g, t, index) : NULL;
+            if (o)
+                former_offsets_add(&former, topic_id(t), index, o);
+            if (o || (error == KE_NONE && offsets_are_pending(g, name, index)))
                 offsets_write(g, name, index, NULL);
             out->topics[i].partitions[j].error_code = error;
         }
     }
     hmap_fini(&subscribed);
+    former_offsets_report(s, call, in->group_id, &former);
     return KE_NONE;
 }

@@ -311,9 +311,54 @@ static bool is_orphan(const struct group *g, struct slice topic, const struct co
     return uuid_is_zero(o->topic_id) ? !image_topic_named(image, topic) : !image_topic(image, o->topic_id);
 }
 
+static bool is_unneeded_orphan(const struct group *g, struct slice topic, const struct committed_offset *o)
+{
+    return is_orphan(g, topic, o) && !hmap_get_uuid(&group_shard_of(g->shard)->history.awaited, o->topic_id);
+}
+
 void offsets_delete_orphans(struct group *g)
 {
-    delete_with_pending(g, is_orphan);
+    delete_with_pending(g, is_unneeded_orphan);
+}
+
+// An offset of an old record has no topic id, and so says nothing once the name is taken again.
+static bool are_orphans(const struct topic_offsets *t)
+{
+    int32_t i = 0;
+    while (t && i < t->count - 1 && uuid_is_zero(t->items[i].topic_id))
+        i++;
+    return t && is_orphan(t->group, t->name, &t->items[i]);
+}
+
+bool offsets_are_orphans(const struct group *g, struct slice topic)
+{
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        if (are_orphans(hmap_get(&pending_at(it)->topics, topic)))
+            return true;
+    }
+    return are_orphans(hmap_get(&g->offsets, topic));
+}
+
+const struct topic_offsets *offsets_of(const struct group *g, struct slice topic)
+{
+    const struct topic_offsets *t = hmap_get(&g->offsets, topic);
+    return hmap_count(&group_shard_of(g->shard)->history.awaited) > 0 && are_orphans(t) ? NULL : t;
+}
+
+static void delete_topic_in(struct group *g, const struct hmap *topics, struct slice topic)
+{
+    for (const struct topic_offsets *t; (t = hmap_get(topics, topic));)
+        offsets_write(g, topic, t->items[t->count - 1].partition, NULL);
+}
+
+void offsets_delete_topic(struct group *g, struct slice topic)
+{
+    delete_topic_in(g, &g->offsets, topic);
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        delete_topic_in(g, &pending_at(it)->topics, topic);
+    }
 }
 
 // Retention counts from the commit, or from when the group became empty if that is later.

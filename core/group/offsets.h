@@ -37,6 +37,8 @@ struct pending_offsets {
 
 const struct committed_offset *offsets_find(const struct topic_offsets *t,
                                             partition_id partition); // `t` may be NULL
+// The committed offsets in a topic, as clients see them; NULL: none.
+const struct topic_offsets *offsets_of(const struct group *g, struct slice topic);
 // Sets an offset, or removes it if `value` is NULL. offsets_write also adds the record to the journal.
 void offsets_replay(struct group *g, struct slice topic, partition_id partition,
                     const struct kp_offset_commit_value *value);
@@ -57,7 +59,10 @@ bool offsets_are_pending(const struct group *g, struct slice topic, partition_id
 void offsets_end_transaction(struct shard *s, int64_t producer_id, bool commit);
 
 void offsets_delete_all(struct group *g);
-void offsets_delete_orphans(struct group *g); // those of topics that no longer exist
+void offsets_delete_topic(struct group *g, struct slice topic);
+// Orphans are the offsets of topics that no longer exist. Awaited ones (offset_history.h) are not deleted.
+void offsets_delete_orphans(struct group *g);
+bool offsets_are_orphans(const struct group *g, struct slice topic); // committed or pending ones
 void offsets_expire(struct group *g);
 
 #endif

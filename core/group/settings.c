@@ -6,6 +6,7 @@
 
 #include "core/config/check.h"
 #include "core/config/resolve.h"
+#include "core/controller/history/history.h"
 #include "core/group/names.h"
 #include "core/metadata/release.h"
 
@@ -88,6 +89,14 @@ void group_settings_read(const struct shard *s, struct group_settings *out)
     };
     share_broker_settings_read(s->image, s->config, s->broker, &out->share);
     read_assignors(config_resolve_text(&c, CONFIG_KIND_BROKER, "group.consumer.assignors"), out);
+}
+
+bool group_history_is_kept(const struct shard *s)
+{
+    struct layers layers;
+    struct config_chain c = chain_of(s, SLICE_NULL, &layers);
+    return history_undo_ms(s->image, config_resolve_text(&c, CONFIG_KIND_BROKER, UNDO_TIME_KEY)) > 0 &&
+           release_cluster_can(s->image, CAPABILITY_HISTORY, NULL);
 }
 
 // The broker's bounds may have changed since the value was set, so it is clamped.

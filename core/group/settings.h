@@ -52,6 +52,8 @@ struct consumer_settings group_settings_for(const struct group_settings *setting
                                             struct slice group_id);
 // Index into `assignors`; -1 if the broker offers no such assignor.
 int32_t group_settings_assignor(const struct group_settings *settings, struct slice name);
+// Whether the cluster keeps former offsets for an undo.
+bool group_history_is_kept(const struct shard *s);
 // Whether group.version and group.coordinator.rebalance.protocols allow the consumer protocol.
 bool group_consumer_protocol_enabled(const struct image *image, const struct config_values *config);
 // The same for streams groups, which also need the upgrade gate. If not, `why` says what to do.

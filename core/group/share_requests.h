@@ -40,7 +40,7 @@ int16_t group_delete_share_offsets(struct shard *s, struct shard_call *call,
                                    const struct kp_delete_share_group_offsets_request *in,
                                    struct kp_delete_share_group_offsets_response *out);
 
-// The only kind of action of a group shard: initializes or deletes the stored state of some share partitions.
+// An action of a group shard: initializes or deletes the stored state of some share partitions.
 struct share_group_action {
     struct shard_action base;
     struct arena arena;              // holds what the fields point to; the driver may allocate from it

@@ -161,6 +161,7 @@ static struct shard *create(void)
     shard_init(&gs->shard);
     hmap_init_for_peers(&gs->groups, HMAP_SLICE);
     hmap_init_for_peers(&gs->pending, HMAP_U64);
+    offset_history_init(&gs->history);
     gs->deletion_position = SHARD_POSITION_LOADED;
     return &gs->shard;
 }
@@ -171,6 +172,7 @@ static void destroy(struct shard *s)
     each_group(s, group_free);
     hmap_fini(&gs->groups);
     hmap_fini(&gs->pending);
+    offset_history_fini(&gs->history);
     shard_fini(s);
     mem_free(gs);
 }
@@ -221,6 +223,7 @@ static void activate(struct shard *s)
     struct group_shard *gs = group_shard_of(s);
     group_settings_read(s, &gs->settings);
     gs->topics_version = image_offset(s->image);
+    (void)offset_history_follow(s, NULL);
     each_group(s, activate_group);
     shard_timer_start(s, &gs->expiry, gs->settings.retention_check_ms, check_retention);
 }
@@ -253,7 +256,8 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
     if (delta->topics_count > 0 || delta->acls_changed ||
         image_partition_count(delta->from) != image_partition_count(delta->to))
         gs->topics_version = image_offset(delta->to);
-    if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
+    bool are_handed_in = offset_history_follow(s, delta);
+    if (are_handed_in || (delta->topics_count > 0 && !delta->topics[0].after)) // deleted topics come first
         each_group(s, forget_deleted_topics);
     if (mirror_delta_changes_roles(delta))
         follow_mirrors(s, delta->from);

@@ -6,6 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/group/group.h"
 #include "core/group/names.h"
+#include "core/group/offset_history.h"
 #include "core/group/settings.h"
 #include "core/metadata/image.h"
 
@@ -17,6 +18,7 @@ struct group_shard {
     struct group_settings settings; // as of the current image
     struct hmap groups;             // group id -> struct group
     struct hmap pending;            // producer id -> struct list of its struct pending_offsets
+    struct offset_history history;  // what it keeps or puts back for an undo
     uint64_t offsets_stored;        // counts offset records, to order them
     struct shard_timer expiry;      // the next check of offset retention
     log_offset topics_version;      // image offset at which topics or partition counts last changed

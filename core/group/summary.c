@@ -126,7 +126,7 @@ static void list_offsets(const struct group *g, struct group_summary *s, group_r
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
         const struct topic_offsets *t = slot->value;
         const struct image_topic *topic = image_topic_named(g->shard->image, t->name);
-        for (int32_t i = 0; topic && i < t->count; i++) {
+        for (int32_t i = 0; topic && offsets_of(g, t->name) && i < t->count; i++) {
             if (t->items[i].committed_at > row->commit_time_ms)
                 row->commit_time_ms = t->items[i].committed_at;
             row->offsets[row->offsets_count++] =

@@ -67,6 +67,7 @@ struct shard {
     const struct config_values *config;   // the broker's static configuration; may be NULL
     struct log_sink *log;                 // may be NULL
     node_id broker;                       // this broker
+    partition_id partition;               // of the coordinator's topic
     int64_t now;                          // monotonic milliseconds
     time_ms wall;                         // wall clock
     uint64_t random[2];                   // seed of generated ids

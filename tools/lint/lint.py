@@ -42,7 +42,7 @@ ROOMS = {
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
     'core/share': (core('shard', *DECIDERS), []),
-    'core/group': (core('share', 'shard', *DECIDERS), ['pcre2.h']),
+    'core/group': (core('controller', 'share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('shard', *DECIDERS), []),
     'net': (['storage', 'storage/remote'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),

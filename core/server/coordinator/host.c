@@ -271,6 +271,7 @@ void host_activate(struct host *h, struct shard *loaded, log_offset log_end)
     loaded->log = b->log;
     loaded->budget = b->budget[h->loop->coordinator->type->use];
     loaded->broker = b->settings.id;
+    loaded->partition = h->index;
     node_random(b->node, loaded->random, sizeof loaded->random);
     h->shard = loaded;
     // The end of the loaded log may not be committed yet, so it is awaited like a write.

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Performs the group coordinator's actions: takes each partition to its share coordinator.
+// Performs the group coordinator's actions: takes each partition to its share coordinator, and reports
+// to the controller.
 #include "core/server/share/group_service.h"
 
 #include "core/base/mem.h"
 #include "core/group/group.h"
+#include "core/group/history_report.h"
 #include "core/group/share_requests.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/share/end_offsets.h"
@@ -30,9 +32,8 @@ static void call_done(struct share_state_call *call)
         coordinator_action_done(&r->action->base);
 }
 
-static void perform(struct broker_loop *loop, struct shard_action *action, leader_epoch epoch)
+static void call_share_coordinators(struct broker_loop *loop, struct share_group_action *a)
 {
-    struct share_group_action *a = LIST_ENTRY(action, struct share_group_action, base);
     struct round *r = arena_alloc(&a->arena, sizeof *r + (size_t)a->partitions.count * sizeof *r->calls);
     *r = (struct round){.action = a, .outstanding = a->partitions.count};
     for (int32_t i = 0; i < a->partitions.count; i++) {
@@ -45,6 +46,22 @@ static void perform(struct broker_loop *loop, struct shard_action *action, leade
                                     .round = r};
         share_state_send(loop, &r->calls[i].call);
     }
+}
+
+static void report_done(void *data, int16_t error)
+{
+    struct history_report *r = data;
+    r->error = error;
+    coordinator_action_done(&r->base);
+}
+
+static void perform(struct broker_loop *loop, struct shard_action *action, leader_epoch epoch)
+{
+    struct history_report *r = history_report_of(action);
+    if (r)
+        loop->broker->env.ops->report_history(loop->broker, loop->requests.loop, &r->request, r, report_done);
+    else
+        call_share_coordinators(loop, LIST_ENTRY(action, struct share_group_action, base));
 }
 
 static void stop_cb(struct node_task *t)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // OffsetFetch: reads committed offsets. The older single-group versions are translated to the batched form.
+#include "core/group/history_report.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "core/server/api/group/group_api.h"
@@ -10,14 +11,22 @@
 typedef struct kp_offset_fetch_response_offset_fetch_response_topic single_topic;
 typedef struct kp_offset_fetch_response_offset_fetch_response_partition single_partition;
 
+// rq->state.
+struct fetch_exchange {
+    struct exchange exchange;                      // first member
+    const struct kp_report_history_request *doubt; // see group_doubt_of_fetch
+};
+
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
 {
-    struct exchange *x = state;
-    struct kp_offset_fetch_request *in = x->in;
-    struct kp_offset_fetch_response *out = x->out;
+    struct fetch_exchange *x = state;
+    struct kp_offset_fetch_request *in = x->exchange.in;
+    struct kp_offset_fetch_response *out = x->exchange.out;
     int16_t error = group_fetch_offsets(s, call, &in->groups[item], &out->groups[item]);
     if (error == KE_NONE && in->require_stable)
         group_withhold_unstable(s, in->groups[item].group_id, &out->groups[item]);
+    if (error == KE_NONE && in->groups_count == 1) // a consumer asks for its own group
+        x->doubt = group_doubt_of_fetch(s, call, in->groups);
     return error;
 }
 
@@ -67,7 +76,7 @@ static void fail_each_partition(struct arena *arena, const struct kp_offset_fetc
     }
 }
 
-static void reply(struct request *rq, const struct coordinator_item *items)
+static void answer(struct request *rq, const struct coordinator_item *items)
 {
     struct exchange *x = rq->state;
     struct kp_offset_fetch_response *out = x->out;
@@ -84,6 +93,22 @@ static void reply(struct request *rq, const struct coordinator_item *items)
         answer_single(&rq->arena, out);
     out->throttle_time_ms = rq->throttle_ms;
     group_api_reply(rq);
+}
+
+static void doubt_resolved(void *rq, int16_t error)
+{
+    answer(rq,
+           &(struct coordinator_item){.error = error == KE_NONE ? KE_NONE : KE_COORDINATOR_LOAD_IN_PROGRESS});
+}
+
+static void reply(struct request *rq, const struct coordinator_item *items)
+{
+    const struct fetch_exchange *x = rq->state;
+    struct broker *b = request_broker(rq);
+    if (x->doubt && items->error == KE_NONE)
+        b->env.ops->report_history(b, rq->loop->loop, x->doubt, rq, doubt_resolved);
+    else
+        answer(rq, items);
 }
 
 static void batch_single(struct arena *arena, struct kp_offset_fetch_request *in)
@@ -113,6 +138,8 @@ void api_offset_fetch(struct request *rq)
         return;
     struct kp_offset_fetch_request *in = x->in;
     struct kp_offset_fetch_response *out = x->out;
+    rq->state =
+        arena_dup(&rq->arena, &(struct fetch_exchange){.exchange = *x}, sizeof(struct fetch_exchange));
     if (rq->version < BATCHED_FROM)
         batch_single(&rq->arena, in);
     struct slice *ids = arena_alloc(&rq->arena, (size_t)in->groups_count * sizeof *ids);

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reports the offsets that a reset or a deletion has replaced, and writes them again for an undo.
+//
+// The report follows the commit of the change, and the client does not wait for it. So no event stands for a
+// change that did not happen, but a change has no event if the shard is lost before its report is accepted.
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "core/group/offsets.h"
+#include "core/security/audit.h"
+
+#define POSITION_BYTES_MIN 8 // in a text, without metadata
+
+// ---- a change
+
+struct former_offsets former_offsets_begin(struct shard *s, const struct group *g,
+                                           enum offsets_change_kind kind)
+{
+    uint64_t once = hash_u64(hash_u64((uint64_t)s->wall) ^ s->journal.position);
+    return (struct former_offsets){
+        .wanted = group_history_is_kept(s),
+        .list.arena = &s->scratch,
+        .change = {.kind = kind,
+                   .series = (int64_t)(once >> 1),
+                   .short_lived = leftover_kind_of(&g->leftover, s->wall) != LEFTOVER_NONE}};
+}
+
+void former_offsets_add(struct former_offsets *f, struct uuid topic, partition_id index,
+                        const struct committed_offset *o)
+{
+    if (!f->wanted || f->bytes > POSITIONS_REPORT_BYTES_MAX)
+        return;
+    f->bytes += POSITION_BYTES_MIN + (o ? o->metadata.len : 0);
+    positions_add(&f->list, offset_history_position(SLICE_LIT(""), topic, index, o, f->list.arena));
+}
+
+void former_offsets_add_all(struct former_offsets *f, const struct group *g)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; f->wanted && (slot = hmap_next(&g->offsets, &at));) {
+        const struct topic_offsets *stored = offsets_of(g, slot->key.slice);
+        const struct image_topic *t = image_topic_named(g->shard->image, slot->key.slice);
+        for (int32_t i = 0; stored && t && i < stored->count; i++)
+            former_offsets_add(f, topic_id(t), stored->items[i].partition, &stored->items[i]);
+    }
+}
+
+static bool has_offset(const struct positions *list)
+{
+    for (int32_t i = 0; i < list->count; i++)
+        if (list->items[i].exists)
+            return true;
+    return false;
+}
+
+static void warn_of_no_event(struct shard *s, struct slice group, const char *reason)
+{
+    log_warn(s->log, "group", "a change of offsets cannot be undone", "group=%s reason=%s", AUDIT_TEXT(group),
+             reason);
+}
+
+void former_offsets_report(struct shard *s, const struct shard_call *call, struct slice group,
+                           const struct former_offsets *f)
+{
+    struct slice *texts = NULL;
+    int32_t count = 0;
+    if (!has_offset(&f->list))
+        return;
+    if (history_reports_are_backed_up(&group_shard_of(s)->history)) {
+        warn_of_no_event(s, group, "too many changes wait for the controller");
+        return;
+    }
+    if (f->bytes > POSITIONS_REPORT_BYTES_MAX || group.len > POSITION_GROUP_BYTES_MAX ||
+        !positions_encode(&f->list, POSITIONS_REPORT_BYTES_MAX, &texts, &count)) {
+        warn_of_no_event(s, group, "the former offsets are too large");
+        return;
+    }
+    struct history_report *r =
+        history_report_create(-1, REPORT_CHANGE, offsets_change_format(f->change, &s->scratch), texts, count);
+    r->request.subject = group.len > 0 ? arena_dup_slice(&r->arena, group) : SLICE_LIT("");
+    r->request.principal = slice_str(arena_printf(
+        &r->arena, "%.*s:%.*s", SLICE_ARG(call->ctx->principal_type), SLICE_ARG(call->ctx->principal_name)));
+    history_report_send(s, r);
+}
+
+// ---- the undo
+
+// One that this shard has answered, while the image still shows it.
+struct group_undo {
+    log_offset attempt;
+    struct slice group; // owned; null if the shard has refused
+};
+
+static void free_undo(struct group_undo *u)
+{
+    if (u)
+        text_free(&u->group);
+    mem_free(u);
+}
+
+static bool is_back(const struct group *g, const struct image_topic *t, const struct position *p)
+{
+    const struct committed_offset *o = g ? offsets_find(offsets_of(g, topic_name(t)), p->partition) : NULL;
+    return o ? p->exists && o->offset == p->offset : !p->exists;
+}
+
+// An earlier coordinator may have written them, and members may have joined since.
+static bool are_all_back(const struct group *g, log_offset id, const struct positions *former)
+{
+    for (const struct position *p = former->items; p && p < former->items + former->count; p++) {
+        const struct image_topic *t = offsets_undo_topic(g->shard->image, id, p->topic);
+        if (t && !is_back(g, t, p))
+            return false;
+    }
+    return true;
+}
+
+// Returns the refusal, or an empty text.
+static const char *put_back(struct shard *s, const struct event *e)
+{
+    struct positions former = {.arena = &s->scratch};
+    positions_read(&former, s->image, e->id, 0);
+    struct group *g = group_find(s, e->subject);
+    if (g && g->share)
+        return REFUSAL_SHARE_GROUP;
+    if (g && !group_is_empty(g))
+        return are_all_back(g, e->id, &former) ? "" : REFUSAL_MEMBERS;
+    for (int32_t i = 0; i < former.count; i++) {
+        const struct position *p = &former.items[i];
+        const struct image_topic *t = offsets_undo_topic(s->image, e->id, p->topic);
+        if (!t || (!p->exists && is_back(g, t, p)))
+            continue;
+        g = group_find_or_add(s, e->subject);
+        offset_history_put_back(g, t, p);
+    }
+    log_info(s->log, "group", "former offsets put back", "group=%s entry=%lld", AUDIT_TEXT(e->subject),
+             (long long)e->id);
+    return "";
+}
+
+void former_offsets_follow(struct shard *s, log_offset id, const struct event *e)
+{
+    struct hmap *undos = &group_shard_of(s)->history.undos;
+    struct group_undo *u = hmap_get_u64(undos, (uint64_t)id);
+    log_offset attempt = e ? offsets_undo_attempt(s->image, e) : -1;
+    if (u && u->attempt == attempt)
+        return;
+    free_undo(hmap_remove_u64(undos, (uint64_t)id));
+    if (attempt < 0 || positions_shard_of(s->image, e->subject) != s->partition)
+        return;
+    const char *refusal = put_back(s, e);
+    u = mem_zalloc(sizeof *u);
+    u->attempt = attempt;
+    if (!refusal[0])
+        text_set(&u->group, e->subject);
+    hmap_put_u64(undos, (uint64_t)id, u);
+    struct slice head = slice_str(arena_printf(&s->scratch, "%lld %s", (long long)attempt, refusal));
+    history_report_send(s, history_report_create(id, REPORT_UNDONE, head, NULL, 0));
+}
+
+bool former_offsets_are_held(struct shard *s, struct slice group)
+{
+    const struct hmap *undos = &group_shard_of(s)->history.undos;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; hmap_count(undos) > 0 && (slot = hmap_next(undos, &at));)
+        if (slice_equal(((const struct group_undo *)slot->value)->group, group))
+            return true;
+    return false;
+}
+
+void former_offsets_fini(struct offset_history *h)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&h->undos, &at));)
+        free_undo(slot->value);
+    hmap_fini(&h->undos);
+}
