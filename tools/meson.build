@@ -83,6 +83,7 @@ admin_sources = files(
   'kraft-admin/storage/loss_sources.c',
   'kraft-admin/storage/losses.c',
   'kraft-admin/storage/restores.c',
+  'kraft-admin/history/command.c',
   'kraft-admin/storage/log_dirs_retry.c', 'kraft-admin/storage/replay.c', 'kraft-admin/storage/tier_adopt.c',
   'kraft-admin/storage/tier_check.c', 'kraft-admin/storage/tier_restore.c', 'kraft-admin/storage/tier_status.c',
   'kraft-admin/mirror/mirror_drill.c', 'kraft-admin/mirror/mirror_plan.c', 'kraft-admin/mirror/mirror_switch.c',

@@ -22,6 +22,7 @@ extern const struct admin_verb mirror_status_verbs[], mirror_verbs[], mirror_pro
 extern const struct admin_verb mirror_recopy_verbs[], mirror_drill_verbs[];
 extern const struct admin_verb features_verbs[], quorum_verbs[], quorum_backup_verbs[], migrate_verbs[];
 extern const struct admin_verb bench_verbs[];
+extern const struct admin_verb history_verbs[];
 
 static const struct admin_verb *const groups[] = {health_verbs,
                                                   cluster_verbs,
@@ -66,6 +67,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   replay_verbs,
                                                   losses_verbs,
                                                   restores_verbs,
+                                                  history_verbs,
                                                   bench_verbs,
                                                   diagnostics_verbs,
                                                   profiles_verbs,
@@ -116,6 +118,7 @@ static const struct args_section sections[] = {
     {"Topics and records", "topics list,topics describe,topics create,topics alter,topics "
                            "delete,topics,produce,consume,configs,apply,export"},
     {"Groups and transactions", "groups,txn,clients"},
+    {"Mistakes and losses", "history,undo,accept"},
     {"Access", "users,tokens,acls,quotas"},
     {"Brokers and replicas",
      "brokers list,brokers describe,brokers,brokers unregister,rebalance,autopilot,partitions"},

@@ -52,10 +52,23 @@ static enum acl_resource resource_of(const struct event *e)
     return e->type == EVENT_OFFSETS_CHANGED ? ACL_GROUP : ACL_TOPIC;
 }
 
+static bool may_see_all(const struct controller *c)
+{
+    return !c->caller || authorize_quiet(c->caller, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
 static bool may_see(const struct controller *c, const struct event *e)
 {
-    return !c->caller || authorize_quiet(c->caller, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
-           authorize_quiet(c->caller, ACL_DESCRIBE, resource_of(e), e->subject);
+    return may_see_all(c) || authorize_quiet(c->caller, ACL_DESCRIBE, resource_of(e), e->subject);
+}
+
+// The refusal does not tell a hidden entry from one that does not exist.
+static struct refusal no_entry(struct controller *c, log_offset id)
+{
+    if (may_see_all(c))
+        return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "The history has no entry %lld.", (long long)id);
+    return controller__refuse(c, KE_CLUSTER_AUTHORIZATION_FAILED,
+                              "The history has no entry %lld that this user may see.", (long long)id);
 }
 
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
@@ -80,6 +93,9 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
             .principal = arena_dup_slice(c->arena, e->by),
             .what = kinds[e->type]->describe(c, e)};
     }
+    struct refusal no = in->id >= 0 && out->entries_count == 0 ? no_entry(c, in->id) : NO_REFUSAL;
+    out->error_code = (int16_t)no.code;
+    out->error_message = no.text;
 }
 
 // Erasing needs the right that the event itself needed.
@@ -101,8 +117,7 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
 {
     struct event e;
     if (!event_find(c->image, in->id, &e) || !may_see(c, &e))
-        return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "The history has no entry %lld.",
-                                  (long long)in->id);
+        return no_entry(c, in->id);
     if (in->action == HISTORY_ACCEPT)
         return accept_event(c, &e, records);
     if (in->action != HISTORY_UNDO || !kinds[e.type]->undo)

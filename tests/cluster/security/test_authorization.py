@@ -56,7 +56,7 @@ def test_every_served_api_refuses_a_user_without_rights(node, listener):
     with node.connect('nobody', listener) as connection:
         for api in sorted(served.keys() - OPEN - (OPEN_ON_BROKERS if listener == 'broker' else set())):
             for version in served[api]:
-                given = {'topics': [{'topicId': guarded.ZEROS['uuid']}]} if api == 'Metadata' else {}
+                given = {'Metadata': {'topics': [{'topicId': guarded.ZEROS['uuid']}]}, 'DescribeHistory': {'id': 1}}.get(api, {})
                 answer = connection.ask(api, version, {} if api in FILTERED else guarded.complete(api, version, given, samples))
                 if api in FILTERED:
                     assert node.succeed(api, version, {})[FILTERED[api]] and not answer[FILTERED[api]]
