@@ -25,6 +25,7 @@ config_keys = custom_target('config-keys',
 config_lib = static_library('config', config_keys, files(
     'change.c',
     'check.c',
+    'cleanup_change.c',
     'connection_overrides.c',
     'duration.c',
     'endpoint.c',

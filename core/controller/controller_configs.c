@@ -8,6 +8,7 @@
 #include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lockout.h"
+#include "core/controller/protected_topics.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
@@ -251,13 +252,18 @@ static struct refusal validate(struct controller *c, int8_t type, struct slice n
                               msg.text); // Kafka has a code of its own for a broker's configs, too
 }
 
+static struct refusal check_topic(struct controller *c, struct slice name,
+                                  const struct image_config_entry *entries, int32_t count)
+{
+    struct refusal no = tier_store__check_configs(c, name, entries, count);
+    return no.code == KE_NONE ? protected_topics__check_gate(c, name, entries, count) : no;
+}
+
 struct refusal controller__check_configs(struct controller *c, int8_t type, struct slice name,
                                          const struct image_config_entry *entries, int32_t count)
 {
     struct refusal no = validate(c, type, name, entries, count);
-    return no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC
-               ? tier_store__check_configs(c, name, entries, count)
-               : no;
+    return no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC ? check_topic(c, name, entries, count) : no;
 }
 
 static bool sets_other_tier_keys(const struct entries *a, const struct entries *b)
@@ -353,8 +359,10 @@ static struct refusal too_many(struct controller *c)
                               CONTROLLER_RECORDS_MAX);
 }
 
+// `protection` is NULL for a change that protected topics must follow too.
 static struct refusal alter(struct controller *c, int8_t type, struct slice name, const wish *wishes,
-                            int32_t count, bool replace, struct record_list *records)
+                            int32_t count, bool replace, struct protected_request *protection,
+                            struct record_list *records)
 {
     struct refusal no = check_resource(c, type, name);
     if (no.code != KE_NONE)
@@ -376,17 +384,20 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     if (no.code == KE_NONE)
         no = check_changed(c, type, name, now, &next);
     if (no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC)
-        no = tier_store__check_configs(c, name, next.items, next.count);
+        no = check_topic(c, name, next.items, next.count);
     uint32_t before = records->count;
     if (no.code == KE_NONE)
         no = check_min_isr(c, type, name, now, &next, records);
     if (no.code != KE_NONE)
         return no;
     write_difference(records, type, name, now, &next);
-    if (records->count <= CONTROLLER_RECORDS_MAX)
-        return NO_REFUSAL;
-    record_list_cut(records, before);
-    return too_many(c);
+    if (records->count > CONTROLLER_RECORDS_MAX)
+        no = too_many(c);
+    else if (protection)
+        no = protected_topics__check_configs(c, protection, type, name, next.items, next.count);
+    if (no.code != KE_NONE)
+        record_list_cut(records, before);
+    return no;
 }
 
 // ---- the two verbs
@@ -401,8 +412,10 @@ static bool named_twice(struct controller *c, struct hmap *seen, int8_t type, st
     return false;
 }
 
+enum manner { INCREMENTAL, REPLACING, COPYING };
+
 static void alter_all(struct controller *c, const struct kp_incremental_alter_configs_request *in,
-                      bool replace, struct kp_incremental_alter_configs_response *out,
+                      enum manner manner, struct kp_incremental_alter_configs_response *out,
                       struct record_list *records)
 {
     kp_incremental_alter_configs_response_init(out);
@@ -412,6 +425,8 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
     out->responses_count = count;
     struct hmap seen;
     hmap_init_for_peers(&seen, HMAP_SLICE);
+    struct protected_request protection;
+    protected_topics__begin(&protection, manner == REPLACING);
     int64_t configs = 0; // more than one batch holds are refused before any time is spent on them
     for (int32_t i = 0; i < count; i++) {
         (void)named_twice(c, &seen, in->resources[i].resource_type, in->resources[i].resource_name, true);
@@ -425,13 +440,15 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
         else if (configs > CONTROLLER_RECORDS_MAX)
             no = too_many(c);
         else if ((no = copies__check_change(c, &r->unknown_tags)).code == KE_NONE)
-            no = alter(c, r->resource_type, r->resource_name, r->configs, r->configs_count, replace, records);
+            no = alter(c, r->resource_type, r->resource_name, r->configs, r->configs_count,
+                       manner == REPLACING, manner == COPYING ? NULL : &protection, records);
         out->responses[i].error_code = (int16_t)no.code;
         out->responses[i].error_message = no.text;
         out->responses[i].resource_type = r->resource_type;
         out->responses[i].resource_name = r->resource_name;
     }
     hmap_fini(&seen);
+    protected_topics__end(&protection);
     struct refusal all =
         kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_configs(c, records);
     if (all.code == KE_NONE)
@@ -454,11 +471,17 @@ void controller_incremental_alter_configs(struct controller *c,
                                           struct kp_incremental_alter_configs_response *out,
                                           struct record_list *records)
 {
-    alter_all(c, in, false, out, records);
+    alter_all(c, in, INCREMENTAL, out, records);
 }
 
 void controller_alter_configs(struct controller *c, const struct kp_incremental_alter_configs_request *in,
                               struct kp_incremental_alter_configs_response *out, struct record_list *records)
 {
-    alter_all(c, in, true, out, records);
+    alter_all(c, in, REPLACING, out, records);
+}
+
+void controller__copy_configs(struct controller *c, const struct kp_incremental_alter_configs_request *in,
+                              struct kp_incremental_alter_configs_response *out, struct record_list *records)
+{
+    alter_all(c, in, COPYING, out, records);
 }

@@ -93,7 +93,7 @@ static struct refusal configure(struct controller *c, const struct mirror *m, co
     if (topic.configs_count == 0)
         return NO_REFUSAL;
     struct kp_incremental_alter_configs_response out;
-    controller_incremental_alter_configs(
+    controller__copy_configs(
         c, &(struct kp_incremental_alter_configs_request){.resources = &topic, .resources_count = 1}, &out,
         records);
     return (struct refusal){(enum kafka_error)out.responses[0].error_code, out.responses[0].error_message};

@@ -154,5 +154,8 @@ void controller__leave_directories(struct controller *c, broker_id id, const str
 // a topic that is being made. Entries go to `entries` (room for `count`), sorted by key.
 struct refusal controller__check_configs(struct controller *c, int8_t type, struct slice name,
                                          const struct image_config_entry *entries, int32_t count);
+// IncrementalAlterConfigs for a mirror's copy, which follows its source even if it is protected.
+void controller__copy_configs(struct controller *c, const struct kp_incremental_alter_configs_request *in,
+                              struct kp_incremental_alter_configs_response *out, struct record_list *records);
 
 #endif

@@ -5,6 +5,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/deleted_topics.h"
 #include "core/controller/intent.h"
+#include "core/controller/protected_topics.h"
 #include "core/controller/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
@@ -383,7 +384,9 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
     if (records->count >= CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION, "One request can delete at most %d topics.",
                                   CONTROLLER_RECORDS_MAX);
-    struct refusal no = check_not_in_drill(c, t);
+    struct refusal no = protected_topics__check_deletion(c, t);
+    if (no.code == KE_NONE)
+        no = check_not_in_drill(c, t);
     if (no.code == KE_NONE)
         no = controller__charge_mutation(c, topic_name(t), topic_partition_count(t));
     if (no.code != KE_NONE)

@@ -13,6 +13,7 @@
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
 #include "core/config/cutoff_limit.h"
+#include "core/impact/undo_outlook.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/topic_name.h"
 
@@ -30,10 +31,9 @@ struct impact_partition impact_partition(partition_id index, int32_t replicas)
     return p;
 }
 
-static bool keeps_less(const struct cleanup_change *c)
+static bool cleans_up_more(const struct cleanup_change *c)
 {
-    return c->age.applies || c->size.applies || c->starts_compaction || c->hastens_compaction ||
-           c->drops_remote_tier || c->shortens_local_tier;
+    return cleanup_change_keeps_less(c) || c->age.applies || c->size.applies;
 }
 
 int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t timestamps[IMPACT_PLACES])
@@ -43,7 +43,7 @@ int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t
     timestamps[IMPACT_LOCAL_START] = TIMESTAMP_EARLIEST_LOCAL;
     timestamps[IMPACT_END] = TIMESTAMP_LATEST;
     timestamps[IMPACT_CUT] = age->value < now_ms ? now_ms - age->value : 0;
-    if (change->kind == IMPACT_CONFIGS && !keeps_less(&change->cleanup))
+    if (change->kind == IMPACT_CONFIGS && !cleans_up_more(&change->cleanup))
         return 0;
     if (age->applies)
         return IMPACT_PLACES;
@@ -141,6 +141,7 @@ struct answer {
     struct strbuf text; // empty: nothing is destroyed
     struct tally lost;  // where several causes take records, the largest
     int64_t copies, offsets, logins, stopped;
+    bool only_stops; // writes are refused, but no record goes
 };
 
 struct phrase {
@@ -410,6 +411,7 @@ static void assess(struct answer *a)
     case IMPACT_CONFIGS:
         if (!c->cleanup.min_isr.alone)
             assess_configs(a);
+        a->only_stops = a->text.len == 0;
         assess_min_isr(a);
         break;
     case IMPACT_DELETE_TOPIC:
@@ -532,6 +534,8 @@ json_t *impact_assess(const struct impact_change *change)
                       "text", text_json(strbuf_slice(&a.text)), "records", whole(a.lost.records), "bytes",
                       whole(a.lost.bytes), "copies", (json_int_t)a.copies, "offsets", (json_int_t)a.offsets,
                       "logins", (json_int_t)a.logins, "partial", a.lost.partial || a.lost.unsized);
+    if (json)
+        json_object_update_new(json, undo_outlook(change, a.only_stops));
     if (a.stopped > 0)
         json_object_set_new(json, "stopped", json_integer(a.stopped));
     if (readers)

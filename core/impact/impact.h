@@ -9,8 +9,8 @@
 #include <jansson.h>
 
 #include "core/base/types.h"
+#include "core/config/cleanup_change.h"
 #include "core/impact/acl_removal.h"
-#include "core/impact/cleanup_change.h"
 
 #define IMPACT_UNKNOWN INT64_MIN
 
@@ -71,6 +71,15 @@ struct impact_readers {
     bool complete; // every broker with a replica has told them
 };
 
+// What decides whether `kraft-admin undo` could take a change back.
+struct impact_undo {
+    int64_t ms;     // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
+    bool tiered;    // the topic
+    bool copy;      // the topic belongs to a mirror
+    bool unchecked; // one of those two is not known
+    bool share;     // the group
+};
+
 struct impact_change {
     enum impact_kind kind;
     struct slice subject; // the topic, group, transactional id, user or file; null if there is no single one
@@ -83,6 +92,7 @@ struct impact_change {
     struct acl_removal acls;             // for IMPACT_ACLS
     struct impact_cutoffs cutoffs;       // for IMPACT_CUTOFF_LIMIT
     struct impact_readers readers;       // if impact_wants_readers
+    struct impact_undo undo;             // if impact_wants_undo
     struct impact_partition *partitions; // those of the topic that the change covers
     int32_t partitions_count;
 };
@@ -95,11 +105,14 @@ struct impact_partition impact_partition(partition_id index, int32_t replicas);
 int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t timestamps[IMPACT_PLACES]);
 
 bool impact_wants_readers(const struct impact_change *change);
+// False if no facts could make the change one that can be undone.
+bool impact_wants_undo(const struct impact_change *change);
 
 // NULL if the change destroys nothing. Otherwise a new object, with `subject`, the sentences in `text`, the
 // numbers `records`, `bytes`, `copies`, `offsets` and `logins`, and `partial` if facts were missing. If
 // partitions would begin to refuse writes, `stopped` is their number. If readers are wanted, it has `readers`
-// and `readers_partial`.
+// and `readers_partial`. `undo_ms` is for how long it can be undone: 0 not at all, and null if that is not
+// known. If a topic or a group loses something, `undo` says the same in a sentence.
 json_t *impact_assess(const struct impact_change *change);
 
 #endif

@@ -37,6 +37,7 @@ static const struct {
     [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
     [CAPABILITY_COPIED_STATE] = {RELEASE_0_4, false, "store what a mirror has copied", NULL, NULL},
     [CAPABILITY_STEADY_MIN_ISR] = {RELEASE_0_4, false, "keep the minimum ISR during a move", NULL, NULL},
+    [CAPABILITY_PROTECTION] = {RELEASE_0_5, false, "protect topics", NULL, NULL},
     [CAPABILITY_LOGIN_REPORTS] = {RELEASE_0_4, false, "report its logins", NULL, NULL},
     [CAPABILITY_GIVE_UP] = {RELEASE_0_4, false, "give up damaged records", NULL, NULL},
     [CAPABILITY_RESTORES] = {RELEASE_0_4, false, "set a replaced log aside", NULL, NULL},
@@ -109,6 +110,19 @@ struct slice controller_rack(const struct image_controller *c)
 bool controller_is_separate(const struct image_controller *c)
 {
     return !slice_is_null(controller_rack(c));
+}
+
+bool feature_is_default(struct slice name, struct slice *key, struct slice *value)
+{
+    size_t len = sizeof FEATURE_DEFAULT - 1;
+    const uint8_t *equals = name.len > len && memcmp(name.data, FEATURE_DEFAULT, len) == 0
+                                ? memchr(name.data, '=', name.len)
+                                : NULL;
+    if (!equals)
+        return false;
+    *key = slice_of(name.data + len, (size_t)(equals - name.data) - len);
+    *value = slice_of(equals + 1, name.len - len - key->len - 1);
+    return true;
 }
 
 const char *release_name(int16_t level)

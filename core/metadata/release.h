@@ -21,6 +21,7 @@
 // Further pseudo-features. Unlike new fields, they pass through the controllers of every release.
 #define FEATURE_MIN_ISR "kraft.min.insync.replicas" // the value in the node's file
 #define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
+#define FEATURE_DEFAULT "kraft.default:"   // KEY=VALUE of a broker's file follows, if cleanup depends on it
 #define FEATURE_RETIRED "kraft.retired"    // the record ends a controller's registration
 
 #define FEATURE_ELR "eligible.leader.replicas.version"
@@ -57,6 +58,7 @@ enum capability {
     CAPABILITY_MIRROR_SWITCHES, // stored switches, promotion by topic, drills; stock nodes lack it too
     CAPABILITY_COPIED_STATE,    // what mirrors have seen and skipped is stored; stock nodes lack it too
     CAPABILITY_STEADY_MIN_ISR,  // a leader keeps its minimum ISR during a move; stock nodes lack it too
+    CAPABILITY_PROTECTION,      // the topic config kraft.protected is obeyed; stock nodes lack it too
     CAPABILITY_LOGIN_REPORTS,   // a node tells the controller how it logs in; stock nodes lack it too
     CAPABILITY_GIVE_UP,         // a damaged range becomes a gap on every replica; stock nodes lack it too
     CAPABILITY_RESTORES, // a replica sets aside a log that a copy has replaced; stock nodes lack it too
@@ -74,6 +76,9 @@ bool release_needs_stock_mark(const struct image_feature_range *features, int32_
 
 bool controller_is_separate(const struct image_controller *c);  // false for releases before 0.5.0
 struct slice controller_rack(const struct image_controller *c); // of a separate one; may be empty
+
+// Whether this is a FEATURE_DEFAULT. `key` and `value` point into the name.
+bool feature_is_default(struct slice name, struct slice *key, struct slice *value);
 
 // The version of a level, such as "0.3.0", or "Apache Kafka".
 const char *release_name(int16_t level);

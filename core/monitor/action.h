@@ -37,8 +37,10 @@ struct action {
     const char *subject; // the topic, the group or the principal in it
     bool dry_run;
     bool ignores_failures; // the next step follows anyway, with the responses that came
-    void *state;           // the type's own, in the arena
-    json_t *responses;     // to the requests of the previous step, in the protocol's JSON form
+    int64_t undo_ms;       // see action_read_undo_time
+    action_step *after_undo_time;
+    void *state;       // the type's own, in the arena
+    json_t *responses; // to the requests of the previous step, in the protocol's JSON form
 
     action_step *next;
     unsigned outstanding;
@@ -69,6 +71,8 @@ const char *action_denial(struct action *a); // the sentence for a viewer withou
 // refused.
 bool action_check_right(struct action *a, enum acl_operation operation, enum acl_resource type,
                         struct slice name);
+// Stores in `undo_ms` for how long the cluster keeps what is removed, and goes on with `next`.
+void action_read_undo_time(struct action *a, action_step *next);
 // These finish the action with what it would destroy.
 void action_show_impact(struct action *a, const struct impact_change *change);
 void action_preview_removal(struct action *a,

@@ -68,7 +68,9 @@ static void request_offsets(struct action *a, broker_id coordinator, bool share)
 
 static void show_deletion(struct action *a)
 {
-    struct impact_change change = {IMPACT_DELETE_GROUP, slice_str(a->subject), .amount = 0};
+    struct impact_change change = {
+        IMPACT_DELETE_GROUP, slice_str(a->subject),
+        .undo = {.ms = a->undo_ms, .share = json_is_true(json_object_get(a->input, "share"))}};
     const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0);
     for (size_t i = 0; json_item(group, "topics", i); i++)
         change.amount +=
@@ -82,6 +84,11 @@ static void preview_deletion(struct action *a)
     action_then(a, show_deletion);
 }
 
+static void begin_preview(struct action *a)
+{
+    find_coordinator(a, preview_deletion);
+}
+
 void action_delete_group(struct action *a)
 {
     int share = 0;
@@ -90,7 +97,7 @@ void action_delete_group(struct action *a)
     if (!a->dry_run)
         find_coordinator(a, send_deletion);
     else if (action_check_right(a, ACL_DELETE, ACL_GROUP, slice_str(a->subject)))
-        find_coordinator(a, preview_deletion);
+        action_read_undo_time(a, begin_preview);
 }
 
 // ---- the steps of a reset, from the last to the first

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that create, configure, empty and delete topics.
 #include "core/metadata/mirrors.h"
+#include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/monitor/action.h"
 
@@ -68,17 +69,23 @@ void action_add_partitions(struct action *a)
 }
 
 // False: refused. Groups and transactions live in the internal topics.
-static bool check_removable(struct action *a)
+static bool check_removable(struct action *a, enum protected_from change)
 {
-    if (!topic_name_is_internal(slice_str(a->subject)))
+    struct slice name = slice_str(a->subject);
+    if (topic_name_is_internal(name))
+        action_refuse(a, 400, "internal_topic", "The console does not empty or delete internal topics.");
+    else if (!topic_is_protected(a->image, name))
         return action_read(a, "{}");
-    action_refuse(a, 400, "internal_topic", "The console does not empty or delete internal topics.");
+    else if (action_check_right(a, ACL_DELETE, ACL_TOPIC, name))
+        action_refuse(a, 409, kafka_error_name(KE_POLICY_VIOLATION), "%s",
+                      protection_refusal(&a->arena, name, change));
     return false;
 }
 
 void action_empty_topic(struct action *a)
 {
-    const struct image_topic *t = check_removable(a) ? action_find_topic(a, a->subject) : NULL;
+    const struct image_topic *t =
+        check_removable(a, PROTECTED_FROM_TRIM) ? action_find_topic(a, a->subject) : NULL;
     if (!t)
         return;
     struct errmsg why;
@@ -109,7 +116,7 @@ void action_empty_topic(struct action *a)
 
 void action_delete_topic(struct action *a)
 {
-    if (!check_removable(a))
+    if (!check_removable(a, PROTECTED_FROM_DELETION))
         return;
     if (a->dry_run) {
         action_preview_removal(a, IMPACT_DELETE_TOPIC);

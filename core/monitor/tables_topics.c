@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tables of topics, their configs, partitions and running moves.
 #include "core/config/normalize.h"
+#include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/monitor/table.h"
 #include "core/server/partition/image_configs.h"
@@ -30,16 +31,18 @@ static void fill_topics(struct table *table)
                              cell_number(t->lag),
                              cell_number(t->records_in),
                              cell_number(t->remote_size),
-                             cell_number(t->lag_reported)};
+                             cell_number(t->lag_reported),
+                             cell_bool(topic_is_protected(table->view->image, topic_name(t->topic)))};
         TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
 
-const struct table_type table_topics = {
-    fill_topics,
-    {"topic", "state", "partitions", "unhealthy_partitions", "replication_factor", "records", "size",
-     "bytes_in", "bytes_out", "groups", "slowest_group", "lag", "records_in", "remote_size", "lag_reported"},
-    SOURCE_METADATA};
+const struct table_type table_topics = {fill_topics,
+                                        {"topic", "state", "partitions", "unhealthy_partitions",
+                                         "replication_factor", "records", "size", "bytes_in", "bytes_out",
+                                         "groups", "slowest_group", "lag", "records_in", "remote_size",
+                                         "lag_reported", "protected"},
+                                        SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)
 {
@@ -76,7 +79,8 @@ static void fill_configs(struct table *table)
     for (const struct config_key *k = NULL; (k = config_key_next(CONFIG_KIND_TOPIC, k));) {
         struct config_answer a;
         config_resolve(&chain, k, slice_str(k->name), &a);
-        if (config_is_sensitive(k) || ((k->flags & CONFIG_INTERNAL) && a.source == CONFIG_SOURCE_DEFAULT))
+        bool hidden = (k->flags & (CONFIG_INTERNAL | CONFIG_OURS)) == CONFIG_INTERNAL;
+        if (config_is_sensitive(k) || (hidden && a.source == CONFIG_SOURCE_DEFAULT))
             continue;
         struct cell row[] = {cell_text(k->name), cell_slice(config_normalize(k, a.value, table->arena)),
                              cell_text(source_name(a.source)), cell_text(config_documentation(k))};

@@ -61,6 +61,16 @@ static int write_mark(struct vfs *fs, const char *dir, const char *name, struct 
     return err;
 }
 
+static int remove_mark(struct vfs *fs, const char *dir, const char *name, struct errmsg *msg)
+{
+    char *path = path_join(dir, name);
+    int err = small_file_remove(fs, path, msg);
+    mem_free(path);
+    if (err == 0 && (err = fs->ops->sync_dir(fs, dir)) != 0)
+        (void)err_set(msg, err, "%s cannot be synced: %s", dir, err_text(err));
+    return err;
+}
+
 void history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks)
 {
     struct history_position at;
@@ -77,15 +87,17 @@ int history_marks_write_fence(struct vfs *fs, const char *dir, leader_epoch fenc
     return write_mark(fs, dir, HISTORY_FENCE_NAME, (struct history_position){fence, 0}, true, msg);
 }
 
+int history_marks_remove_fence(struct vfs *fs, const char *dir, struct errmsg *msg)
+{
+    return remove_mark(fs, dir, HISTORY_FENCE_NAME, msg);
+}
+
 int history_marks_write_doubt(struct vfs *fs, const char *dir, enum history_doubt doubt, struct errmsg *msg)
 {
     if (doubt != HISTORY_DOUBT_NONE)
         return write_mark(fs, dir, HISTORY_DOUBT_NAME, (struct history_position){(leader_epoch)doubt, 0},
                           true, msg);
-    char *path = path_join(dir, HISTORY_DOUBT_NAME);
-    int err = small_file_remove(fs, path, msg);
-    mem_free(path);
-    return err ? err : fs->ops->sync_dir(fs, dir);
+    return remove_mark(fs, dir, HISTORY_DOUBT_NAME, msg);
 }
 
 int history_marks_write_applied(struct vfs *fs, const char *dir, struct history_position applied,

@@ -35,6 +35,7 @@ struct history_marks {
 // All of these block. Reading raises `marks` to what the directory has.
 void history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks);
 int history_marks_write_fence(struct vfs *fs, const char *dir, leader_epoch fence, struct errmsg *msg);
+int history_marks_remove_fence(struct vfs *fs, const char *dir, struct errmsg *msg);
 int history_marks_write_doubt(struct vfs *fs, const char *dir, enum history_doubt doubt, struct errmsg *msg);
 int history_marks_write_applied(struct vfs *fs, const char *dir, struct history_position applied,
                                 struct errmsg *msg);

@@ -703,6 +703,7 @@ void server_broker_start(struct server *s)
                                       .denied = &s->broker.heartbeats_denied,
                                       .registered = on_registered,
                                       .incarnation = s->incarnation,
+                                      .file = &c->values,
                                       .min_isr = c->min_insync_replicas,
                                       .num_partitions = if_set(c, "num.partitions", c->num_partitions),
                                       .replication_factor =

@@ -2,18 +2,18 @@
 // Keeps a machine stopped whose node id belongs to another, until the operator reclaims the id for it.
 //
 // A supervisor would start a refused process again until it meets a restart of the holder, so its directories
-// get the file REPLACED_NAME. The operator's file RECLAIM_NAME removes those marks, and lets the broker
-// register although it was superseded. It counts for one start, so it cannot be forgotten there.
+// get the file REPLACED_NAME. The file RECLAIM_NAME, of `kraft-format reclaim`, removes those marks, and lets
+// the broker register although it was superseded. It counts for one start, so it cannot be forgotten there.
 #include "core/server/server_priv.h"
 
+#include "storage/format/identity_marks.h"
 #include "storage/layout.h"
 #include "storage/small_file.h"
 
-#define REPLACED_NAME ".kraft-replaced"
-#define RECLAIM_NAME ".kraft-reclaim"
 #define ADVICE                                                                                               \
     "Keep this machine's log directories, which may hold the only copy of some records. To make it that "    \
-    "node again, stop the other, keep its directories too, and create the empty file %s/" RECLAIM_NAME       \
+    "node again, stop the other, keep its directories too, and run 'kraft-format reclaim --config FILE' "    \
+    "here"                                                                                                   \
     ". To make it another node, give it a new node.id and other directories"
 
 // A broker's log directories, or the metadata directory of a node that is only a controller.
@@ -67,7 +67,7 @@ void server_identity_check(const struct server *s)
     const char *marked = dir_with(s, RECLAIM_NAME) ? NULL : dir_with(s, REPLACED_NAME);
     if (marked)
         node_stop(s->node, "another machine has taken over as %s %d, as %s/" REPLACED_NAME " says. " ADVICE,
-                  s->config->is_broker ? "broker" : "controller", s->config->id, marked, marked);
+                  s->config->is_broker ? "broker" : "controller", s->config->id, marked);
 }
 
 bool server_identity_reclaim(const struct server *s)
@@ -85,12 +85,10 @@ void server_identity_give_up(void *server, const char *reason)
 {
     const struct server *s = server;
     char path[LAYOUT_PATH_BYTES];
-    const char *first = NULL;
     for (uint32_t i = 0; i < dirs_count(s); i++) {
         const char *dir = dir_at(s, i);
-        first = first ? first : dir;
         if (dir && layout_join(path, dir, REPLACED_NAME))
             (void)small_file_replace(s->opts.fs, path, slice_str(reason), true, NULL);
     }
-    node_stop(s->node, "%s " ADVICE, reason, first ? first : s->config->log_dirs[0]);
+    node_stop(s->node, "%s " ADVICE, reason);
 }

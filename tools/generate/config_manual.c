@@ -182,7 +182,8 @@ static bool is_twin_in(const struct config_table *table, const struct config_key
 static bool is_listed(const struct config_key *k)
 {
     bool settable = k->kind == CONFIG_KIND_BROKER && k->dynamic != CONFIG_READ_ONLY;
-    return (k->flags & CONFIG_OBEYED) && (settable || !(k->flags & CONFIG_INTERNAL)) &&
+    return (k->flags & CONFIG_OBEYED) &&
+           (settable || (k->flags & CONFIG_OURS) || !(k->flags & CONFIG_INTERNAL)) &&
            !is_twin_in(&config__topic, k) && !is_twin_in(&config__group, k);
 }
 

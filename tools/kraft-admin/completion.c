@@ -105,7 +105,7 @@ void admin_complete(const struct args *args, const struct args_option *option, c
 {
     enum config_kind kind = config_kind_of(args, name);
     for (const struct config_key *k = NULL; kind && (k = config_key_next(kind, k));)
-        if (!(k->flags & CONFIG_INTERNAL))
+        if ((k->flags & CONFIG_OURS) || !(k->flags & CONFIG_INTERNAL))
             completion_offer(k->name, strchr(option->value, '=') ? "=" : "");
     if (strcmp(name, "compression") == 0)
         offer_all(json_pack("[sssss]", "none", "gzip", "snappy", "lz4", "zstd"));

@@ -19,5 +19,6 @@ int format_config_options(const struct args *args, struct format_options *o);
 
 extern const struct format_command format_recover_command, format_restore_command;
 extern const struct format_command format_rejoin_command, format_export_command;
+extern const struct format_command format_abandon_command, format_reclaim_command;
 
 #endif

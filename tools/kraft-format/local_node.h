@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The stopped node on whose directories recover, restore, rejoin and export work.
+// The stopped node on whose directories the commands for repairs work.
 #ifndef KRAFT_TOOLS_FORMAT_LOCAL_NODE_H
 #define KRAFT_TOOLS_FORMAT_LOCAL_NODE_H
 

@@ -27,12 +27,12 @@ function wholeNumber(input, label, min = 1) {
 const option = (name, value) => value !== undefined && [`--${name}`, value];
 
 // The node says in a dry run what an action destroys.
-const showImpact = ({destroys}) => destroys.map(impact => notice('warning', visible(impact.text)));
+const showImpact = ({destroys}) => destroys.map(({text, undo}) => notice('warning', visible(undo ? `${text} ${undo}` : text)));
 
 // ---- topics
 
-const COMMON_CONFIGS = ['cleanup.policy', 'compression.type', 'delete.retention.ms', 'max.message.bytes', 'min.insync.replicas', 'retention.bytes',
-  'retention.ms', 'segment.bytes', 'segment.ms'];
+const COMMON_CONFIGS = ['cleanup.policy', 'compression.type', 'delete.retention.ms', 'kraft.protected', 'max.message.bytes', 'min.insync.replicas',
+  'retention.bytes', 'retention.ms', 'segment.bytes', 'segment.ms'];
 // A lone M could mean months, and Mb megabits.
 const TIME_UNITS = [[/^(ms|msecs?|millis|milliseconds?)$/i, 1], [/^(s|secs?|seconds?)$/i, 1e3], [/^(m|mins?|minutes?)$/i, 6e4], [/^(h|hrs?|hours?)$/i, 36e5],
   [/^(d|days?)$/i, 864e5], [/^(w|weeks?)$/i, 6048e5]];

@@ -67,7 +67,7 @@ const SUBJECTS = {
     plots: [...TRAFFIC_PLOTS, ['Largest lag', 'lag', count]],
     facts: row => [state(row.state), counted(row.partitions, 'partition'), counted(row.replication_factor, 'replica'), counted(row.records, 'record'),
       fact(row.size, bytes, 'stored'), ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
-      ...rateFacts(row)],
+      ...row.protected ? [el('a', {href: hashOf({topic: row.topic, tab: 'config'})}, el('b', {}, 'protected'))] : [], ...rateFacts(row)],
   },
   group: {
     tabs: {overview: ['offsets', 'shares', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
+#include "core/config/cleanup_change.h"
 #include "core/controller/sessions.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
@@ -18,6 +19,7 @@
 #include "core/server/request/limits.h"
 
 #define OFFLINE_DIRS_MAX 64      // log.dirs has no more
+#define DEFAULT_BYTES_MAX 256    // of a registered default, which is a number or a few words
 #define CATCH_UP_MS 20           // between heartbeats while fenced
 #define STOPPING_MS 5            // between heartbeats while stopping
 #define RETRY_MS 100             // after a refused registration
@@ -63,6 +65,21 @@ static void later(struct broker_lifecycle *lc, uint32_t ms)
 }
 
 // ---- registration ---------------------------------------------------------------------------------------
+// The controller needs these to tell whether a protected topic would keep less.
+static void add_file_defaults(const struct config_values *file, struct kp_broker_registration_request *q,
+                              struct arena *arena)
+{
+    for (size_t i = 0; file && i < file->count; i++) {
+        const struct config_entry *e = file->items[i];
+        if (!cleanup_change_depends_on(e->key) || slice_is_null(e->value) || e->value.len > DEFAULT_BYTES_MAX)
+            continue;
+        struct kp_broker_registration_request_feature *f = &q->features[q->features_count++];
+        kp_broker_registration_request_feature_init(f);
+        f->name = slice_str(arena_printf(arena, FEATURE_DEFAULT SLICE_FMT "=" SLICE_FMT, SLICE_ARG(e->key),
+                                         SLICE_ARG(e->value)));
+    }
+}
+
 static int encode_registration(struct channel_request *r, int16_t version, struct arena *arena,
                                struct rope *out)
 {
@@ -85,7 +102,8 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     }
     int32_t features_count = 0;
     const struct feature_range *ranges = node_features(arena, lc->opts.min_isr, NULL, &features_count);
-    q.features = arena_alloc(arena, ((size_t)features_count + 1) * sizeof *q.features);
+    size_t room = (size_t)features_count + (lc->opts.file ? lc->opts.file->count : 0);
+    q.features = arena_alloc(arena, room * sizeof *q.features);
     for (int32_t i = 0; i < features_count; i++) {
         struct kp_broker_registration_request_feature *f = &q.features[q.features_count++];
         kp_broker_registration_request_feature_init(f);
@@ -93,6 +111,7 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
+    add_file_defaults(lc->opts.file, &q, arena);
     q.log_dirs = arena_dup(arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
     if (!lc->ever_registered && lc->opts.reclaims)

@@ -24,6 +24,7 @@ struct controller_channel;
 struct log_sink;
 
 struct arena;
+struct config_values;
 struct kp_unknown_tags;
 
 struct broker_lifecycle_opts {
@@ -31,6 +32,7 @@ struct broker_lifecycle_opts {
     struct node_loop *loop;                     // broker loop
     struct log_sink *log;                       // may be NULL
     struct controller_channel *channel;         // heartbeat line; outlives this
+    const struct config_values *file;           // of this node; may be NULL
     int32_t min_isr;                            // min.insync.replicas of this node's file
     int32_t num_partitions, replication_factor; // its defaults for topics; 0: not set
     node_id id;                                 // node.id

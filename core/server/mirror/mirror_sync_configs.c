@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides which configs of a copy change. Its row is "ERA " and the configs as last seen
 // (mirror_sync_owners.h).
+#include "core/metadata/protection.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 #include "core/server/partition/image_configs.h"
@@ -73,6 +75,28 @@ static bool judge(struct sync_task *t, const struct sync_topic *topic, const str
     return false;
 }
 
+// A source describes the protection only where it is set. So it follows the described configs, and its
+// absence lifts that of the copy. A null value is skipped.
+static struct sync_config config_at(struct sync_task *t, const struct sync_topic *topic,
+                                    const struct kp_describe_configs_response_describe_configs_result *in,
+                                    int32_t at)
+{
+    const struct slice key = SLICE_LIT(PROTECTED_KEY);
+    if (at < in->configs_count)
+        return (struct sync_config){
+            in->configs[at].name, slice_equal(in->configs[at].name, key) ? SLICE_NULL : in->configs[at].value,
+            in->configs[at].config_source == CONFIG_SOURCE_TOPIC};
+    struct sync_config c = {key, SLICE_LIT("false"), false};
+    for (int32_t i = 0; i < in->configs_count; i++)
+        if (slice_equal(in->configs[i].name, key))
+            c = (struct sync_config){key, in->configs[i].value, true};
+    if (!c.on_topic || release_cluster_can(t->round.image, CAPABILITY_PROTECTION, NULL))
+        return c;
+    sync__omit(t, "topic " SLICE_FMT ": " PROTECTED_KEY ", until every node here is upgraded",
+               SLICE_ARG(topic->name));
+    return (struct sync_config){key, SLICE_NULL, true};
+}
+
 void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
                            const struct kp_describe_configs_response_describe_configs_result *in,
                            struct kp_commit_mirror_request_topic *out)
@@ -92,9 +116,8 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
     arena_init(&scratch);
     strbuf_printf(&seen, "%lld ", (long long)copied_era(t->round.image, topic->local.id));
     for (int32_t i = 0;
-         i < in->configs_count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX; i++) {
-        struct sync_config c = {in->configs[i].name, in->configs[i].value,
-                                in->configs[i].config_source == CONFIG_SOURCE_TOPIC};
+         i <= in->configs_count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX; i++) {
+        struct sync_config c = config_at(t, topic, in, i);
         if (c.value.len > CONFIG_VALUE_BYTES_MAX)
             continue;
         arena_reset(&scratch);

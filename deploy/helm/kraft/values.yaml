@@ -85,7 +85,7 @@ config: {}
 
 # Topics, users, ACLs and quotas in the format of `kraft-admin apply`, applied after each installation and upgrade.
 apply:
-  topics: [] # [{name: orders, partitions: 12, configs: {retention.ms: 604800000}}]
+  topics: [] # [{name: orders, partitions: 12, configs: {retention.ms: 604800000, kraft.protected: true}}]
   users: [] # [{name: alice, passwordFile: alice}]
   acls: [] # [{principal: "User:alice", topic: orders, operations: [read, write]}]
   quotas: []

@@ -60,6 +60,19 @@ def test_a_dry_run_counts_what_would_go(brokers):
     assert own_configs(brokers, 'counted') == {'retention.ms': str(30 * DAY)}
 
 
+def test_a_preview_says_for_how_long_a_change_can_be_undone(brokers):
+    fill(brokers, 'undone', {'retention.ms': 30 * DAY})
+    monitoring.commit(brokers.nodes, 'undone', 'undone', 1)
+    for line, ms in [('topics delete undone', DAY), ('topics trim undone -p 0 --before 4', DAY), ('topics alter undone -c retention.ms=1d', DAY),
+                     ('groups delete undone', DAY), ('topics alter undone -c cleanup.policy=compact', 0), ('topics alter undone -r 1', 0)]:
+        assert destroyed(brokers, line, 'undo_ms') == {'undone': ms}, line
+    assert 'this can be undone only for a time.' in at_terminal(brokers[11], 'n\n', 'topics', 'delete', 'undone')[1]
+    admin(brokers, 'configs alter --all-brokers --set kraft.undo.ms=0')
+    shown = at_terminal(brokers[11], 'n\n', 'topics', 'delete', 'undone')[1]
+    assert 'kraft.undo.ms is 0' in shown and 'this cannot be undone.' in shown
+    admin(brokers, 'configs alter --all-brokers --delete kraft.undo.ms')
+
+
 def test_defaults_reach_the_topics_without_a_value_of_their_own(brokers):
     fill(brokers, 'follows', {})
     fill(brokers, 'overrides', {'retention.ms': 30 * DAY})

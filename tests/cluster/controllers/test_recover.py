@@ -260,6 +260,31 @@ def test_a_running_broker_is_asked_although_its_directory_was_given(cluster):
     assert Path(broker.data, '.kraft-quorum-fence').exists()
 
 
+def test_a_recovery_is_abandoned_only_before_a_broker_has_followed_it(cluster, tmp_path):
+    brokers = disaster.start(cluster, controllers=1, brokers=1, static=True)
+    (controller,), broker = brokers.controllers, brokers[11]
+    controller.stop()
+    shutil.copytree(controller.data, tmp_path / 'old')
+    disaster.wait_ready('recover', controller, '-b', broker.address)
+    succeed('recover', controller, '-b', broker.address)
+    assert 'node 11 is running: stop it first' in refusal('abandon', broker)
+    broker.kill()
+    assert 'has abandoned the recovery' in succeed('abandon', broker)
+    assert 'nothing was changed' in succeed('abandon', broker)
+    shutil.rmtree(controller.data)
+    shutil.copytree(tmp_path / 'old', controller.data)
+    kraft.start_all([controller, broker])
+    disaster.wait_brokers(brokers).create_topic('old-again', [[11]])
+
+    controller.stop()
+    disaster.wait_ready('recover', controller, '-b', broker.address)
+    succeed('recover', controller, '-b', broker.address)
+    controller.start()
+    brokers.create_topic('recovered', [[11]])
+    broker.stop()
+    assert 'already has metadata of the quorum' in refusal('abandon', broker)
+
+
 def test_a_static_quorum_stays_static_if_its_broker_has_bootstrap_servers(cluster):
     (controller,), (broker,) = quorum.build(cluster, 1, 1, static=True)
     make_dynamic(broker)

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A replaced machine, and a clone of a running one, stop and never displace the holder of their id."""
-import re
 import shutil
 import signal
 from pathlib import Path
@@ -28,7 +27,8 @@ def last_words(node):
 
 def reclaim(node):
     """Does what the node has advised."""
-    Path(re.findall(r'create the empty file (\S+)\. ', node.log_tail(5))[-1]).touch()
+    assert "run 'kraft-format reclaim --config FILE' here" in node.log_tail(5)
+    assert f'node {node.id} takes its id back' in disaster.succeed('reclaim', node)
     return node
 
 
@@ -52,6 +52,7 @@ def test_a_replaced_broker_stops_and_stays_stopped(cluster):
     Path(old.data, '.kraft-replaced').unlink()
     assert 'broker 12 has since run on other log directories' in last_words(old.start(wait=False))
     reclaim(old).start()
+    assert 'node 12 is running: stop it first' in disaster.refusal('reclaim', old)
     old.stop()
     assert 'broker 12 has since run on other log directories' in last_words(new.start(wait=False))
 

@@ -24,6 +24,8 @@ def test_topics_and_their_writers(site):
         page.until('topics describe', figures=['retention.bytes=50000000000'])
         page.run('topics create', 'produce')
         page.until('consume', figures=['0 tea 3\n1 tea 4\n2 milk null'])
+        page.run('topics create')
+        page.run('topics delete', status=1)
     site.write('orders', 100, '--client-id shop')
     site.admin('consume orders --from-beginning --exit-eof --client-id report')
     with site.page('monitoring') as page:

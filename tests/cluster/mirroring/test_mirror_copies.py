@@ -111,6 +111,27 @@ def test_keep_never_retains_less_than_the_source_and_altered_configs_reach_the_c
     assert 'retention.bytes' not in configs('retain-long')
 
 
+def test_the_copy_of_a_protected_topic_is_protected_and_still_follows(east, west):
+    def configs():
+        described = west.admin('topics', 'describe', 'guarded', '-o', 'json', check=False)
+        return json.loads(described.stdout)[0]['configs'] if described.returncode == 0 else {}
+    east.create_topic('guarded', [[1]], {'kraft.protected': 'true'})
+    east.write('guarded', b'a', b'b')
+    west.mirror('guarded', east)
+    wait_equal(east, west, 'guarded')
+    assert 'is protected' in west.admin('topics', 'delete', 'guarded', check=False).stderr
+    west.admin('mirror', 'pause', 'guarded')
+    east.admin('topics', 'alter', 'guarded', '-c', 'kraft.protected=false')
+    until('the trim', lambda: east.admin('topics', 'trim', 'guarded', '-p', '0', '--before', '1', check=False).returncode == 0)
+    east.admin('topics', 'alter', 'guarded', '-c', 'kraft.protected=true', '-c', 'retention.bytes=1000000')
+    west.admin('mirror', 'resume', 'guarded')
+    until('the lower limit', lambda: {'kraft.protected': 'true', 'retention.bytes': '1000000'}.items() <= configs().items())
+    until('the new start', lambda: json.loads(west.admin('topics', 'offsets', 'guarded', '-o', 'json').stdout)[0]['start_offset'] == 1)
+    east.admin('topics', 'alter', 'guarded', '--delete-config', 'kraft.protected')
+    until('the end of the protection', lambda: 'kraft.protected' not in configs())
+    assert "cannot be undone: the records of a mirror's copy" in west.admin('topics', 'delete', 'guarded', '--dry-run').stderr
+
+
 def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):
     east.create_topic('again', [[1], [1]])
     east.create_topic('again-other', [[1]])

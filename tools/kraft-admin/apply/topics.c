@@ -135,7 +135,8 @@ static int send_final_min_isr(struct admin *a, const void *request, bool validat
 
 static int send_delete(struct admin *a, const void *request, bool validate_only)
 {
-    return validate_only ? ADMIN_OK : topics_delete_one(a, request);
+    return validate_only ? impact_check_protection(a, request, PROTECTED_FROM_DELETION)
+                         : topics_delete_one(a, request);
 }
 
 // ---- comparing
@@ -175,6 +176,12 @@ static int32_t most_replicas(const listed_topic *t)
 static bool belongs_to_moves(const char *key)
 {
     return strstr(key, ".replication.throttled.replicas") != NULL;
+}
+
+// Leaving the key out of a file does not lift the protection.
+static bool protects(const char *key, const json_t *value)
+{
+    return strcmp(key, PROTECTED_KEY) == 0 && protection_is_on(slice_str(json_string_value(value)));
 }
 
 // A server may return a value in another spelling than it was given.
@@ -232,7 +239,8 @@ static config_changes compare_configs(struct apply *p, const struct topic *t, js
     }
     json_object_foreach(own, key, value)
     {
-        if (p->prune[APPLY_CONFIGS] && !belongs_to_moves(key) && !declares_config(t, key))
+        if (p->prune[APPLY_CONFIGS] && !belongs_to_moves(key) && !protects(key, value) &&
+            !declares_config(t, key))
             change_config(&changes, apply_string(p->a, slice_str(key)), SLICE_NULL);
     }
     return changes;

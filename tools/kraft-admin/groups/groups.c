@@ -4,7 +4,7 @@
 
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
-#include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 #define DELETE_GROUPS_VERSION 2
 
@@ -34,7 +34,9 @@ static int preview_deletion(struct group_client *g, json_t *rows)
         return status;
     int count = (int)json_object_size(offsets);
     json_t *row = json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets", count);
-    impact_report_add(g->a, &(struct impact_change){IMPACT_DELETE_GROUP, slice_str(g->id), .amount = count},
+    impact_of_offsets(g->a,
+                      (struct impact_change){IMPACT_DELETE_GROUP, slice_str(g->id), .amount = count,
+                                             .undo.share = g->share},
                       row);
     json_array_append_new(rows, row);
     return ADMIN_OK;
@@ -109,9 +111,9 @@ static int groups_delete_offsets(struct group_client *g)
         if (group_find_row(committed, field_text(row, "topic"), field_number(row, "partition")))
             json_array_append(deleted, row);
     if (dry_run)
-        impact_report_add(g->a,
-                          &(struct impact_change){IMPACT_OFFSETS, slice_str(g->id),
-                                                  .amount = (int64_t)json_array_size(deleted)},
+        impact_of_offsets(g->a,
+                          (struct impact_change){IMPACT_OFFSETS, slice_str(g->id), .undo.share = g->share,
+                                                 .amount = (int64_t)json_array_size(deleted)},
                           NULL);
     (void)admin_print(g->a, deleted, &view);
     return status;

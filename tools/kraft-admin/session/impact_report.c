@@ -28,23 +28,39 @@ json_t *impact_report_attach(const struct admin *a, json_t *document)
 void impact_report_print(struct admin *a, FILE *out)
 {
     static const struct view view = {.line = "  {text}"};
+    static const struct view undo = {.line = "    {undo}"};
     if (json_array_size(a->destroys) == 0)
         return;
     (void)fflush(stdout);
     (void)fputs("What this destroys:\n", out);
-    view_print(&view, a->destroys, out);
+    for (size_t i = 0; i < json_array_size(a->destroys); i++) {
+        json_t *answer = json_array_get(a->destroys, i);
+        view_print(&view, answer, out);
+        (void)fflush(out);
+        if (json_object_get(answer, "undo"))
+            view_print(&undo, answer, stderr);
+    }
     json_array_clear(a->destroys);
 }
 
-// Refused writes can be undone, unlike all else.
+// Refused writes end by themselves, and need no undo.
 static const char *consequence(const json_t *report)
 {
+    bool final = false, undoable = false, unknown = false;
     for (size_t i = 0; i < json_array_size(report); i++) {
         const json_t *answer = json_array_get(report, i);
-        if (!json_object_get(answer, "stopped") || json_integer_value(json_object_get(answer, "records")) > 0)
-            return "this cannot be undone.";
+        const json_t *ms = json_object_get(answer, "undo_ms");
+        if (json_object_get(answer, "stopped") && !json_object_get(answer, "undo"))
+            continue;
+        unknown |= json_is_null(ms);
+        undoable |= json_integer_value(ms) > 0;
+        final |= json_is_integer(ms) && json_integer_value(ms) == 0;
     }
-    return "producers with acks=all will have to wait.";
+    if (final)
+        return undoable ? "some of this cannot be undone." : "this cannot be undone.";
+    if (unknown)
+        return "this may be final.";
+    return undoable ? "this can be undone only for a time." : "producers with acks=all will have to wait.";
 }
 
 bool impact_report_confirm(struct admin *a)

@@ -12,7 +12,7 @@ bool impact_report_is_wanted(const struct admin *a);
 void impact_report_add(struct admin *a, const struct impact_change *change, json_t *row);
 // Puts the whole report under the key `destroys`, if something was assessed. Returns `document`.
 json_t *impact_report_attach(const struct admin *a, json_t *document);
-// Prints the report and empties it.
+// Prints the report and empties it. Whether a change can be undone goes to standard error.
 void impact_report_print(struct admin *a, FILE *out);
 // If something would be destroyed and the command may ask, shows the report and asks. False: declined.
 bool impact_report_confirm(struct admin *a);

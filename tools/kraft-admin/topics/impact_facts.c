@@ -18,6 +18,7 @@
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/topics/undo_facts.h"
 
 #define FACT_TIMEOUT_MS 5000
 
@@ -32,12 +33,18 @@ struct survey {
     bool lacks_inventory;                 // the same for the controller
 };
 
-// `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
-static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
+// Begins a survey that needs no metadata.
+static void survey_mute(struct survey *s, struct admin *a)
 {
     *s = (struct survey){.a = a, .was_muted = a->muted};
     a->muted = true;
     kclient_set_timeout(a->client, FACT_TIMEOUT_MS < a->timeout_ms ? FACT_TIMEOUT_MS : a->timeout_ms);
+}
+
+// `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
+static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
+{
+    survey_mute(s, a);
     bool listed = admin_metadata(a, topic, &s->metadata) == ADMIN_OK;
     if (!listed)
         s->metadata = (struct kp_metadata_response){0};
@@ -168,6 +175,8 @@ static void fetch_and_report(struct survey *s, const listed_topic *t, struct imp
                     c->partitions[i].offsets[place] = found[i].offset;
         }
     }
+    if (impact_wants_undo(c))
+        c->undo = undo_facts_of_topic(s->a, t->name);
     if (impact_wants_readers(c))
         c->readers = fetch_readers(s, t);
     impact_report_add(s->a, c, row);
@@ -451,11 +460,34 @@ void impact_of_election(struct admin *a, const listed_topic *topic, int32_t inde
                       row);
 }
 
+int impact_check_protection(struct admin *a, const char *topic, enum protected_from change)
+{
+    struct survey s;
+    struct slice value = SLICE_NULL;
+    survey_mute(&s, a);
+    (void)configs_value(a, CONFIG_RESOURCE_TOPIC, topic, PROTECTED_KEY, &value);
+    survey_end(&s);
+    if (!protection_is_on(value))
+        return ADMIN_OK;
+    return admin_refusal(a, slice_str(topic), KE_POLICY_VIOLATION,
+                         slice_str(protection_refusal(&a->arena, slice_str(topic), change)));
+}
+
+void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row)
+{
+    struct survey s;
+    survey_mute(&s, a);
+    if (impact_wants_undo(&change))
+        change.undo.ms = undo_facts_time(a);
+    survey_end(&s);
+    impact_report_add(a, &change, row);
+}
+
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row)
 {
     struct impact_partition unknown = impact_partition(0, 0);
     struct impact_change c = {IMPACT_DELETE_TOPIC, slice_str(topic), .partitions = &unknown,
-                              .partitions_count = 1};
+                              .partitions_count = 1, .undo.ms = IMPACT_UNKNOWN};
     struct survey s;
     if (survey_begin(&s, a, topic)) {
         list_partitions(&s, s.metadata.topics, &c);

@@ -5,6 +5,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_IMPACT_FACTS_H
 #define KRAFT_TOOLS_ADMIN_IMPACT_FACTS_H
 
+#include "core/metadata/protection.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/topics/topics.h"
@@ -16,8 +17,13 @@ void impact_of_configs(struct admin *a,
                        const struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
 // For a restored topic whose retention is about to apply again.
 void impact_of_resuming(struct admin *a, const char *topic);
+// Refuses a deletion or a trim of a protected topic as the cluster would, whose APIs for those have no dry
+// run. ADMIN_OK also if the topic's configs cannot be read. Only this function prints.
+int impact_check_protection(struct admin *a, const char *topic, enum protected_from change);
 // `row` as for impact_report_add.
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
+// `change` is of the kind IMPACT_OFFSETS or IMPACT_DELETE_GROUP.
+void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row);
 // Of an unclean election in topic->partitions[index].
 void impact_of_election(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                         int32_t index, json_t *row);

@@ -82,9 +82,14 @@ static int preview(struct admin *a, const json_t *names)
                 "partition{partitions#}, read by {groups|no group}{groups_partial? as far as is known:}"};
     json_t *rows = json_array();
     int status = ADMIN_OK;
-    kclient_set_timeout(a->client, PREVIEW_MS < a->timeout_ms ? PREVIEW_MS : a->timeout_ms);
     for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); i++) {
         struct kp_metadata_response m;
+        int refused = impact_check_protection(a, names_at(names, i), PROTECTED_FROM_DELETION);
+        kclient_set_timeout(a->client, PREVIEW_MS < a->timeout_ms ? PREVIEW_MS : a->timeout_ms);
+        if (refused != ADMIN_OK) {
+            status = refused;
+            continue;
+        }
         int rc = admin_find_leaders(a, names_at(names, i), &m);
         if (rc == 0)
             json_array_append_new(rows, preview_row(a, &m.topics[0]));

@@ -173,6 +173,8 @@ int topics_trim(struct admin *a)
     if ((only < 0) != args_flag(&a->args, "all-partitions"))
         return admin_usage(a, "give either --partition or --all-partitions");
     int status = choose_partitions(&t, (int32_t)only);
+    if (status == ADMIN_OK && t.dry_run)
+        status = impact_check_protection(a, t.name, PROTECTED_FROM_TRIM);
     if (status != ADMIN_OK)
         return status;
     plan_offsets(&t);

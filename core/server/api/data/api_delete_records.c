@@ -8,6 +8,7 @@
 // because below that a replica outside the ISR may become the next leader.
 #include "core/base/hmap.h"
 #include "core/metadata/mirrors.h"
+#include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
@@ -134,6 +135,14 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
     if (p == NULL) {
         return;
     }
+    const struct image *image = request_image(op->rq);
+    if (topic_is_protected(image, topic)) {
+        a->error_code = KE_POLICY_VIOLATION;
+        kp_tag_add(&a->unknown_tags, KP_TAG_REFUSAL,
+                   slice_str(protection_refusal(&op->rq->arena, topic, PROTECTED_FROM_TRIM)), &op->rq->arena);
+        partition_unref(p);
+        return;
+    }
     log_offset low = -1;
     log_offset target = -1;
     a->error_code = partition_delete_records(p, offset, &target, &low, &wl);
@@ -144,7 +153,6 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
         op->parts[op->parts_count++] = (struct delete_part){.partition = p, .target = target, .answer = a};
         return;
     }
-    const struct image *image = request_image(op->rq);
     struct errmsg why;
     if (a->error_code == KE_POLICY_VIOLATION &&
         mirror_explain_fixed(image, image_topic_named(image, topic), a->partition_index, &why))

@@ -23,6 +23,7 @@ groups = [
   'partition_invariant',
   'partitions',
   'planner',
+  'protected_topics',
   'random',
   'reassignments',
   'restores',

@@ -253,11 +253,63 @@ static void a_lower_limit_destroys_the_evictable_cutoff_files_beyond_it(void **s
             sample, cases[i].text);
 }
 
+// `ms` is -1 where it must be null.
+static void expect_undo(struct impact_change change, struct impact_undo undo, int64_t ms, const char *text)
+{
+    struct impact_partition p = sample;
+    change.subject = SLICE_LIT("t");
+    change.partitions = &p;
+    change.partitions_count = 1;
+    change.undo = undo;
+    json_t *answer = impact_assess(&change);
+    const json_t *told = json_object_get(answer, "undo_ms");
+    const char *said = json_string_value(json_object_get(answer, "undo"));
+    if (text ? !said || !strstr(said, text) : said != NULL)
+        fail_msg("expected \"%s\", got \"%s\"", text ? text : "nothing", said ? said : "nothing");
+    assert_non_null(told);
+    assert_int_equal(json_is_null(told) ? -1 : json_integer_value(told), ms);
+    json_decref(answer);
+}
+
+static void a_preview_says_what_can_be_undone(void **state)
+{
+    (void)state;
+    enum { HOUR = 3600000 };
+    static const struct config_case final[] = {
+        {{0}, TOPIC, "retention.ms=30 cleanup.policy=compact,delete", "compaction"},
+        {{[TOPIC] = TIERED}, TOPIC, "retention.ms=30", "tiered"},
+        {{0}, CLUSTER, "log.retention.ms=30", "a lower default"},
+        {{[TOPIC] = "cleanup.policy=compact"}, TOPIC, "cleanup.policy=compact,delete", "cleanup.policy"},
+        {{[CLUSTER] = "kraft.log.cleanup.paused=true"},
+         CLUSTER,
+         "kraft.log.cleanup.paused",
+         "ordinary retention"},
+        {{[TOPIC] = TIERED}, TOPIC, "local.retention.ms=1", NULL},
+    };
+    const struct impact_undo on = {.ms = HOUR};
+    for (size_t i = 0; i < sizeof final / sizeof *final; i++)
+        expect_undo(configs(&final[i]), on, 0, final[i].text);
+    expect_undo(configs(&(struct config_case){{0}, TOPIC, "retention.bytes=1", NULL}), on, HOUR,
+                "into a new topic for 1 h");
+    const struct impact_change deletion = {.kind = IMPACT_DELETE_TOPIC};
+    expect_undo(deletion, on, HOUR, "This can be undone for 1 h, or until a disk");
+    expect_undo(deletion, (struct impact_undo){.ms = 0}, 0, "kraft.undo.ms is 0");
+    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .tiered = true}, 0, "tiered");
+    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .copy = true}, 0, "a mirror's copy");
+    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .unchecked = true}, -1, "Unless the topic is");
+    expect_undo(deletion, (struct impact_undo){.ms = IMPACT_UNKNOWN}, -1, "not known");
+    const struct impact_change offsets = {.kind = IMPACT_OFFSETS, .amount = 1};
+    expect_undo(offsets, on, HOUR, "This can be undone for 1 h:");
+    expect_undo(offsets, (struct impact_undo){.ms = HOUR, .share = true}, 0, "share group");
+    expect_undo((struct impact_change){.kind = IMPACT_REPLICAS, .amount = 1}, on, 0, NULL);
+}
+
 TEST_GROUP("impact")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_configs_that_keep_less_destroy),
         cmocka_unit_test(the_strictest_broker_counts),
+        cmocka_unit_test(a_preview_says_what_can_be_undone),
         cmocka_unit_test(young_records_are_named_and_an_empty_topic_loses_nothing),
         cmocka_unit_test(missing_facts_never_look_harmless),
         cmocka_unit_test(a_deletion_names_its_first_readers_once),

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // In which ways a change of configs makes a topic keep less than before, or refuse writes.
-#ifndef KRAFT_IMPACT_CLEANUP_CHANGE_H
-#define KRAFT_IMPACT_CLEANUP_CHANGE_H
+//
+// Previews name these changes, and the controller refuses them for a protected topic.
+#ifndef KRAFT_CONFIG_CLEANUP_CHANGE_H
+#define KRAFT_CONFIG_CLEANUP_CHANGE_H
 
 #include "core/config/resolve.h"
 
@@ -24,17 +26,26 @@ struct min_isr_change {
     bool alone;            // set by the caller, to cleanup_change_is_only_min_isr
 };
 
-// All zero: the topic keeps at least what it kept.
+// All zero: nothing changes.
 struct cleanup_change {
     struct cleanup_limit age, size; // retention.ms and retention.bytes
+    bool starts_deletion;           // cleanup.policy gets delete, so those limits begin to apply
     bool starts_compaction;
     bool hastens_compaction;  // replaced records or tombstones stay for a shorter time
     bool drops_remote_tier;   // tiering is turned off
     bool shortens_local_tier; // uploaded records leave the brokers sooner
     bool elects_unclean;      // unclean.leader.election.enable is turned on
     struct min_isr_change min_isr;
-    bool unknown; // set by the caller if no broker has told the topic's configs
+    bool by_default; // the edits are those of a broker or the cluster
+    bool tiered;     // before the edits
+    bool unknown;    // set by the caller if no broker has told the topic's configs
 };
+
+// The end of a pause does not count, because the topic's limits stay what they were.
+bool cleanup_change_keeps_less(const struct cleanup_change *change);
+
+// Whether this key of a topic or a broker has a part in what a topic keeps.
+bool cleanup_change_depends_on(struct slice name);
 
 // Whether the edits name a key that decides what a topic keeps or accepts. If not, no topic needs to be
 // looked at.

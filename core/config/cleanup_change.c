@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Resolves a topic's configs before and after some edits, as a broker does, and compares what they keep.
-#include "core/impact/cleanup_change.h"
+#include "core/config/cleanup_change.h"
 
 #include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
@@ -16,7 +16,7 @@ static const char *const topic_keys[] = {"cleanup.policy",          "retention.m
                                          "delete.retention.ms",     TIER_ENABLE_KEY,
                                          "remote.log.copy.disable", "unclean.leader.election.enable"};
 
-static bool decides_cleanup(struct slice name)
+bool cleanup_change_depends_on(struct slice name)
 {
     for (size_t i = 0; i < sizeof topic_keys / sizeof *topic_keys; i++) {
         const struct config_key *key = config_find(CONFIG_KIND_TOPIC, slice_str(topic_keys[i]));
@@ -32,7 +32,8 @@ static bool decides_cleanup(struct slice name)
 bool cleanup_change_is_possible(const struct config_edits *edits)
 {
     for (size_t i = 0; i < edits->count; i++)
-        if (decides_cleanup(edits->pairs[i].name) || slice_equal_str(edits->pairs[i].name, MIN_ISR_KEY))
+        if (cleanup_change_depends_on(edits->pairs[i].name) ||
+            slice_equal_str(edits->pairs[i].name, MIN_ISR_KEY))
             return true;
     return false;
 }
@@ -40,7 +41,7 @@ bool cleanup_change_is_possible(const struct config_edits *edits)
 bool cleanup_change_is_only_min_isr(const struct config_edits *edits)
 {
     for (size_t i = 0; i < edits->count; i++)
-        if (decides_cleanup(edits->pairs[i].name))
+        if (cleanup_change_depends_on(edits->pairs[i].name))
             return false;
     return !edits->lifts_hold;
 }
@@ -155,6 +156,9 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
     add_limit(&change->age, before.age_ms, after.age_ms, resumes);
     add_limit(&change->size, before.size_bytes, after.size_bytes, resumes);
     add_min_isr(&change->min_isr, before.topic.min_insync_replicas, after.topic.min_insync_replicas);
+    change->by_default = edits->layer != CONFIG_SOURCE_TOPIC;
+    change->tiered |= before.tier.enabled;
+    change->starts_deletion |= after.topic.cleanup_delete && !before.topic.cleanup_delete;
     if (after.topic.cleanup_compact) {
         change->starts_compaction |= !before.topic.cleanup_compact;
         change->hastens_compaction |=
@@ -164,6 +168,12 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
     change->drops_remote_tier |= before.tier.enabled && !after.tier.enabled;
     change->shortens_local_tier |= after.tier.enabled && shortens_local_tier(&before, &after);
     change->elects_unclean |= after.topic.unclean_election && !before.topic.unclean_election;
+}
+
+bool cleanup_change_keeps_less(const struct cleanup_change *change)
+{
+    return change->age.lowered || change->size.lowered || change->starts_compaction ||
+           change->hastens_compaction || change->drops_remote_tier || change->shortens_local_tier;
 }
 
 int64_t cleanup_change_cutoff_limit(const struct config_edits *edits, const struct config_synonym *settings,

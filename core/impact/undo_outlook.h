@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whether `kraft-admin undo` could take a change back, and for how long; for impact.c.
+#ifndef KRAFT_IMPACT_UNDO_OUTLOOK_H
+#define KRAFT_IMPACT_UNDO_OUTLOOK_H
+
+#include "core/impact/impact.h"
+
+// A new object with the keys `undo_ms` and `undo` of impact_assess. `only_stops`: the change removes no
+// record.
+json_t *undo_outlook(const struct impact_change *change, bool only_stops);
+
+#endif
