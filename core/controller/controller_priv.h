@@ -25,6 +25,10 @@ struct refusal controller__require(struct controller *c, enum capability what, e
 // The same for new partitions of the topic with this name.
 struct refusal controller__require_for_topic(struct controller *c, struct slice name);
 
+// Whether a new topic may have this name.
+struct refusal controller__check_topic_name(struct controller *c, struct slice name);
+struct uuid controller__new_topic_id(struct controller *c);
+
 // Charges partitions that are about to be created or deleted to c->mutations.
 struct refusal controller__charge_mutation(struct controller *c, struct slice topic, int32_t partitions);
 

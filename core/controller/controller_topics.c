@@ -4,6 +4,7 @@
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/deleted_topics.h"
+#include "core/controller/history/topic_deleted.h"
 #include "core/controller/intent.h"
 #include "core/controller/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
@@ -18,7 +19,7 @@ typedef struct kp_create_topics_response_creatable_topic_result created_topic;
 
 // ---- judging
 // -------------------------------------------------------------------------------------------------
-static struct refusal check_name(struct controller *c, struct slice name, struct hmap *shapes)
+struct refusal controller__check_topic_name(struct controller *c, struct slice name)
 {
     const char *wrong = topic_name_check(name);
     struct slice shown =
@@ -38,6 +39,14 @@ static struct refusal check_name(struct controller *c, struct slice name, struct
                                   "Topic '" SLICE_FMT "' collides with the existing topic '" SLICE_FMT
                                   "': metric names do not distinguish '.' from '_'.",
                                   SLICE_ARG(name), SLICE_ARG(topic_name(other)));
+    return NO_REFUSAL;
+}
+
+static struct refusal check_name(struct controller *c, struct slice name, struct hmap *shapes)
+{
+    struct refusal no = controller__check_topic_name(c, name);
+    if (no.code != KE_NONE)
+        return no;
     if (controller__seen(shapes, topic_name_shape(name, c->arena)))
         return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION,
                                   "Topic '" SLICE_FMT "' collides with another topic in this request.",
@@ -129,7 +138,7 @@ static struct refusal topic_configs(struct controller *c, const creatable_topic 
                : controller__check_configs(c, CONFIG_RESOURCE_TOPIC, in->name, *entries, count);
 }
 
-static struct uuid new_topic_id(struct controller *c)
+struct uuid controller__new_topic_id(struct controller *c)
 {
     for (;;) {
         uint64_t bits[2] = {c->random.next(c->random.data), c->random.next(c->random.data)};
@@ -235,7 +244,7 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
     if (no.code != KE_NONE)
         return no;
     uint32_t before = records->count;
-    struct uuid id = new_topic_id(c);
+    struct uuid id = controller__new_topic_id(c);
     no = topic_records(c, in, &placed, configs, id, records);
     if (in->replication_factor == -1 && in->assignments_count <= 0)
         topic_growth__start(in->name, id, placed.factor, records);
@@ -434,6 +443,7 @@ void controller_delete_topics(struct controller *c, const struct kp_delete_topic
     }
     if (autopilot_keeps_notes(c->image))
         deleted_topics_note(c, records);
+    topic_deleted_store_events(c, records);
     out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&mentions.ids);
     hmap_fini(&mentions.names);

@@ -23,6 +23,7 @@ PRIVATE(RECOVERY, "recovery", CLUSTER, KEPT, "GENERATION = EPOCH END-OFFSET HASH
 
 PRIVATE(EVENT, "event/", NAME, KEPT,
     "# = TYPE STATE TIME TOPIC-ID PRINCIPAL; #subject = NAME; DETAIL = VALUE", "controller/history/history.h")
+PRIVATE(UNDONE, "undone/", TOPIC, SWEPT, "origin = EVENT LEADER-EPOCH", "controller/history/kept_topic.h")
 PRIVATE(DEFAULTS, "defaults", CLUSTER, KEPT, "undo.ms = TIME", "controller/history/history.h")
 
 PRIVATE(DELETED_TOPICS, "deleted.topics/", NUMBER, KEPT, "TOPIC-ID = OFFSET", "controller/deleted_topics.h")

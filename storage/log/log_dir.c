@@ -142,9 +142,23 @@ bool log_dir_lost_with(const struct log_dir *d, const struct log_dir *failed)
     return atomic_load(&failed->fs_lost) && d->device == failed->device;
 }
 
-int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes)
+bool log_dir_shares_disk(const struct log_dir *d, const struct log_dir *other)
+{
+    return d->device == other->device;
+}
+
+int log_dir__real_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes)
 {
     return d->fs->ops->space(d->fs, d->path, free_bytes, total_bytes);
+}
+
+int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes)
+{
+    int rc = log_dir__real_space(d, free_bytes, total_bytes);
+    uint64_t kept = atomic_load(&d->kept_bytes);
+    if (rc == 0 && kept > 0)
+        *free_bytes = *free_bytes + kept < *total_bytes ? *free_bytes + kept : *total_bytes;
+    return rc;
 }
 
 bool log_dir_is_full(const struct log_dir *d)
@@ -164,7 +178,7 @@ void log_dir_review_space(struct log_dir *d)
     uint64_t available = 0, total = 0;
     if (left == 0)
         return;
-    if (log_dir_space(d, &available, &total) == 0 && available < d->keep_free_bytes + ROOM_BYTES_MIN)
+    if (log_dir__real_space(d, &available, &total) == 0 && available < d->keep_free_bytes + ROOM_BYTES_MIN)
         log_dir__note_full(d);
     else if (atomic_compare_exchange_strong(&d->full, &left, left - 1) && left == 1 && d->space_changed)
         d->space_changed(d->data, d);
@@ -189,7 +203,7 @@ bool log_dir__has_room(struct log_dir *d, uint64_t bytes)
     for (unsigned i = 0; i < THREAD_SLOTS; i++) // the disk may have filled since these lumps were taken
         atomic_store_explicit(&d->room_taken[i].value, 0, memory_order_relaxed);
     uint64_t available = 0, total = 0, room = 0;
-    bool known = log_dir_space(d, &available, &total) == 0;
+    bool known = log_dir__real_space(d, &available, &total) == 0;
     if (available > d->keep_free_bytes)
         room = available - d->keep_free_bytes;
     // A quarter: others write there, too.
@@ -254,7 +268,7 @@ int log_dir_reserve_restore(struct log_dir *d, struct errmsg *msg)
     if (d->reserve_bytes == 0 || atomic_load(&d->reserve_there))
         return 0;
     uint64_t available = 0, total = 0;
-    int rc = log_dir_space(d, &available, &total);
+    int rc = log_dir__real_space(d, &available, &total);
     if (rc == ERR_UNSUPPORTED) // a file system without a size needs no reserve
         return 0;
     if (rc == 0 && available < 2 * d->reserve_bytes) // not the last that others need
@@ -501,7 +515,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         return rc;
     }
     uint64_t available = 0, total = 0;
-    if (d->keep_free_bytes && log_dir_space(d, &available, &total) == 0 && available < d->keep_free_bytes) {
+    if (d->keep_free_bytes && log_dir__real_space(d, &available, &total) == 0 &&
+        available < d->keep_free_bytes) {
         log_dir__note_full(d);
         (void)log_dir__give_reserve(d); // so that a start has what it needs
     } else {

@@ -104,7 +104,7 @@ int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, e
                    struct errmsg *msg);
 // Makes the renames of plog_delete_unsynced durable, with one sync for all. Slow.
 int log_dir_sync_retired(struct log_dir *d, struct errmsg *msg);
-// Removes every *-delete directory. Slow. Returns how many in `*removed` (may be NULL).
+// Removes every *-delete directory but the kept logs. Slow. Returns how many in `*removed` (may be NULL).
 int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *msg);
 // Removes the directory that plog_delete has left of this partition. Slow. ERR_NOTFOUND: there is none.
 int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id partition,
@@ -120,6 +120,8 @@ void log_dir_abandon(struct log_dir *d, const char *reason);
 // Whether `d` is on a file system that could not be synced, as `failed` has found. What was not on the disk
 // is lost then for both, and the next sync says nothing of it.
 bool log_dir_lost_with(const struct log_dir *d, const struct log_dir *failed);
+bool log_dir_shares_disk(const struct log_dir *d, const struct log_dir *other); // the same file system
+// Kept logs count as free, since they go when the room is needed (kept_log.h).
 int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes);
 // Whether a write has found no space. Smaller writes may succeed, so only log_dir_review_space ends that.
 bool log_dir_is_full(const struct log_dir *d);

@@ -50,28 +50,28 @@ struct log_dir {
     void (*space_changed)(void *data, struct log_dir *dir);
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
-    struct mutex mutex;         // around the lists and maps below
-    struct list logs;           // open logs
-    struct hmap saved;          // name -> struct log_dir_saved: as read at the start
-    struct hmap closed;         // the same, as logs were closed
-    struct hmap withheld;       // the same, of partitions that stay untouched; constant after the start
-    struct hmap gone;           // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap list_crcs;      // of the previous process, until all logs are open (shm_checkpoint.c)
-    struct hmap losses;         // name -> a log that lost records (log_dir_losses.c)
-    bool losses_changed;        // since their file was written
-    bool rewritten;             // the checkpoint files are no longer those of the start
-    bool metadata_only;         // see log_dir_options
-    enum log_origin origin;     // of this start; constant after log_dir_open
-    bool had_failed_sync;       // the page cache may hold what the disk never got
-    bool loaded;                // log_dir_loaded was called
-    bool close_unsynced;        // closed logs wrote files that were not synced
-    bool close_failed;          // a log was not closed cleanly
-    struct mutex writer;        // held by the thread that writes checkpoints; taken before `mutex`
-    bool has_cleaner_file;      // a cleaner checkpoint may exist; under `writer`
-    broker_epoch previous;      // of the mark; -1 none
-    broker_epoch intact;        // see shm_checkpoint_intact_epoch
-    broker_epoch last_epoch;    // this process's registration, or until then `intact`
-    struct synced_file *synced; // log_synced.h
+    struct mutex mutex;              // around the lists and maps below
+    struct list logs;                // open logs
+    struct hmap saved;               // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;              // the same, as logs were closed
+    struct hmap withheld;            // the same, of partitions that stay untouched; constant after the start
+    struct hmap gone;                // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap list_crcs;           // of the previous process, until all logs are open (shm_checkpoint.c)
+    struct hmap losses;              // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;             // since their file was written
+    bool rewritten;                  // the checkpoint files are no longer those of the start
+    bool metadata_only;              // see log_dir_options
+    enum log_origin origin;          // of this start; constant after log_dir_open
+    bool had_failed_sync;            // the page cache may hold what the disk never got
+    bool loaded;                     // log_dir_loaded was called
+    bool close_unsynced;             // closed logs wrote files that were not synced
+    bool close_failed;               // a log was not closed cleanly
+    struct mutex writer;             // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;           // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;           // of the mark; -1 none
+    broker_epoch intact;             // see shm_checkpoint_intact_epoch
+    _Atomic broker_epoch last_epoch; // this process's registration, or until then `intact`
+    struct synced_file *synced;      // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
     atomic_bool journal_was_incomplete;    // see journal_replay.h
@@ -83,6 +83,7 @@ struct log_dir {
     atomic_bool reserve_there;             // the reserve file exists
     struct budget_share *producers_budget; // NULL: no limit
     uint64_t keep_free_bytes;              // free space that appends leave; 0 no limit
+    _Atomic uint64_t kept_bytes;           // of the kept logs on its file system (kept_log.h)
     _Atomic int64_t room;                  // bytes that may be appended before the file system is asked again
     _Atomic int64_t room_lump;             // how much of it a loop takes ahead
     struct slot_counter room_taken[THREAD_SLOTS]; // what each thread slot has taken from `room` and not used
@@ -103,6 +104,9 @@ void log_dir__detach(struct log_dir *d, struct partition_log *log);
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
                           bool good);                                 // for the checkpoints and the manifest
 int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where log_dir_sync_all is unsupported
+int log_dir__sync_files(struct log_dir *d, const char *name); // of one directory in it, if that exists
+// log_dir_space without the bytes of kept logs.
+int log_dir__real_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes);
 // Whether the directory is offline, or another thread is taking it offline.
 bool log_dir__has_failed(const struct log_dir *d);
 // Creates an abandoned directory's failed-sync file. Call it on the thread of the failed sync or write-back.
@@ -130,6 +134,9 @@ int log_dir__retired_name(const char *name, const char *uuid_text, enum log_dir_
 int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uuid_text,
                             enum log_dir_kind kind, struct errmsg *msg);
 int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); // a directory with its files
+// Removes the *-delete directories that `chosen` accepts, and counts them in *removed unless that is NULL.
+int log_dir__remove_chosen(struct log_dir *d, bool (*chosen)(const char *name), unsigned *removed,
+                           struct errmsg *msg);
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
 // Into `saved`; sets `warning` and `origin`. Sets *must_scan if the recovery points cannot be read.
 int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "storage/log/kept_log.h"
 #include "storage/log/log_aside.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
@@ -202,7 +203,7 @@ int plog__set_directory_aside(const struct partition_log *log, const char *reaso
 struct names {
     char **list; // mem_alloc each
     unsigned count, cap;
-    bool doomed_only; // directories with the -delete suffix; else every file
+    bool (*chosen)(const char *name); // of the directories with the -delete suffix; NULL: every file
 };
 
 static int collect(void *data, const char *name, bool is_dir)
@@ -211,8 +212,8 @@ static int collect(void *data, const char *name, bool is_dir)
     char topic[250];
     partition_id partition;
     enum log_dir_kind kind;
-    if (n->doomed_only &&
-        (!is_dir || !log_dir_parse_name(name, topic, &partition, &kind) || kind != LOG_DIR_DELETED))
+    if (n->chosen && (!is_dir || !log_dir_parse_name(name, topic, &partition, &kind) ||
+                      kind != LOG_DIR_DELETED || !n->chosen(name)))
         return 0;
     if (n->count == n->cap) {
         n->cap = n->cap ? n->cap * 2 : 16;
@@ -232,7 +233,7 @@ static void names_fini(struct names *n)
 int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
-    struct names files = {NULL, 0, 0, false};
+    struct names files = {NULL, 0, 0, NULL};
     log_dir__path(d, name, dir);
     int rc = d->fs->ops->list(d->fs, dir, collect, &files);
     for (unsigned i = 0; i < files.count && rc == 0; i++)
@@ -244,9 +245,10 @@ int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg)
     return rc ? err_set(msg, rc, "cannot remove %s: %s", dir, err_text(rc)) : 0;
 }
 
-int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *msg)
+int log_dir__remove_chosen(struct log_dir *d, bool (*chosen)(const char *name), unsigned *removed,
+                           struct errmsg *msg)
 {
-    struct names dirs = {NULL, 0, 0, true};
+    struct names dirs = {NULL, 0, 0, chosen};
     unsigned done = 0;
     int first = d->fs->ops->list(d->fs, d->path, collect, &dirs);
     if (first)
@@ -262,6 +264,16 @@ int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *m
     if (removed)
         *removed = done;
     return first;
+}
+
+static bool is_doomed(const char *name)
+{
+    return !kept_log_has_name(name);
+}
+
+int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *msg)
+{
+    return log_dir__remove_chosen(d, is_doomed, removed, msg);
 }
 
 int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id partition,

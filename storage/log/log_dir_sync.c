@@ -25,7 +25,7 @@ static int sync_file(void *data, const char *name, bool is_dir)
     return rc;
 }
 
-static int sync_partition(struct log_dir *d, const char *name)
+int log_dir__sync_files(struct log_dir *d, const char *name)
 {
     struct folder folder = {d->fs, path_join(d->path, name)};
     int rc = d->fs->ops->list(d->fs, folder.path, sync_file, &folder);
@@ -42,7 +42,7 @@ int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg)
     for (const struct hmap_slot *slot; rc == 0 && (slot = hmap_next(&d->closed, &at));) {
         const struct log_dir_saved *s = slot->value;
         if (s->manifest && (s->changed || s->recovery < s->expected.end))
-            rc = sync_partition(d, s->name);
+            rc = log_dir__sync_files(d, s->name);
     }
     if (rc == 0)
         rc = d->fs->ops->sync_dir(d->fs, d->path);

@@ -192,6 +192,8 @@ void plog__dir(const struct partition_log *log,
 void plog__future_dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES]);
 struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args *args); // not attached
 void plog__free(struct partition_log *log);
+// Writes what a load after a clean stop needs, without a sync. `one_of_many` is as in plog_close_one_of_many.
+int plog__write_side_files(struct partition_log *log, bool one_of_many, struct errmsg *msg);
 struct segment_place plog__place(const struct partition_log *log); // of the log's segments
 // The .log of a segment, counted; its path is made only where it must be opened.
 int plog__open(struct partition_log *log, struct segment *s, struct vfs_file **out, struct errmsg *msg);

@@ -433,7 +433,7 @@ static bool is_tiny(const struct partition_log *log)
            segment_checksum(s, LAYOUT_INDEX) == CHECKSUM_UNKNOWN && log->loaded->snapshots_count == 0;
 }
 
-static int close_log(struct partition_log *log, bool one_of_many, struct errmsg *msg)
+int plog__write_side_files(struct partition_log *log, bool one_of_many, struct errmsg *msg)
 {
     int rc = plog__need_online(log, msg);
     struct log_loaded *l = log->loaded;
@@ -460,6 +460,12 @@ static int close_log(struct partition_log *log, bool one_of_many, struct errmsg 
         if (rc)
             (void)plog__failed(log, rc, msg, "cannot close the log");
     }
+    return rc;
+}
+
+static int close_log(struct partition_log *log, bool one_of_many, struct errmsg *msg)
+{
+    int rc = plog__write_side_files(log, one_of_many, msg);
     log_dir__note_closed(log->dir, log, rc == 0);
     log_dir__detach(log->dir, log);
     plog__free(log);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 storage_sources += files(
   'cutoff.c',
+  'kept_log.c',
   'log_adoption.c',
   'log_age.c',
   'log_append.c',

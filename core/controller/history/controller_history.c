@@ -3,6 +3,7 @@
 #include "core/controller/history/controller_history.h"
 
 #include "core/controller/history/event_kind.h"
+#include "core/controller/history/topic_undo.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/gen/describe_history_request.h"
@@ -107,6 +108,8 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
         return accept_event(c, &e, records);
     if (in->action != HISTORY_UNDO || !kinds[e.type]->undo)
         return controller__refuse(c, KE_INVALID_REQUEST, "The action is not known.");
+    if (e.state == EVENT_GONE)
+        return controller__refuse(c, KE_INVALID_REQUEST, "%.*s.", SLICE_ARG(kinds[e.type]->describe(c, &e)));
     if (e.state != EVENT_KEPT)
         return controller__refuse(c, KE_DUPLICATE_RESOURCE, "The entry %s.",
                                   e.state == EVENT_UNDONE ? "has been undone" : "is being undone");
@@ -135,7 +138,7 @@ void controller_report_history(struct controller *c, const struct kp_report_hist
     enum event_type type;
     kp_report_history_response_init(out);
     out->error_code = (int16_t)controller__check_epoch(c, in->broker_id, in->broker_epoch);
-    if (out->error_code != KE_NONE)
+    if (out->error_code != KE_NONE || topic_undo_take_report(c, in, records))
         return;
     if (!event_type_parse(in->type, &type) || !kinds[type]->report)
         out->error_code = KE_INVALID_REQUEST;

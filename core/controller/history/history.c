@@ -12,7 +12,7 @@
 #define DEFAULT_MS SLICE_LIT("undo.ms")
 
 static const char *const type_names[EVENT_TYPES] = {"topic_deleted", "records_removed", "offsets_changed"};
-static const char *const state_names[EVENT_STATES] = {"kept", "undoing", "undone"};
+static const char *const state_names[EVENT_STATES] = {"kept", "undoing", "undone", "gone"};
 
 static int index_of(const char *const *names, int count, struct slice name)
 {

@@ -26,6 +26,7 @@ enum event_state {
     EVENT_KEPT,    // it can be undone
     EVENT_UNDOING, // brokers are bringing it back
     EVENT_UNDONE,
+    EVENT_GONE, // its bytes are not kept, or not all of them came back
     EVENT_STATES
 };
 const char *event_state_name(enum event_state state);

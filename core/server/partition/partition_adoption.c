@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/controller/history/kept_topic.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/topic_name.h"
 #include "core/record/batch.h"
@@ -130,7 +131,10 @@ void partition_set_restores(struct partition *p, const struct image *image)
     struct restore own, held;
     bool is_diverged = restore_find_diverged(image, p->topic_id, p->index, p->env->settings->id, &own);
     bool is_held = restore_find_held(image, p->topic_id, p->index, &held);
+    struct topic_origin origin = {0};
+    (void)topic_origin_find(image, p->topic_id, &origin);
     mutex_lock(&p->lock);
+    a->undo_epoch = origin.epoch;
     if (is_held) {
         bool aborts = !restored_log_is_current(&held.log) && partition_can_report(p) &&
                       !topic_name_is_internal(slice_str(plog_topic(p->log)));
@@ -146,17 +150,30 @@ void partition_set_restores(struct partition *p, const struct image *image)
     mutex_unlock(&p->lock);
 }
 
+// Once the log has only later batches, its epochs no longer tell where the undo was.
+bool partition_precedes_undo_locked(const struct partition *p, log_offset offset)
+{
+    MUST_HOLD(&p->lock);
+    if (p->adoption.undo_epoch <= 0)
+        return false;
+    log_offset later = plog_start_after_epoch(p->log, p->adoption.undo_epoch - 1);
+    return later < 0 ||
+           (offset < later && (later > plog_start_offset(p->log) || later == plog_end_offset(p->log)));
+}
+
 // The epoch is checked too: the offset alone would fit a later transaction once the log has been lost or cut.
 const struct producer_entry *partition_restored_txn_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     const struct partition_adoption *a = &p->adoption;
-    if (a->abort_below <= 0 || !partition_may_locked(p, WORK_PRODUCE) || !plog_is_loaded(p->log) ||
-        partition_is_outdated_locked(p))
+    if ((a->abort_below <= 0 && a->undo_epoch <= 0) || !partition_may_locked(p, WORK_PRODUCE) ||
+        !plog_is_loaded(p->log) || partition_is_outdated_locked(p))
         return NULL;
     const struct producer_states *states = plog_producers(p->log);
     const struct producer_entry *oldest = states != NULL ? producer_states_oldest_open(states) : NULL;
-    if (oldest == NULL || oldest->txn_first_offset >= a->copy_end)
+    if (oldest == NULL || partition_precedes_undo_locked(p, oldest->txn_first_offset))
+        return oldest;
+    if (a->abort_below <= 0 || oldest->txn_first_offset >= a->copy_end)
         return NULL;
     log_offset later = plog_start_after_epoch(p->log, a->abort_below - 1);
     return later < 0 || oldest->txn_first_offset < later ? oldest : NULL;

@@ -25,8 +25,11 @@ void partition_note_adoption_locked(struct partition *p);
 void partition_review_adoption_locked(struct partition *p);
 // Takes the lock. Reads whether the replica has diverged, and from which copy the partition goes on.
 void partition_set_restores(struct partition *p, const struct image *image);
-// The oldest restored transaction, which was open in the restored copy and which this leader has yet to
-// abort; NULL none. No other batch is taken before, since its producer's next marker would decide it too.
+// Whether an undo has created the topic, and this offset of the loaded log is from before.
+bool partition_precedes_undo_locked(const struct partition *p, log_offset offset);
+// The oldest restored transaction, which was open in the restored copy or the kept log and which this leader
+// has yet to abort; NULL none. No other batch is taken before, since its producer's next marker would decide
+// it too.
 const struct producer_entry *partition_restored_txn_locked(struct partition *p);
 // Takes the locks and aborts all restored transactions. After a failure, the next append tries again. Blocks.
 void partition_abort_restored_txns(struct partition *p, time_ms now);

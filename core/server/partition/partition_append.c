@@ -90,13 +90,23 @@ static bool is_compared_with_log(const struct stretch *s, const struct append_en
     struct partition *p = s->p;
     if (e->admitted || e->marker != NULL || s->failed != KE_NONE)
         return false;
-    if (!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0)
+    if (!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0 && p->adoption.undo_epoch <= 0)
         return false;
     const struct producer_states *states = plog_producers(p->log);
     struct producer_batch b = producer_batch_of(e->batch);
     struct producer_duplicate dup;
     return states != NULL && producer_states_check(states, &b, &dup) == PRODUCER_DUPLICATE &&
            partition_may_be_namesake_locked(p, e->batch, &dup);
+}
+
+// A producer may have gone on in another topic of this name, or have begun anew. So after an undo any
+// sequence is a beginning, as in a new topic.
+static bool is_first_since_undo(const struct partition *p, const struct producer_states *states,
+                                int64_t producer_id)
+{
+    const struct producer_entry *e = producer_states_find(states, producer_id);
+    return e != NULL && e->batches_count > 0 &&
+           partition_precedes_undo_locked(p, e->batches[e->batches_count - 1].last_offset);
 }
 
 // True: append it. False: the entry has its outcome.
@@ -139,6 +149,9 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     }
     if (verdict == PRODUCER_DUPLICATE && !partition_is_retry_locked(s->p, e->batch, &dup)) {
         verdict = PRODUCER_OUT_OF_ORDER;
+    }
+    if (verdict == PRODUCER_OUT_OF_ORDER && is_first_since_undo(s->p, states, b.producer_id)) {
+        return true;
     }
     if (verdict == PRODUCER_DUPLICATE) {
         e->error = KE_NONE;
@@ -268,7 +281,8 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             fail(p, e, KE_NOT_ENOUGH_REPLICAS);
         } else if (s.failed != KE_NONE) {
             fail(p, e, s.failed);
-        } else if (p->adoption.abort_below > 0 && !e->admitted && partition_restored_txn_locked(p)) {
+        } else if ((p->adoption.abort_below > 0 || p->adoption.undo_epoch > 0) && !e->admitted &&
+                   partition_restored_txn_locked(p)) {
             break;
         } else if (check_producer(&s, e)) {
             if (!is_ready(&s, e) && !(prepared && e == first)) {
@@ -353,7 +367,10 @@ static int abort_locked(struct partition *p, struct producer_entry txn, time_ms 
     struct errmsg why = {""};
     int err = partition_append_marker_locked(p, &marker, now, check_still_oldest, &v, wl, &why);
     if (err == 0)
-        log_warn(p->env->log, "log", "aborted a transaction that was open in a restored copy",
+        log_warn(p->env->log, "log",
+                 partition_precedes_undo_locked(p, txn.txn_first_offset)
+                     ? "aborted a transaction that was open before an undo"
+                     : "aborted a transaction that was open in a restored copy",
                  "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
                  (long long)txn.producer_id, (long long)txn.txn_first_offset);
     return err == ERR_AGAIN ? 0 : err;

@@ -45,6 +45,7 @@ struct partition_adoption {
     enum divergence divergence;
     leader_epoch least_epoch; // in a lower epoch, a leader must not write
     leader_epoch abort_below; // a transaction of the copy with a lower epoch is aborted
+    leader_epoch undo_epoch;  // the batches of lower epochs are from before the topic's undo; 0 none
     int64_t fingerprint;      // of the copy; 0: this process has found none
     log_offset diverged_id;   // of the metadata's entry about the divergence; 0 none
     log_offset copy_end;      // the batches below it may be of another cluster

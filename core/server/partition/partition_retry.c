@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/producer_range.h"
 #include "core/record/batch.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/repair/log_verify.h"
 
@@ -17,7 +18,7 @@ bool partition_may_be_namesake_locked(const struct partition *p, const uint8_t *
                                       const struct producer_duplicate *dup)
 {
     MUST_HOLD(&p->lock);
-    return dup->last_offset < p->adoption.copy_end ||
+    return dup->last_offset < p->adoption.copy_end || partition_precedes_undo_locked(p, dup->last_offset) ||
            (partition_is_on_mirror_site(p) && batch_producer_id(batch) < PRODUCER_SHARED_END);
 }
 

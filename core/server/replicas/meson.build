@@ -8,6 +8,7 @@ server_sources += files(
   'replica_create.c',
   'replica_flush.c',
   'replica_held.c',
+  'replica_kept.c',
   'replica_manager.c',
   'replica_open.c',
   'replica_placement.c',
@@ -16,6 +17,7 @@ server_sources += files(
   'replica_retention.c',
   'replica_settings.c',
   'replica_strand.c',
+  'replica_undo.c',
   'replica_unknown.c',
   'topic_needs.c',
 )

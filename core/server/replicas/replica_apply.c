@@ -23,6 +23,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_kept.h"
 #include "core/server/replicas/topic_needs.h"
 #include "storage/log/log_aside.h"
 #include "storage/log/log_dir_losses.h"
@@ -106,18 +107,26 @@ static void checkpoint_watermarks(struct applying *a)
     }
 }
 
-// Deletes a replica's log. With `keep`, which is the line to log, the log is only set aside.
-static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
-                       const char *keep, struct wake_list *wl)
+// Deletes a replica's log, or keeps it for an undo. With `keep`, which is the line to log, the log is only
+// set aside.
+static void delete_log(struct applying *a, struct partition *p, const struct delta_partition *d,
+                       const char *keep)
 {
+    struct replica_manager *m = a->m;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     struct partition_log *log = p->log;
     p->log = NULL;
     int64_t delay_ms = p->rules->log->file_delete_delay_ms;
-    partition_end_waits_locked(p, partition_check_locked(p, -1, WORK_USE), wl);
+    partition_end_waits_locked(p, partition_check_locked(p, -1, WORK_USE), &a->wl);
+    bool may_be_kept = log != NULL && d->after == NULL && keep == NULL && partition_is_settled(p);
+    log_offset watermark = p->state.high_watermark, lost_end = p->loss.unrefilled ? p->loss.former_end : 0;
+    lost_end = p->lost_end > lost_end ? p->lost_end : lost_end;
     mutex_unlock(&p->lock);
     if (log != NULL) {
+        (void)atomic_fetch_sub(&replica_dir_of(m->env, plog_dir(log))->partitions, 1);
+    }
+    if (log != NULL && !(may_be_kept && replica_keep_log(a, p->topic_id, log, watermark, lost_end))) {
         char hex[33], topic[250];
         replica_random_hex(m, hex);
         if (d->after != NULL && p->mirror != NULL && log_aside_has_tail(log)) {
@@ -127,8 +136,6 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
         (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(topic_name(d->topic)));
         struct log_dir *dir = plog_dir(log);
         int64_t bytes = (int64_t)plog_size(log);
-        unsigned at = replica_find_dir(m, log_dir_id(dir));
-        (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
         if ((keep ? plog_set_stray(log, hex, &why) : plog_delete_unsynced(log, hex, &why)) != 0) {
             log_error(m->env->log, "log", "log could not be deleted", "reason=%s", why.text);
@@ -173,7 +180,7 @@ static void remove_replica(struct applying *a, const struct delta_partition *d, 
     }
     a->removed = true;
     step_begin(a, p->dir);
-    delete_log(a->m, p, d, keep, &a->wl);
+    delete_log(a, p, d, keep);
     if (step_end(a)) {
         remove_from_table(a->m, p);
         notify_role(a->m, p, d, REPLICA_NONE);
@@ -214,6 +221,18 @@ static void sync_removals(struct applying *a)
         if (replica_manager_dir_is_online(a->m, i)) {
             step_begin(a, a->m->dirs[i].dir);
             (void)log_dir_sync_retired(a->m->dirs[i].dir, NULL); // a failure takes the directory offline
+            (void)step_end(a);
+        }
+    }
+}
+
+// Without its recovery point, a crash would cost a pass over the whole log.
+static void checkpoint_taken_logs(struct applying *a)
+{
+    for (unsigned i = 0; i < a->m->dirs_count && a->took_logs && !a->abandoned; i++) {
+        if (replica_manager_dir_is_online(a->m, i)) {
+            step_begin(a, a->m->dirs[i].dir);
+            (void)log_dir_checkpoint(a->m->dirs[i].dir, NULL);
             (void)step_end(a);
         }
     }
@@ -470,6 +489,11 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (!m->seen_image || delta->configs_count > 0 || delta->features_changed) {
         replica_read_settings(m, image);
     }
+    replica_kept_applying(m, image);
+    replica_find_deletions(&a);
+    if (!m->seen_image && hmap_count(&a.deletions) > 0) {
+        replica_keep_stored(&a);
+    }
     apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
     checkpoint_watermarks(&a);
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
@@ -490,6 +514,8 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     if (delta->brokers_count > 0) {
         replica_manager_each(m, set_brokers, &a);
     }
+    checkpoint_taken_logs(&a);
+    hmap_fini(&a.deletions);
     topic_rules_unref(a.rules);
     wake_list_send(&a.wl);
     if (a.abandoned) {
@@ -500,6 +526,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         replica_retire_strays(m);
         settle_losses(m);
     }
+    replica_kept_applied(m, delta);
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
         if (o->applied != NULL) {
             o->applied(o, image, delta);

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_REPLICA_APPLYING_H
 #define KRAFT_SERVER_REPLICA_APPLYING_H
 
+#include "core/base/hmap.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/scheduler/stall_guard.h"
 
@@ -14,6 +15,8 @@ struct applying {
     bool abandoned;                  // another thread has taken over: change nothing more
     bool cleared;                    // the high watermark of a deleted log was cleared
     bool removed;                    // a log was deleted
+    bool took_logs;                  // a kept log was opened
+    struct hmap deletions;           // topic id -> id of its new event, plus one
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
@@ -39,5 +42,23 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
                                  struct topic_rules *rules);
 // Tells the partition its part in a mirror.
 void replica_set_mirror(const struct image *image, struct partition *p);
+
+// replica_undo.c
+void replica_find_deletions(struct applying *a); // initializes a->deletions
+// Keeps the log of a deleted topic, and frees it. `lost_end` is the former end of a loss; 0 none. False: no
+// event covers the log, and it is still the caller's.
+bool replica_keep_log(struct applying *a, struct uuid topic, struct partition_log *log, log_offset watermark,
+                      log_offset lost_end);
+// With the first image: keeps or deletes the stored logs of the topics that the history has as deleted.
+void replica_keep_stored(struct applying *a);
+// Whether an undo has created the partition, and relies on this broker's kept log.
+bool replica_holds_kept_log(const struct applying *a, const struct delta_partition *d);
+struct taken_log {
+    struct partition_log *log; // NULL: it is missing, or cannot be opened now
+    unsigned dir;              // where it is or may be; dirs_count: it is missing
+    log_offset former_end;     // as in log_dir_losses.h; 0: it is whole
+};
+struct taken_log replica_take_log(struct applying *a, const struct delta_partition *d, const char *topic,
+                                  struct topic_rules *rules);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Gives a replica that is new to this process its log: the one found at the start, or an empty one.
+// Gives a replica that is new to this process its log: one found at the start, a kept one or an empty one.
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -16,6 +16,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/known_dirs.h"
 #include "storage/journal/journal_replay.h"
+#include "storage/log/kept_log.h"
 #include "storage/log/log_aside.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
@@ -350,10 +351,20 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     log_offset cut_end = 0;
     log_offset former_end = withheld ? 0 : loss_at_start(m, d, name, wanted, &cut_end);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
+    unsigned dir = log == NULL ? m->dirs_count : replica_find_dir(m, log_dir_id(plog_dir(log)));
+    bool is_holder = !withheld && replica_holds_kept_log(a, d);
+    if (is_holder && log == NULL) {
+        struct taken_log taken = replica_take_log(a, d, name, rules);
+        log = taken.log;
+        dir = taken.dir;
+        former_end = taken.former_end;
+    } else if (is_holder && former_end == 0) { // the last process has taken it
+        former_end = log_dir_loss(plog_dir(log), name, d->index);
+    }
+    bool starts_empty = dir == m->dirs_count;
     bool by_room = d->after->adding_count > 0 && !slice_is_null(autopilot_running_goal(a->image));
-    unsigned dir =
-        log == NULL ? choose_dir(m, d, wanted, by_room) : replica_find_dir(m, log_dir_id(plog_dir(log)));
-    if (log == NULL && !withheld) {
+    dir = starts_empty ? choose_dir(m, d, wanted, by_room) : dir;
+    if (starts_empty && !withheld) {
         step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
         log = new_log(m, dir, d, name, rules);
         if (!step_end(a) && log != NULL) {
@@ -400,7 +411,9 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     MUST(old == NULL);
     mutex_unlock(&m->lock);
     mutex_lock(&p->lock);
-    if (p->log != NULL) {
+    if (p->log != NULL && is_holder && alone && former_end == kept_log_doubt(plog_end_offset(p->log))) {
+        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(p->log), LOG_LOST_WHOLE);
+    } else if (p->log != NULL) {
         report_at_start(m, p, alone, former_end, cut_end);
     }
     mutex_unlock(&p->lock);

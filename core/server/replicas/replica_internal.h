@@ -66,6 +66,7 @@ struct replica_manager {
     atomic_bool timed_flush;            // some topic has flush.ms: look every second
 
     struct replica_aside *aside;         // sums of what is set aside
+    struct replica_kept *kept;           // what is kept for an undo
     struct replica_retention *retention; // the clocks that retention goes by
 
     // Directories for replicas that are not here yet (replica_placement.c).

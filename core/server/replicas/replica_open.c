@@ -6,6 +6,7 @@
 #include "core/config/values.h"
 #include "core/server/request/limits.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_kept.h"
 #include "core/server/replicas/replica_recovery.h"
 #include "storage/log/log_tiered.h"
 
@@ -129,6 +130,9 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     for (unsigned i = 0; i < m->dirs_count; i++) {
         outcomes[i].err = locked ? ERR_LOCKED : open_dir(m, i, &outcomes[i].why);
         locked = !locked && outcomes[i].err == ERR_LOCKED ? &outcomes[i] : locked;
+    }
+    if (!locked) {
+        replica_kept_open(m);
     }
     replica_recover_all(m,
                         outcomes); // even then: closing a directory writes the checkpoints of its open logs

@@ -16,6 +16,7 @@
 #include "core/server/remote/remote_cache.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_kept.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/cleaner.h"
 #include "core/server/upkeep/local_retention.h"
@@ -336,6 +337,7 @@ static void start_cb(struct node_task *t)
         {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms : 1000, NULL,
          work_flush, NULL},
         {REMOVAL_EVERY_MS, b->pool_long, replica_removal_run, replica_removal_due},
+        {REPLICA_KEPT_REVIEW_MS, b->pool_long, replica_kept_review, replica_kept_review_due},
         {REPLICA_ASIDE_REVIEW_MS, b->pool_long, replica_aside_review, replica_aside_review_due},
         {SPACE_EVERY_MS, b->pool_short, work_space, space_due},
         {FULL_RETENTION_EVERY_MS, b->pool_long, work_retention_for_space, space_due},

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// Creates the topic of an undo, and follows the reports of its keepers.
+#include "core/controller/history/topic_undo.h"
+
+#include "core/controller/loss/losses.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/report_history_request.h"
+#include "core/security/authorize.h"
+
+static void set_state(struct record_list *records, struct event e, enum event_state state)
+{
+    e.state = state;
+    event_store(records, &e);
+}
+
+// ---- the beginning ----------------------------------------------------------------------------------------
+// Without the right to read the old topic, an undo would be a way to read it under another name.
+static struct refusal check_rights(struct controller *c, const struct event *e, struct slice name)
+{
+    if (c->caller && !authorize(c->caller, ACL_READ, ACL_TOPIC, e->subject))
+        return controller__refuse(c, KE_TOPIC_AUTHORIZATION_FAILED, "This undo needs READ on topic '%.*s'.",
+                                  SLICE_ARG(e->subject));
+    if (c->caller && !authorize_topic_creation(c->caller, name))
+        return controller__refuse(c, KE_TOPIC_AUTHORIZATION_FAILED,
+                                  "This undo needs CREATE on the new topic or on the cluster.");
+    return NO_REFUSAL;
+}
+
+static struct refusal check_name(struct controller *c, struct slice name)
+{
+    if (image_topic_named(c->image, name))
+        return controller__refuse(c, KE_TOPIC_ALREADY_EXISTS,
+                                  "Another topic has the name '%.*s' now. Choose a free one with --as NAME.",
+                                  SLICE_ARG(name));
+    if (topic_name_is_internal(name))
+        return controller__refuse(c, KE_INVALID_TOPIC_EXCEPTION, "'%.*s' is the name of an internal topic.",
+                                  SLICE_ARG(name));
+    return controller__check_topic_name(c, name);
+}
+
+static struct refusal add_partition(struct controller *c, struct uuid topic, partition_id index,
+                                    const struct kept_partition *p, leader_epoch epoch,
+                                    struct record_list *records)
+{
+    struct broker_list isr = broker_list_create(c->arena, p->holders.count);
+    for (int32_t i = 0; i < p->holders.count; i++)
+        if (image_broker_active(image_broker(c->image, p->holders.ids[i])))
+            isr.ids[isr.count++] = p->holders.ids[i];
+    if (isr.count == 0 ||
+        !controller__add_partition(c, records, topic, index, p->replicas.ids, p->replicas.count))
+        return controller__refuse(c, KE_BROKER_NOT_AVAILABLE,
+                                  "No running broker has the records of partition %d. Start broker %d, and "
+                                  "try again.",
+                                  index, p->holders.count > 0 ? p->holders.ids[0] : LEADER_NONE);
+    struct kp_partition_record *r = &records->items[records->count - 1].body.partition;
+    BROKER_LIST_STORE(r, isr, isr);
+    r->leader = isr.ids[0];
+    r->leader_epoch = epoch;
+    return NO_REFUSAL;
+}
+
+static struct refusal too_large(struct controller *c)
+{
+    return controller__refuse(c, KE_POLICY_VIOLATION, "An undo can create at most %d partitions and configs.",
+                              CONTROLLER_RECORDS_MAX);
+}
+
+struct refusal topic_undo_begin(struct controller *c, const struct event *e, const struct kept_topic *topic,
+                                struct undo *undo, struct record_list *records)
+{
+    struct slice name = undo->name = slice_is_null(undo->name) ? topic->name : undo->name;
+    struct refusal no = check_rights(c, e, name);
+    if (no.code == KE_NONE)
+        no = check_name(c, name);
+    if (no.code == KE_NONE)
+        no = controller__check_configs(c, CONFIG_RESOURCE_TOPIC, name, topic->configs, topic->configs_count);
+    if (no.code != KE_NONE)
+        return no;
+    struct uuid id = controller__new_topic_id(c);
+    struct kp_topic_record *created = &record_list_add(records, METADATA_TOPIC, 0)->body.topic;
+    created->name = arena_dup_slice(c->arena, name);
+    created->topic_id = id;
+    for (int32_t i = 0; i < topic->configs_count; i++)
+        config_record_add(records, CONFIG_RESOURCE_TOPIC, name, topic->configs[i].key,
+                          topic->configs[i].value);
+    struct topic_origin origin = {e->id, topic->epoch + 1};
+    for (partition_id i = 0; i < topic->partitions_count && no.code == KE_NONE; i++)
+        no = add_partition(c, id, i, &topic->partitions[i], origin.epoch, records);
+    if (no.code != KE_NONE)
+        return no;
+    char text[UUID_TEXT_BYTES];
+    uuid_format(id, text);
+    topic_origin_store(records, id, origin);
+    event_set_detail(records, e->id, KEPT_NEW_KEY,
+                     slice_str(arena_printf(c->arena, "%s %.*s", text, SLICE_ARG(name))));
+    set_state(records, *e, EVENT_UNDOING);
+    bool fits = kept_partitions_store(records, c->image, e->id, topic->partitions, topic->partitions_count);
+    return fits && records->count <= CONTROLLER_RECORDS_MAX ? NO_REFUSAL : too_large(c);
+}
+
+// ---- the end ----------------------------------------------------------------------------------------------
+bool topic_undo_is_through(struct controller *c, const struct event *e)
+{
+    const struct image_topic *t = image_topic(c->image, event_new_topic(c->image, e->id));
+    int32_t count = 0;
+    const struct kept_partition *kept = kept_partitions_read(c->image, e->id, c->arena, &count);
+    for (partition_id i = 0; t && i < count && i < topic_partition_count(t); i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        for (int32_t k = 0; k < kept[i].holders.count; k++) {
+            broker_id id = kept[i].holders.ids[k];
+            if (partition_in_isr(p, id) || broker_list_has(PARTITION_LIST(p, elr), id))
+                return false;
+        }
+        if (p->leader == LEADER_NONE)
+            return false;
+    }
+    return true;
+}
+
+void topic_undo_rule_out(struct record_list *records, const struct event *e, const char *reason)
+{
+    event_set_detail(records, e->id, KEPT_GONE_KEY, slice_str(reason));
+    set_state(records, *e, EVENT_GONE);
+}
+
+void topic_undo_end(struct controller *c, const struct event *e, struct record_list *records)
+{
+    struct uuid topic = event_new_topic(c->image, e->id);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(c->image, c->arena, &count);
+    for (const struct record_loss *loss = losses; loss < losses + count; loss++) {
+        if (!uuid_equal(loss->topic_id, topic) || loss_is_doubt(loss->cause, loss->to))
+            continue;
+        topic_undo_rule_out(records, e,
+                            arena_printf(c->arena, "partition %d lacks records", loss->partition));
+        return;
+    }
+    set_state(records, *e, EVENT_UNDONE);
+}
+
+// The first partition whose holders are all unregistered, or `except`; -1 none.
+static partition_id find_unheld(struct controller *c, const struct event *e, broker_id except,
+                                bool need_registration)
+{
+    int32_t count = 0;
+    const struct kept_partition *kept = kept_partitions_read(c->image, e->id, c->arena, &count);
+    for (partition_id i = 0; i < count; i++) {
+        int32_t holders = 0;
+        for (int32_t k = 0; k < kept[i].holders.count; k++)
+            holders += kept[i].holders.ids[k] != except &&
+                       (!need_registration || image_broker(c->image, kept[i].holders.ids[k]));
+        if (holders == 0)
+            return i;
+    }
+    return -1;
+}
+
+struct slice topic_undo_describe(struct controller *c, const struct event *e, const char *what)
+{
+    struct slice name = event_detail(c->image, e->id, KEPT_NEW_KEY);
+    struct slice reason = event_detail(c->image, e->id, KEPT_GONE_KEY);
+    partition_id unheld = e->state == EVENT_KEPT ? find_unheld(c, e, LEADER_NONE, true) : -1;
+    if (!slice_is_null(name)) {
+        (void)private_state_take_word(&name);
+        what = arena_printf(c->arena, "%s; %s back as %.*s", what,
+                            e->state == EVENT_UNDOING ? "coming" : "came", SLICE_ARG(name));
+    }
+    if (!slice_is_null(reason))
+        what = arena_printf(c->arena, "%s%s %.*s", what,
+                            slice_is_null(name) ? "; it cannot be undone:" : ", but", SLICE_ARG(reason));
+    else if (unheld >= 0)
+        what = arena_printf(c->arena, "%s; no registered broker has partition %d", what, unheld);
+    return slice_str(what);
+}
+
+// A keeper that has not seen the undo yet is in its ISRs, and must first report what it lacks as lost.
+bool topic_undo_take_report(struct controller *c, const struct kp_report_history_request *in,
+                            struct record_list *records)
+{
+    if (in->details_count != 1 || !slice_equal(in->details[0].key, KEPT_REPORT_KEY))
+        return false;
+    struct event e;
+    struct keeper keeper;
+    if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id) ||
+        !keeper_find(c->image, e.id, in->broker_id, &keeper) ||
+        (e.state != EVENT_KEPT && slice_equal_str(in->details[0].value, event_state_name(EVENT_KEPT))))
+        return true;
+    keeper_delete(records, e.id, in->broker_id);
+    partition_id unheld = e.state == EVENT_KEPT ? find_unheld(c, &e, in->broker_id, false) : -1;
+    if (unheld >= 0)
+        topic_undo_rule_out(records, &e,
+                            arena_printf(c->arena, "the records of partition %d are no longer kept", unheld));
+    return true;
+}

@@ -1,0 +1,390 @@
+// SPDX-License-Identifier: Apache-2.0
+// Removes, evicts and syncs kept logs, and sends the reports of a keeper.
+#include "core/server/replicas/replica_kept.h"
+
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/controller/history/kept_topic.h"
+#include "core/protocol/gen/report_history_request.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/scheduler/scheduler.h"
+#include "storage/log/kept_log.h"
+
+#define REVIEW_US 60000000      // an operator may have removed directories
+#define REVIEW_AGAIN_US 1000000 // while the controller has not taken a report, or a removal fails
+
+// An event of which this broker is a keeper no more.
+struct resignation {
+    log_offset id;
+    enum event_type type;
+    enum event_state state;
+    struct uuid topic_id;
+};
+
+struct replica_kept {
+    struct replica_manager *manager;
+    struct mutex lock;           // guards the next four
+    const struct image *latest;  // the image that is being applied, or was last; NULL before the first
+    const struct image *applied; // the last one that was applied in full
+    struct resignation *due;     // the reports to send
+    size_t due_count;
+    atomic_bool changed;      // since the last review began
+    atomic_bool has_logs;     // as of that review
+    atomic_bool has_evicted;  // since the start
+    _Atomic mono_us next;     // when a review is due in any case; 0 never
+    _Atomic uint64_t process; // 0 until it is needed
+    bool sending;             // this and the rest belong to the scheduler's loop
+    struct kp_report_history_request report;
+    struct kp_report_history_request_detail detail;
+};
+
+// One pass over all log directories.
+struct review {
+    struct replica_manager *m;
+    const struct image
+        *applied;            // from before the listing, so all its kept logs are listed; NULL at the start
+    struct kept_logs *lists; // for each log directory
+    bool is_complete;        // all of them were listed
+    struct arena arena;
+};
+
+struct replica_kept *replica_kept_create(struct replica_manager *m)
+{
+    struct replica_kept *k = mem_zalloc(sizeof *k);
+    k->manager = m;
+    mutex_init(&k->lock, LOCK_LEAF);
+    return k;
+}
+
+void replica_kept_destroy(struct replica_kept *k)
+{
+    image_unref(k->latest);
+    image_unref(k->applied);
+    mem_free(k->due);
+    mutex_fini(&k->lock);
+    mem_free(k);
+}
+
+static void set_image(struct replica_kept *k, const struct image **field, const struct image *image)
+{
+    mutex_lock(&k->lock);
+    const struct image *before = *field;
+    *field = image_ref(image);
+    mutex_unlock(&k->lock);
+    image_unref(before);
+}
+
+// With a reference; may be NULL.
+static const struct image *get_image(struct replica_kept *k, const struct image *const *field)
+{
+    mutex_lock(&k->lock);
+    const struct image *image = *field ? image_ref(*field) : NULL;
+    mutex_unlock(&k->lock);
+    return image;
+}
+
+void replica_kept_applying(struct replica_manager *m, const struct image *image)
+{
+    set_image(m->kept, &m->kept->latest, image);
+}
+
+void replica_kept_applied(struct replica_manager *m, const struct image_delta *delta)
+{
+    struct replica_kept *k = m->kept;
+    bool changed = k->applied == NULL; // only this thread sets it
+    for (int64_t i = 0; i < delta->configs_count && !changed; i++) {
+        struct event e;
+        changed = event_of_resource(delta->configs[i].type, delta->configs[i].name, &e.id) &&
+                  (!event_find(delta->to, e.id, &e) || e.type != EVENT_OFFSETS_CHANGED);
+    }
+    set_image(k, &k->applied, delta->to);
+    if (changed)
+        replica_kept_changed(m);
+}
+
+void replica_kept_changed(struct replica_manager *m)
+{
+    atomic_store(&m->kept->changed, true);
+}
+
+bool replica_kept_has_evicted(struct replica_manager *m)
+{
+    return atomic_load(&m->kept->has_evicted);
+}
+
+uint64_t replica_kept_process(struct replica_manager *m)
+{
+    uint64_t none = 0;
+    if (atomic_load(&m->kept->process) == 0)
+        (void)atomic_compare_exchange_strong(&m->kept->process, &none,
+                                             (node_random_u64(m->env->node) >> 1) | 1);
+    return atomic_load(&m->kept->process);
+}
+
+// ---- reports ----------------------------------------------------------------------------------------------
+static void send_next(struct replica_kept *k);
+
+// What has failed, the next review finds again.
+static void send_cb(void *data, int16_t error)
+{
+    struct replica_kept *k = data;
+    k->sending = false;
+    if (error == KE_NONE)
+        send_next(k);
+}
+
+static void send_next(struct replica_kept *k)
+{
+    const struct broker_env *env = k->manager->env;
+    if (k->sending || env->ops == NULL || env->ops->report_history == NULL)
+        return;
+    mutex_lock(&k->lock);
+    k->sending = k->due_count > 0;
+    struct resignation next = k->sending ? k->due[--k->due_count] : (struct resignation){0};
+    mutex_unlock(&k->lock);
+    if (!k->sending)
+        return;
+    k->detail = (struct kp_report_history_request_detail){.key = KEPT_REPORT_KEY,
+                                                          .value = slice_str(event_state_name(next.state))};
+    k->report = (struct kp_report_history_request){.id = next.id,
+                                                   .type = slice_str(event_type_name(next.type)),
+                                                   .topic_id = next.topic_id,
+                                                   .subject = SLICE_LIT(""),
+                                                   .principal = SLICE_LIT(""),
+                                                   .details = &k->detail,
+                                                   .details_count = 1};
+    env->ops->report_history(env->broker, env->scheduler->loop, &k->report, k, send_cb);
+}
+
+// Whether one of the broker's kept logs is missing. An offline directory may have it.
+static bool lacks_log(struct review *r, const struct event *e, const struct kept_partition *kept,
+                      int32_t count)
+{
+    bool *found = arena_zalloc(&r->arena, (size_t)count + 1);
+    for (const struct kept_logs *list = r->lists; list < r->lists + r->m->dirs_count; list++)
+        for (size_t i = 0; i < list->count; i++) {
+            const struct kept_log *log = &list->items[i];
+            if (log->name && kept_log_is_of(log, e->id, e->topic_id) && log->partition < count)
+                found[log->partition] = true;
+        }
+    for (partition_id i = 0; i < count; i++)
+        if (!found[i] && broker_list_has(kept[i].holders, r->m->env->settings->id))
+            return r->is_complete;
+    return false;
+}
+
+// Whether the replica has taken its kept log, and the controller knows what that lacks.
+static bool is_settled(struct replica_manager *m, struct uuid topic, partition_id index)
+{
+    struct partition *p = replica_manager_find(m, &topic, index);
+    if (p == NULL)
+        return true;
+    struct log_dir *dir = p->dir;
+    bool settled = dir != NULL && !log_dir_is_offline(dir) && partition_lock_soon(p);
+    if (settled) {
+        settled = !partition_must_report(p, REPORT_LOSS) && !partition_must_report(p, REPORT_MISSING) &&
+                  !partition_must_report(p, REPORT_DOUBT);
+        mutex_unlock(&p->lock);
+    }
+    partition_unref(p);
+    return settled;
+}
+
+// Returns whether the controller waits for a report, now or later.
+static bool queue_reports(struct review *r)
+{
+    struct replica_kept *k = r->m->kept;
+    broker_id self = r->m->env->settings->id;
+    int32_t events_count = 0;
+    const struct event *events = events_list(r->applied, &r->arena, &events_count);
+    struct resignation *due = mem_calloc((size_t)events_count + 1, sizeof *due);
+    size_t due_count = 0;
+    bool waits = false;
+    for (const struct event *e = events; e < events + events_count; e++) {
+        struct keeper keeper;
+        if (e->state == EVENT_GONE || !keeper_find(r->applied, e->id, self, &keeper))
+            continue;
+        int32_t count = 0;
+        const struct kept_partition *kept = kept_partitions_read(r->applied, e->id, &r->arena, &count);
+        struct uuid topic = event_new_topic(r->applied, e->id);
+        bool resigns = e->state != EVENT_KEPT || lacks_log(r, e, kept, count);
+        waits |= resigns;
+        for (partition_id i = 0; e->state != EVENT_KEPT && resigns && i < count; i++)
+            resigns = !broker_list_has(kept[i].holders, self) || is_settled(r->m, topic, i);
+        if (resigns)
+            due[due_count++] = (struct resignation){e->id, e->type, e->state, e->topic_id};
+    }
+    mutex_lock(&k->lock);
+    struct resignation *before = k->due;
+    k->due = due;
+    k->due_count = due_count;
+    mutex_unlock(&k->lock);
+    mem_free(before);
+    return waits;
+}
+
+// ---- the review -------------------------------------------------------------------------------------------
+static void begin_review(struct review *r, struct replica_manager *m)
+{
+    *r = (struct review){.m = m,
+                         .applied = get_image(m->kept, &m->kept->applied),
+                         .lists = mem_calloc(m->dirs_count, sizeof *r->lists),
+                         .is_complete = true};
+    arena_init(&r->arena);
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (!replica_manager_dir_is_online(m, i) || kept_logs_list(m->dirs[i].dir, &r->lists[i]) != 0)
+            r->is_complete = false;
+}
+
+static void end_review(struct review *r)
+{
+    for (unsigned i = 0; i < r->m->dirs_count; i++)
+        kept_logs_fini(&r->lists[i]);
+    mem_free(r->lists);
+    arena_fini(&r->arena);
+    image_unref(r->applied);
+}
+
+// The image is from after the listing, so it has the event of each log that is new.
+static void remove_uncovered(struct review *r)
+{
+    const struct image *image = get_image(r->m->kept, &r->m->kept->latest);
+    for (unsigned dir = 0; dir < r->m->dirs_count; dir++) {
+        struct kept_logs *list = &r->lists[dir];
+        for (size_t i = 0; i < list->count; i++) {
+            struct kept_log *log = &list->items[i];
+            struct event e;
+            if (!event_find(image, log->event, &e) || !kept_log_is_of(log, e.id, e.topic_id) ||
+                !event_covers(image, &e, log->partition, r->m->env->settings->id))
+                kept_log_discard(r->m->dirs[dir].dir, list, log);
+        }
+        kept_logs_remove_discarded(r->m->dirs[dir].dir, list);
+    }
+    image_unref(image);
+}
+
+// A log is not evicted while its deletion is being applied, or when it is about to be taken.
+static bool may_evict(const struct review *r, const struct kept_log *log)
+{
+    struct event e;
+    return log->name && (!r->applied || (event_find(r->applied, log->event, &e) && e.state != EVENT_UNDOING));
+}
+
+// Evicts the logs of the oldest event on a crowded disk. False: there is none.
+static bool evict_oldest(struct review *r)
+{
+    struct replica_manager *m = r->m;
+    log_offset event = INT64_MAX;
+    unsigned dir = m->dirs_count;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        const struct kept_logs *list = &r->lists[i];
+        size_t first = 0;
+        while (first < list->count && !may_evict(r, &list->items[first]))
+            first++;
+        if (first < list->count && list->items[first].event < event && kept_logs_crowd(m->dirs[i].dir)) {
+            event = list->items[first].event;
+            dir = i;
+        }
+    }
+    if (dir == m->dirs_count)
+        return false;
+    atomic_store(&m->kept->has_evicted, true);
+    struct kept_logs *list = &r->lists[dir];
+    uint64_t bytes = 0;
+    bool all_went = true;
+    for (struct kept_log *log = list->items; log < list->items + list->count; log++) {
+        if (log->event != event || !log->name)
+            continue;
+        kept_log_discard(m->dirs[dir].dir, list, log);
+        bytes += log->name ? 0 : log->bytes;
+        all_went &= !log->name;
+    }
+    kept_logs_remove_discarded(m->dirs[dir].dir, list);
+    if (all_went)
+        log_warn(m->env->log, "log", "deleted records that were kept for an undo, to free space",
+                 "dir=%s entry=%lld bytes=%llu", log_dir_path(m->dirs[dir].dir), (long long)event,
+                 (unsigned long long)bytes);
+    return all_went;
+}
+
+// Gives each directory the size of all kept logs on its file system. Returns whether any log is kept.
+static bool count_bytes(struct review *r)
+{
+    struct replica_manager *m = r->m;
+    bool any = false;
+    for (unsigned dir = 0; dir < m->dirs_count; dir++) {
+        uint64_t bytes = 0;
+        for (unsigned other = 0; m->dirs[dir].dir != NULL && other < m->dirs_count; other++) {
+            const struct kept_logs *list = &r->lists[other];
+            for (size_t i = 0; i < list->count && log_dir_shares_disk(m->dirs[dir].dir, m->dirs[other].dir);
+                 i++) {
+                bytes += list->items[i].name ? list->items[i].bytes : 0;
+                any |= list->items[i].name != NULL;
+            }
+        }
+        if (m->dirs[dir].dir != NULL)
+            kept_logs_set_bytes(m->dirs[dir].dir, bytes);
+    }
+    return any;
+}
+
+// Returns whether any log is still kept.
+static bool make_room(struct review *r)
+{
+    while (evict_oldest(r))
+        continue;
+    bool has_logs = count_bytes(r);
+    atomic_store(&r->m->kept->has_logs, has_logs);
+    return has_logs;
+}
+
+void replica_kept_open(struct replica_manager *m)
+{
+    struct review r;
+    begin_review(&r, m);
+    (void)make_room(&r);
+    end_review(&r);
+}
+
+static bool is_time(struct replica_manager *m)
+{
+    mono_us next = atomic_load(&m->kept->next);
+    return atomic_load(&m->kept->changed) || (next != 0 && node_clock(m->env->node) >= next);
+}
+
+static bool has_crowded_dir(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (replica_manager_dir_is_online(m, i) && kept_logs_bytes(m->dirs[i].dir) > 0 &&
+            kept_logs_crowd(m->dirs[i].dir))
+            return true;
+    return false;
+}
+
+bool replica_kept_review_due(struct replica_manager *m)
+{
+    send_next(m->kept);
+    return is_time(m) || atomic_load(&m->kept->has_logs);
+}
+
+void replica_kept_review(struct replica_manager *m)
+{
+    struct replica_kept *k = m->kept;
+    if (!is_time(m) && !has_crowded_dir(m))
+        return;
+    atomic_store(&k->changed, false);
+    struct review r;
+    begin_review(&r, m);
+    if (r.applied)
+        remove_uncovered(&r);
+    bool has_logs = make_room(&r);
+    bool again = r.applied && queue_reports(&r);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        const struct kept_logs *list = &r.lists[i];
+        again |= list->has_discarded || (has_logs && list->count > 0 &&
+                                         kept_logs_sync(m->dirs[i].dir, list, atomic_load(&k->process)) != 0);
+    }
+    mono_us pause = again ? REVIEW_AGAIN_US : REVIEW_US;
+    atomic_store(&k->next, again || has_logs || !r.is_complete ? node_clock(m->env->node) + pause : 0);
+    end_review(&r);
+}

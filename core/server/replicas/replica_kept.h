@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reviews this broker's kept logs (storage/log/kept_log.h) against the history (kept_topic.h).
+//
+// A review removes the logs that no event covers, evicts the oldest while their disk is short of room, syncs
+// the new ones, and tells the controller of each event of which this broker is a keeper no more. It runs when
+// an event has changed or a disk is short, and otherwise once a minute.
+#ifndef KRAFT_SERVER_REPLICA_KEPT_H
+#define KRAFT_SERVER_REPLICA_KEPT_H
+
+#include "core/metadata/delta.h"
+
+struct replica_manager;
+
+#define REPLICA_KEPT_REVIEW_MS 250
+
+struct replica_kept *replica_kept_create(struct replica_manager *m);
+void replica_kept_destroy(struct replica_kept *k);
+// At the start, before any log is opened: evicts what the disks have no room for. Blocks.
+void replica_kept_open(struct replica_manager *m);
+
+// The thread that applies images calls these before and after each.
+void replica_kept_applying(struct replica_manager *m, const struct image *image);
+void replica_kept_applied(struct replica_manager *m, const struct image_delta *delta);
+
+// Any thread.
+void replica_kept_changed(struct replica_manager *m);     // asks for a review
+bool replica_kept_has_evicted(struct replica_manager *m); // since the start
+uint64_t replica_kept_process(struct replica_manager *m); // the `process` of kept_log.h
+
+bool replica_kept_review_due(struct replica_manager *m); // on the scheduler's loop, where it sends reports
+void replica_kept_review(struct replica_manager *m);     // blocks
+
+#endif

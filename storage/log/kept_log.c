@@ -1,0 +1,494 @@
+// SPDX-License-Identifier: Apache-2.0
+// The names and notes of kept logs, and keeping, taking, listing and discarding them.
+//
+// The ID of a directory is 32 hex digits: KEPT_PREFIX, the first four bytes of the topic id, and the event's
+// id. The note is one line of decimal numbers, in the order of enum note_field, and then the CRC-32C of the
+// line so far. The file SYNCED_NAME is a copy of the note, written once all files are on the disk. Both end
+// in .tmp, so a load removes what a crash has left of them.
+#include "storage/log/kept_log.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "core/base/bytes.h"
+#include "core/base/mem.h"
+#include "core/base/path.h"
+#include "core/record/crc32c.h"
+#include "storage/format/partition_metadata.h"
+#include "storage/format/text_scan.h"
+#include "storage/log/log_dir_losses.h"
+#include "storage/log/log_impl.h"
+#include "storage/small_file.h"
+
+#define KEPT_PREFIX "6b657074" // "kept"
+#define DISCARDED_PREFIX "676f6e65"
+#define PREFIX_DIGITS 8
+#define ID_DIGITS 32
+#define NOTE_NAME "kept.tmp"
+#define SYNCED_NAME "kept-synced.tmp"
+#define SYNCED_SINGLY_MAX 8 // more logs are synced with their whole file system
+
+// Kept logs leave a tenth of the file system free, within these bounds.
+#define FREE_BYTES_MIN (32ULL << 20)
+#define FREE_BYTES_MAX (32ULL << 30)
+
+enum note_field {
+    NOTE_EVENT,
+    NOTE_PROCESS, // that has closed the log; 0: it was not closed
+    NOTE_START,
+    NOTE_END,
+    NOTE_WATERMARK,
+    NOTE_RECOVERY,
+    NOTE_FORMER_END,
+    NOTE_CLEAN_OFFSET,
+    NOTE_DAMAGED,
+    NOTE_LAST_EPOCH, // this and the rest as in struct log_expected
+    NOTE_LIST_CRC,
+    NOTE_FIRST,
+    NOTE_SIZE,
+    NOTE_FIELDS
+};
+struct note {
+    int64_t of[NOTE_FIELDS];
+};
+
+// ---- names ------------------------------------------------------------------------------------------------
+static void format_id(const struct kept_log_name *name, char out[ID_DIGITS + 1])
+{
+    (void)snprintf(out, ID_DIGITS + 1, KEPT_PREFIX "%08x%016llx", (unsigned)bytes_load_be32(name->topic_id.b),
+                   (unsigned long long)name->event);
+}
+
+void kept_log_path(const struct log_dir *d, const struct kept_log_name *name, char out[LAYOUT_PATH_BYTES])
+{
+    char id[ID_DIGITS + 1], plain[LOG_DIR_NAME_BYTES], kept[2 * LOG_DIR_NAME_BYTES] = "-";
+    format_id(name, id);
+    (void)snprintf(plain, sizeof plain, "%s-%d", name->topic, name->partition);
+    (void)log_dir__retired_name(plain, id, LOG_DIR_DELETED, kept, NULL);
+    log_dir__path(d, kept, out);
+}
+
+bool kept_log_exists(struct log_dir *d, const struct kept_log_name *name)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    kept_log_path(d, name, path);
+    return d->fs->ops->stat(d->fs, path, &st) != ERR_NOTFOUND;
+}
+
+// The ID in a directory's name; NULL unless it is that of a deleted directory and begins with `prefix`.
+static const char *id_in(const char *directory, const char *prefix)
+{
+    const char *dot = strrchr(directory, '.');
+    bool fits = dot && strspn(dot + 1, "0123456789abcdef") == ID_DIGITS &&
+                strcmp(dot + 1 + ID_DIGITS, "-delete") == 0 && strncmp(dot + 1, prefix, PREFIX_DIGITS) == 0;
+    return fits ? dot + 1 : NULL;
+}
+
+bool kept_log_has_name(const char *directory)
+{
+    return id_in(directory, KEPT_PREFIX) != NULL;
+}
+
+bool kept_log_is_of(const struct kept_log *log, log_offset event, struct uuid topic_id)
+{
+    return log->event == event && log->topic_tag == bytes_load_be32(topic_id.b);
+}
+
+// ---- notes ------------------------------------------------------------------------------------------------
+static int write_note(struct vfs *fs, const char *folder, const char *file, const struct note *note,
+                      struct errmsg *msg)
+{
+    struct strbuf text;
+    strbuf_init(&text);
+    for (int i = 0; i < NOTE_FIELDS; i++)
+        strbuf_printf(&text, "%lld ", (long long)note->of[i]);
+    strbuf_printf(&text, "%u\n", crc32c(text.data, text.len));
+    char *path = path_join(folder, file);
+    int rc = small_file_write(fs, path, strbuf_slice(&text), msg);
+    mem_free(path);
+    strbuf_fini(&text);
+    return rc;
+}
+
+// False: the file is missing, damaged or of another event.
+static bool read_note(struct vfs *fs, const char *folder, const char *file, log_offset event,
+                      struct note *out)
+{
+    char *path = path_join(folder, file), *text = NULL;
+    size_t len = 0;
+    int rc = small_file_read(fs, path, &text, &len, NULL);
+    mem_free(path);
+    if (rc)
+        return false;
+    struct slice rest = slice_of(text, len), line;
+    bool valid = text_line(&rest, &line);
+    for (int i = 0; valid && i < NOTE_FIELDS; i++)
+        valid = text_word_number(&line, &out->of[i]);
+    size_t covered = valid ? (size_t)(line.data - (const uint8_t *)text) + 1 : 0;
+    int64_t crc = -1;
+    valid = valid && text_word_number(&line, &crc) && crc == crc32c(text, covered);
+    mem_free(text);
+    return valid && out->of[NOTE_EVENT] == event;
+}
+
+static struct note note_of(log_offset event, const struct kept_log_offsets *o)
+{
+    return (struct note){{[NOTE_EVENT] = event,
+                          [NOTE_START] = o->start,
+                          [NOTE_END] = o->end,
+                          [NOTE_WATERMARK] = o->watermark,
+                          [NOTE_RECOVERY] = o->recovery,
+                          [NOTE_FORMER_END] = o->former_end}};
+}
+
+// ---- keeping ----------------------------------------------------------------------------------------------
+bool kept_log_dir_has_writes_of(const struct log_dir *d, broker_epoch epoch)
+{
+    return epoch >= 0 && (d->intact == epoch || d->last_epoch == epoch);
+}
+
+int kept_log_describe(struct log_dir *d, const struct kept_log_name *name,
+                      const struct kept_log_offsets *offsets, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    kept_log_path(d, name, path);
+    int rc = d->fs->ops->mkdir(d->fs, path);
+    if (rc && rc != ERR_EXISTS)
+        return err_set(msg, rc, "cannot create the directory %s: %s", path, err_text(rc));
+    atomic_fetch_add(&d->retired, 1);
+    struct note note = note_of(name->event, offsets);
+    return write_note(d->fs, path, NOTE_NAME, &note, msg);
+}
+
+// Writes what a clean stop would, and notes what its manifest would. A log that cannot be closed is recovered
+// when it is taken.
+static void close_files(struct partition_log *log, uint64_t process, struct note *note)
+{
+    struct errmsg why = {""};
+    note->of[NOTE_CLEAN_OFFSET] = plog__load(&log->clean_offset);
+    if (plog__write_side_files(log, false, &why) != 0)
+        return;
+    struct log_expected e = plog__expected(log);
+    if (e.certainty != EXPECTED_AFTER_STOP || e.first < 0)
+        return;
+    note->of[NOTE_PROCESS] = (int64_t)process;
+    note->of[NOTE_DAMAGED] = atomic_load(&log->damaged);
+    note->of[NOTE_LAST_EPOCH] = e.last_epoch;
+    note->of[NOTE_LIST_CRC] = e.list_crc;
+    note->of[NOTE_FIRST] = e.first;
+    note->of[NOTE_SIZE] = (int64_t)e.size;
+}
+
+int kept_log_retire(struct partition_log *log, const struct kept_log_name *name, log_offset watermark,
+                    log_offset former_end, uint64_t process, struct errmsg *msg)
+{
+    struct log_dir *d = log->dir;
+    char id[ID_DIGITS + 1], folder[LAYOUT_PATH_BYTES];
+    format_id(name, id);
+    (void)log_journal__flush(log, NULL, msg); // the retirement cancels its entries
+    struct kept_log_offsets offsets = {plog_start_offset(log), plog_end_offset(log), watermark,
+                                       plog_recovery_point(log), former_end};
+    bool has_files = log->on_disk;
+    if (has_files) {
+        struct note note = note_of(name->event, &offsets);
+        close_files(log, process, &note);
+        plog__dir(log, folder);
+        (void)write_note(d->fs, folder, NOTE_NAME, &note, NULL); // without it the log is in doubt
+    }
+    int rc = plog_delete_unsynced(log, id, msg);
+    return rc || has_files ? rc : kept_log_describe(d, name, &offsets, msg);
+}
+
+// ---- syncing ----------------------------------------------------------------------------------------------
+static int sync_files(struct log_dir *d, const char *folder)
+{
+    int rc = log_dir__sync_files(d, strrchr(folder, '/') + 1);
+    if (rc && rc != ERR_BUSY)
+        log_dir_offline(d, "cannot sync %s: %s", folder, err_text(rc));
+    return rc;
+}
+
+static bool is_synced(struct log_dir *d, const char *folder, const struct note *note)
+{
+    struct note copy;
+    return read_note(d->fs, folder, SYNCED_NAME, note->of[NOTE_EVENT], &copy) &&
+           memcmp(&copy, note, sizeof copy) == 0;
+}
+
+// Another process's files may have been lost and written anew, so a sync proves nothing about them.
+static bool needs_sync(struct log_dir *d, const struct kept_log *log, uint64_t process,
+                       char folder[LAYOUT_PATH_BYTES], struct note *note)
+{
+    if (!log->name)
+        return false;
+    log_dir__path(d, log->name, folder);
+    return read_note(d->fs, folder, NOTE_NAME, log->event, note) &&
+           (note->of[NOTE_PROCESS] == 0 || note->of[NOTE_PROCESS] == (int64_t)process) &&
+           !is_synced(d, folder, note);
+}
+
+int kept_logs_sync(struct log_dir *d, const struct kept_logs *list, uint64_t process)
+{
+    char folder[LAYOUT_PATH_BYTES];
+    struct note note;
+    size_t due = 0;
+    for (size_t i = 0; i < list->count && due <= SYNCED_SINGLY_MAX; i++)
+        due += needs_sync(d, &list->items[i], process, folder, &note);
+    int together = due > SYNCED_SINGLY_MAX ? log_dir_sync_all(d, NULL) : ERR_UNSUPPORTED;
+    int rc = together == ERR_UNSUPPORTED ? 0 : together;
+    for (size_t i = 0; due > 0 && i < list->count && rc == 0; i++) {
+        if (!needs_sync(d, &list->items[i], process, folder, &note))
+            continue;
+        rc = together == 0 ? 0 : sync_files(d, folder);
+        if (rc == 0)
+            (void)write_note(d->fs, folder, SYNCED_NAME, &note, NULL);
+    }
+    return rc;
+}
+
+// ---- taking -----------------------------------------------------------------------------------------------
+static void fill_saved(struct log_dir *d, struct hmap *map, const struct plog_open_args *args,
+                       const struct note *note, bool is_closed)
+{
+    const int64_t *of = note->of;
+    mutex_lock(&d->mutex);
+    struct log_dir_saved *s = log_dir__obtain(map, slice_str(args->topic), args->partition);
+    s->start = of[NOTE_START];
+    s->watermark = of[NOTE_WATERMARK];
+    s->recovery = is_closed ? of[NOTE_END] - (of[NOTE_DAMAGED] != 0) : of[NOTE_RECOVERY];
+    s->clean_offset = of[NOTE_CLEAN_OFFSET];
+    s->topic_id = args->topic_id;
+    s->manifest = is_closed && map == &d->saved;
+    s->expected = (struct log_expected){.certainty = EXPECTED_AFTER_STOP,
+                                        .last_epoch = (leader_epoch)of[NOTE_LAST_EPOCH],
+                                        .list_crc = of[NOTE_LIST_CRC],
+                                        .first = of[NOTE_FIRST],
+                                        .end = of[NOTE_END],
+                                        .size = (uint64_t)of[NOTE_SIZE]};
+    mutex_unlock(&d->mutex);
+}
+
+static void forget_closed(struct log_dir *d, const char *plain)
+{
+    mutex_lock(&d->mutex);
+    struct log_dir_saved *s = hmap_remove(&d->closed, slice_str(plain));
+    mutex_unlock(&d->mutex);
+    if (s)
+        mem_free(s->name);
+    mem_free(s);
+}
+
+// What a start must find if the process dies right after the rename: no entry of a former log of this name,
+// and a log start that the first segment does not tell.
+static int prepare_checkpoints(struct log_dir *d, const struct plog_open_args *args, const struct note *note,
+                               bool is_closed, struct errmsg *msg)
+{
+    struct manifest_sums sums;
+    if (note->of[NOTE_START] <= note->of[NOTE_FIRST])
+        return log_dir__forget_gone(d, args->topic, args->partition, msg);
+    fill_saved(d, &d->closed, args, note, is_closed);
+    return log_dir__write_all(d, &sums, msg);
+}
+
+static int rename_durably(struct log_dir *d, const char *from, const char *to, struct errmsg *msg)
+{
+    int rc = d->fs->ops->rename(d->fs, from, to);
+    if (rc == ERR_IO)
+        log_dir_offline(d, "cannot rename %s: %s", from, err_text(rc));
+    if (rc)
+        return err_set(msg, rc, "cannot rename %s to %s: %s", from, to, err_text(rc));
+    atomic_fetch_add(&d->retired, 1);
+    return log_dir_sync_retired(d, msg);
+}
+
+static void remove_notes(struct vfs *fs, const char *folder)
+{
+    char path[LAYOUT_PATH_BYTES];
+    if (layout_join(path, folder, SYNCED_NAME))
+        (void)small_file_remove(fs, path, NULL);
+    if (layout_join(path, folder, NOTE_NAME))
+        (void)small_file_remove(fs, path, NULL);
+}
+
+static int move_and_open(struct log_dir *d, const char *kept, const char *plain, struct plog_open_args *args,
+                         const struct note *note, struct partition_log **out, struct errmsg *msg)
+{
+    char place[LAYOUT_PATH_BYTES];
+    log_dir__path(d, plain, place);
+    int rc = partition_metadata_write(d->fs, kept, args->topic_id, true, msg);
+    if (rc == 0)
+        rc = prepare_checkpoints(d, args, note, args->clean, msg);
+    if (rc == 0)
+        rc = rename_durably(d, kept, place, msg);
+    if (rc == 0) {
+        fill_saved(d, &d->saved, args, note, args->clean);
+        rc = plog_open(d, args, out, msg);
+    }
+    forget_closed(d, plain);
+    if (rc == 0)
+        remove_notes(d->fs, place);
+    else if (!log_dir_is_offline(d) && d->fs->ops->stat(d->fs, kept, &(struct vfs_stat){0}) == ERR_NOTFOUND)
+        (void)rename_durably(d, place, kept, NULL);
+    return rc;
+}
+
+int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const struct plog_open_args *args,
+                  uint64_t process, struct partition_log **out, log_offset *former_end, struct errmsg *msg)
+{
+    char kept[LAYOUT_PATH_BYTES], plain[LOG_DIR_NAME_BYTES];
+    kept_log_path(d, name, kept);
+    (void)snprintf(plain, sizeof plain, "%s-%d", args->topic, args->partition);
+    if (!kept_log_exists(d, name))
+        return err_set(msg, ERR_NOTFOUND, "%s is missing", kept);
+    struct note note;
+    bool has_note = read_note(d->fs, kept, NOTE_NAME, name->event, &note);
+    if (!has_note)
+        note = (struct note){{[NOTE_FORMER_END] = kept_log_doubt(0)}};
+    const int64_t *of = note.of;
+    struct plog_open_args open = *args;
+    open.existing = true;
+    open.clean =
+        of[NOTE_PROCESS] != 0 &&
+        (is_synced(d, kept, &note) || (of[NOTE_PROCESS] == (int64_t)process && sync_files(d, kept) == 0));
+    log_offset had = of[NOTE_FORMER_END] > of[NOTE_END] ? of[NOTE_FORMER_END] : of[NOTE_END];
+    log_dir_clear_loss(d, args->topic, args->partition);
+    if (had > 0 && (!open.clean || of[NOTE_FORMER_END] > 0)) { // until the log is known to be whole
+        log_dir_note_loss(d, args->topic, args->partition, had);
+        log_dir_write_losses(d);
+    }
+    int rc = move_and_open(d, kept, plain, &open, &note, out, msg);
+    if (rc) {
+        log_dir_clear_loss(d, args->topic, args->partition);
+        return rc;
+    }
+    if ((*out)->adoption.kind == PLOG_TAKEN_OVER) // only the rest of the log directory was
+        (*out)->adoption = (struct plog_adoption){.kind = PLOG_NOT_ADOPTED};
+    log_dir__touch(d, false);
+    log_offset end = plog_end_offset(*out);
+    *former_end = of[NOTE_FORMER_END] > 0 || end < had ? had : 0;
+    if (!has_note)
+        *former_end = kept_log_doubt(end);
+    if (*former_end == 0)
+        log_dir_clear_loss(d, args->topic, args->partition);
+    return 0;
+}
+
+// ---- listing and discarding -------------------------------------------------------------------------------
+struct listing {
+    struct kept_logs *out;
+    size_t room;
+};
+
+static int add_item(void *data, const char *name, bool is_dir)
+{
+    struct listing *l = data;
+    char topic[250], tag[PREFIX_DIGITS + 1] = "";
+    enum log_dir_kind kind;
+    struct kept_log item = {0};
+    const char *id = id_in(name, KEPT_PREFIX);
+    l->out->has_discarded |= is_dir && id_in(name, DISCARDED_PREFIX);
+    if (!is_dir || !id || !log_dir_parse_name(name, topic, &item.partition, &kind))
+        return 0;
+    memcpy(tag, id + PREFIX_DIGITS, PREFIX_DIGITS);
+    item.topic_tag = (uint32_t)strtoull(tag, NULL, 16);
+    item.event = (log_offset)(strtoull(id + ID_DIGITS / 2, NULL, 16) & INT64_MAX);
+    item.name = mem_strdup(name);
+    if (l->out->count == l->room) {
+        l->room = 2 * l->room + 16;
+        l->out->items = mem_realloc(l->out->items, l->room * sizeof item);
+    }
+    l->out->items[l->out->count++] = item;
+    return 0;
+}
+
+struct measure {
+    struct vfs *fs;
+    char folder[LAYOUT_PATH_BYTES];
+    uint64_t bytes;
+};
+
+static int add_size(void *data, const char *name, bool is_dir)
+{
+    struct measure *m = data;
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    if (!is_dir && layout_join(path, m->folder, name) && m->fs->ops->stat(m->fs, path, &st) == 0)
+        m->bytes += st.size;
+    return 0;
+}
+
+static int by_event(const void *left, const void *right)
+{
+    const struct kept_log *a = left, *b = right;
+    return a->event != b->event ? (a->event > b->event) - (a->event < b->event) : strcmp(a->name, b->name);
+}
+
+int kept_logs_list(struct log_dir *d, struct kept_logs *out)
+{
+    *out = (struct kept_logs){0};
+    int rc = d->fs->ops->list(d->fs, d->path, add_item, &(struct listing){out, 0});
+    for (size_t i = 0; i < out->count; i++) {
+        struct measure m = {.fs = d->fs};
+        log_dir__path(d, out->items[i].name, m.folder);
+        (void)d->fs->ops->list(d->fs, m.folder, add_size, &m); // it may just have been taken
+        out->items[i].bytes = m.bytes;
+    }
+    if (out->count > 0)
+        qsort(out->items, out->count, sizeof *out->items, by_event);
+    return rc;
+}
+
+void kept_logs_fini(struct kept_logs *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        mem_free(list->items[i].name);
+    mem_free(list->items);
+    *list = (struct kept_logs){0};
+}
+
+void kept_log_discard(struct log_dir *d, struct kept_logs *list, struct kept_log *log)
+{
+    char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
+    log_dir__path(d, log->name, from);
+    log_dir__path(d, log->name, to);
+    memcpy(strrchr(to, '.') + 1, DISCARDED_PREFIX, PREFIX_DIGITS);
+    int rc = d->fs->ops->rename(d->fs, from, to);
+    if (rc && rc != ERR_NOTFOUND)
+        return;
+    atomic_fetch_add(&d->retired, 1);
+    list->has_discarded = true;
+    mem_free(log->name);
+    log->name = NULL;
+}
+
+static bool is_discarded(const char *directory)
+{
+    return id_in(directory, DISCARDED_PREFIX) != NULL;
+}
+
+void kept_logs_remove_discarded(struct log_dir *d, struct kept_logs *list)
+{
+    // Without the sync, a part of a log could return under its former name.
+    if (list->has_discarded && log_dir_sync_retired(d, NULL) == 0)
+        list->has_discarded = log_dir__remove_chosen(d, is_discarded, NULL, NULL) != 0;
+}
+
+// ---- space ------------------------------------------------------------------------------------------------
+void kept_logs_set_bytes(struct log_dir *d, uint64_t bytes)
+{
+    atomic_store(&d->kept_bytes, bytes);
+}
+
+uint64_t kept_logs_bytes(const struct log_dir *d)
+{
+    return atomic_load(&d->kept_bytes);
+}
+
+bool kept_logs_crowd(struct log_dir *d)
+{
+    uint64_t available = 0, total = 0;
+    if (log_dir__real_space(d, &available, &total) != 0)
+        return log_dir_is_full(d);
+    return available < FREE_BYTES_MIN || (available < total / 10 && available < FREE_BYTES_MAX);
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+// Kept logs: partition directories that wait for an undo (docs/internals/history.md).
+//
+// A kept log is the directory TOPIC-N.ID-delete, which Apache Kafka and earlier releases remove at their
+// start. Its ID names the event that it is kept for. A note in it says where the log ends, so that it opens
+// without a pass over its records. Nothing is synced when a log is kept; kept_logs_sync does that later. If
+// the process dies before, the log is recovered from its recovery point and compared with the note.
+//
+// All functions are slow, and may be called on any thread. Taking and discarding a kept log both begin with a
+// rename, so only one of them succeeds.
+#ifndef KRAFT_STORAGE_KEPT_LOG_H
+#define KRAFT_STORAGE_KEPT_LOG_H
+
+#include "storage/layout.h"
+#include "storage/log/log.h"
+
+struct kept_log_name {
+    log_offset event;     // id of the event
+    struct uuid topic_id; // of the topic that the records are from
+    const char *topic;    // its name
+    partition_id partition;
+};
+
+// What a log had when it was kept.
+struct kept_log_offsets {
+    log_offset start, end;
+    log_offset watermark;  // the high watermark
+    log_offset recovery;   // everything below is on the disk
+    log_offset former_end; // 0: it is whole. Else it may lack committed records, and has ended there
+};
+
+// The former end of a log that ends at `end`, and may have lost later records.
+static inline log_offset kept_log_doubt(log_offset end)
+{
+    return end > 0 ? end : 1;
+}
+
+// Whether the log directory provably has all that this registration of its broker wrote.
+bool kept_log_dir_has_writes_of(const struct log_dir *d, broker_epoch epoch);
+
+// Like plog_delete_unsynced, but the directory becomes a kept log. `process` is a number above 0 that no
+// other process of this broker uses.
+int kept_log_retire(struct partition_log *log, const struct kept_log_name *name, log_offset watermark,
+                    log_offset former_end, uint64_t process, struct errmsg *msg);
+// Makes the directory of a kept log if it is missing, and replaces its note. The caller may fill it with
+// segments, which are recovered from offsets->recovery on when the log is taken.
+int kept_log_describe(struct log_dir *d, const struct kept_log_name *name,
+                      const struct kept_log_offsets *offsets, struct errmsg *msg);
+void kept_log_path(const struct log_dir *d, const struct kept_log_name *name, char out[LAYOUT_PATH_BYTES]);
+bool kept_log_exists(struct log_dir *d, const struct kept_log_name *name);
+
+// Makes a kept log the log of args->topic, and opens it. *former_end is as in kept_log_offsets; unless it is
+// 0, it is among the directory's losses (log_dir_losses.h). The checkpoints should be written soon.
+// ERR_NOTFOUND: there is no such kept log. After any other error it is still kept.
+int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const struct plog_open_args *args,
+                  uint64_t process, struct partition_log **out, log_offset *former_end, struct errmsg *msg);
+
+// ---- all of a log directory -------------------------------------------------------------------------------
+struct kept_log {
+    char *name; // of its directory; NULL once it is discarded
+    log_offset event;
+    partition_id partition;
+    uint32_t topic_tag; // see kept_log_is_of
+    uint64_t bytes;
+};
+struct kept_logs {
+    struct kept_log *items; // by event, oldest first
+    size_t count;
+    bool has_discarded; // kept_logs_remove_discarded has work
+};
+
+int kept_logs_list(struct log_dir *d, struct kept_logs *out); // *out needs kept_logs_fini after an error too
+void kept_logs_fini(struct kept_logs *list);
+// An event's id can return after the metadata was recovered, so the topic is compared too.
+bool kept_log_is_of(const struct kept_log *log, log_offset event, struct uuid topic_id);
+bool kept_log_has_name(const char *directory);
+// Syncs the logs that `process` has kept, after which any process opens them without a recovery.
+int kept_logs_sync(struct log_dir *d, const struct kept_logs *list, uint64_t process);
+// Makes one of the list an ordinary deleted directory.
+void kept_log_discard(struct log_dir *d, struct kept_logs *list, struct kept_log *log);
+void kept_logs_remove_discarded(struct log_dir *d, struct kept_logs *list);
+
+// Sets the size of the kept logs on this directory's file system, which log_dir_space counts as free.
+void kept_logs_set_bytes(struct log_dir *d, uint64_t bytes);
+uint64_t kept_logs_bytes(const struct log_dir *d);
+// Whether the file system has so little real free space that kept logs must go.
+bool kept_logs_crowd(struct log_dir *d);
+
+#endif
