@@ -83,9 +83,14 @@ static void hand_in(struct shard *s, const struct event *e, struct topic_event *
         hmap_put_uuid(&history_of(s)->awaited, t->topic, t);
 }
 
+static bool is_over(const struct event *e)
+{
+    return e->state != EVENT_KEPT && e->state != EVENT_UNDOING;
+}
+
 static bool lacks_positions(const struct shard *s, const struct event *e)
 {
-    return e->type != EVENT_OFFSETS_CHANGED && e->state != EVENT_UNDONE &&
+    return e->type != EVENT_OFFSETS_CHANGED && !is_over(e) &&
            !positions_are_stored(s->image, e->id, s->partition) &&
            !positions_are_restored_by(s->image, e->id, s->partition);
 }
@@ -181,7 +186,7 @@ bool topic_positions_follow(struct shard *s, log_offset id, const struct event *
 {
     struct hmap *topics = &history_of(s)->topics;
     struct topic_event *t = hmap_get_u64(topics, (uint64_t)id);
-    if (!e || e->state == EVENT_UNDONE ||
+    if (!e || is_over(e) ||
         (e->state == EVENT_UNDOING && positions_are_restored_by(s->image, id, s->partition))) {
         bool was_awaited = t && let_go(s, t);
         if (t)

@@ -319,8 +319,8 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     event_set_detail(records, e->id, SLICE_LIT(DETAIL_ATTEMPT),
                      slice_str(arena_printf(c->arena, "%lld", (long long)c->next_offset)));
     undo->outcome = slice_str(arena_printf(
-        c->arena, "Group %.*s gets back its former offsets in %s%s. It must have no members.",
-        SLICE_ARG(e->subject), count_partitions(c, former.count - gone),
+        c->arena, "Group %.*s has its former offsets in %s%s.", SLICE_ARG(e->subject),
+        count_partitions(c, former.count - gone),
         gone > 0 ? arena_printf(c->arena, ", but not in %s of deleted topics", count_partitions(c, gone))
                  : ""));
     return NO_REFUSAL;

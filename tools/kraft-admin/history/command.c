@@ -81,14 +81,25 @@ static int alter(struct admin *a, int64_t id, enum history_action action,
     return status;
 }
 
+struct awaited_undo {
+    int64_t id;
+    bool has_failed;
+};
+
 static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
 {
+    struct awaited_undo *undo = data;
     struct kp_describe_history_response found;
-    *status = describe(a, *(const int64_t *)data, &found);
+    *status = describe(a, undo->id, &found);
     if (*status != ADMIN_OK)
         return WAITING_AGAIN;
     if (slice_equal_str(found.entries[0].state, event_state_name(EVENT_UNDONE)))
         return WAITING_DONE;
+    undo->has_failed = !slice_equal_str(found.entries[0].state, event_state_name(EVENT_UNDOING));
+    if (undo->has_failed) {
+        *status = admin_refused(a, SLICE_FMT, SLICE_ARG(found.entries[0].what));
+        return WAITING_FAILED;
+    }
     *status = admin_refused(a, "the brokers are bringing it back");
     return WAITING_AGAIN;
 }
@@ -105,8 +116,11 @@ static int undo(struct admin *a)
     if (slice_equal_str(found.entries[0].state, event_state_name(EVENT_KEPT)) &&
         (status = alter(a, id, HISTORY_UNDO, &begun)) != ADMIN_OK)
         return status;
-    if (!args_flag(&a->args, "dry-run") && waiting_poll(a, a->timeout_ms, is_undone, &id) != ADMIN_OK)
-        return admin_refused(a, "not undone yet: %s; run this again to go on waiting", a->said.text);
+    struct awaited_undo awaited = {.id = id};
+    if (!args_flag(&a->args, "dry-run") && waiting_poll(a, a->timeout_ms, is_undone, &awaited) != ADMIN_OK)
+        return awaited.has_failed
+                   ? admin_refused(a, "%s", a->said.text)
+                   : admin_refused(a, "not undone yet: %s; run this again to go on waiting", a->said.text);
     return admin_print(
         a, json_pack("{s:o, s:o}", "topic", admin_text(begun.topic), "outcome", admin_text(begun.outcome)),
         &view);

@@ -5,6 +5,7 @@ groups = [
   'classic',
   'consumer',
   'footprint',
+  'history',
   'offsets',
   'pattern',
   'share',
