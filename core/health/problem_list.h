@@ -43,8 +43,8 @@ PROBLEM(UNREADABLE_RECORDS, "unreadable_records", CRITICAL, "brokers",
     "'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(RECORDS_LOST, "records_lost", CRITICAL, "partitions",
     "1 partition has, or may have, lost records", "{count} partitions have, or may have, lost records",
-    "'kraft-admin losses' says what is lost and how to replay what was set aside; then run "
-    "'kraft-admin losses confirm {topic}'")
+    "'kraft-admin history' says what happened. Bring back what is kept with kraft-admin undo ID, then close the "
+    "entry with kraft-admin accept ID")
 PROBLEM(FILES_DELETED, "files_deleted", CRITICAL, "disks",
     "a replica on broker {node} has deleted files, whose records last only until a restart",
     "{count} replicas have deleted files, whose records last only until a restart",
@@ -210,23 +210,23 @@ PROBLEM(LOADING, "loading", WARNING, "brokers",
     "wait; the log of the node shows the progress")
 PROBLEM(UNCLEAN_SHUTDOWN, "unclean_shutdown", WARNING, "partitions",
     "a crash may have cost 1 partition its unsynced records", "a crash may have cost {count} partitions their unsynced records",
-    "it left no evidence of that, and this warning ends a day after the crash; 'kraft-admin losses' says when that "
+    "it left no evidence of that, and this warning ends a day after the crash; 'kraft-admin history' says when that "
     "was. With log.flush.interval.messages=1, a crash costs no record")
 PROBLEM(RESTORE_SET_ASIDE, "restore_set_aside", WARNING, "partitions",
     "a restored copy was set aside, because another replica kept the partition's log",
     "{count} restored copies were set aside, because other replicas kept their partitions' logs",
-    "'kraft-admin restores {topic}' lists them; stop all brokers of the partition and put the same copy on "
-    "each, or else confirm the restore")
+    "'kraft-admin history' lists the restore; stop all brokers of the partition and put the same copy on "
+    "each, or else use kraft-admin accept ID")
 PROBLEM(FILES_REPLACED, "files_replaced", WARNING, "disks",
     "broker {node} kept its log and set aside files that were copied in while it ran",
     "{count} brokers kept their logs and set aside files that were copied in while they ran",
-    "'kraft-admin log-dirs --broker {node}' lists them. To restore a backup, stop all brokers of the partition "
-    "and copy it in again; otherwise run 'kraft-admin log-dirs remove --broker {node} --reason found'")
+    "'kraft-admin history' lists them. To restore a backup, stop all brokers of the partition "
+    "and copy it in again; otherwise erase them with kraft-admin accept ID")
 PROBLEM(RESTORE_UNCONFIRMED, "restore_unconfirmed", WARNING, "partitions",
     "1 partition was restored, and nothing expires from its topic",
     "{count} partitions were restored, and nothing expires from their topics",
-    "'kraft-admin restores confirm {topic} --dry-run' shows what retention would now delete; without "
-    "--dry-run it lifts the hold")
+    "'kraft-admin history' lists the restore. Lift the hold with kraft-admin accept ID, whose --dry-run shows "
+    "what retention would now delete")
 PROBLEM(COMMIT_BEYOND_END, "commit_beyond_end", WARNING, "groups",
     "a group has committed an offset beyond the end of a log, and can skip new records",
     "groups have committed {count} offsets beyond the ends of logs, and can skip new records",
@@ -241,13 +241,13 @@ PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
     "keep the other replicas running until it is repaired, and check the disk")
 PROBLEM(JOURNAL_DAMAGED, "journal_damaged", WARNING, "disks",
     "a journal of broker {node} was damaged or deleted", "{count} journals were damaged or deleted",
-    "'kraft-admin losses' lists what is known or feared to be lost. Check the disk and what deletes files on it; "
+    "'kraft-admin history' lists what is known or feared to be lost. Check the disk and what deletes files on it; "
     "the warning ends when the broker restarts")
 PROBLEM(JOURNAL_NOT_REPLAYED, "journal_not_replayed", WARNING, "disks",
     "a journal of broker {node} had records that do not continue their logs",
     "{count} journals had records that do not continue their logs",
-    "'kraft-admin losses' lists what no other replica had, and how to put it back. Check the offsets of your groups; "
-    "the warning ends when the directory has no cutoff file of reason recovery left, or when the broker restarts")
+    "'kraft-admin history' lists what was set aside, and kraft-admin undo ID puts it back. Check the offsets of your "
+    "groups; the warning ends with kraft-admin accept ID, or when the broker restarts")
 PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "controller {node} has no vote, and the quorum survives no failure",
     "{count} controllers have no vote, and the quorum survives no failure",
@@ -277,8 +277,8 @@ PROBLEM(LOG_DIR_REPLACED, "log_dir_replaced", WARNING, "disks",
     "broker {node} uses a new log directory in place of a former one",
     "{count} new log directories are in place of former ones",
     "if the former disk is only unmounted, stop the broker, move the new directory's files away, mount the disk "
-    "and start the broker; 'kraft-admin losses' lists what only that disk has. If you have replaced the disk, "
-    "delete the file .kraft-new-disk on the new one")
+    "and start the broker; 'kraft-admin history' lists what only that disk has. If you have replaced the disk, "
+    "close its entry there with kraft-admin accept ID")
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")

@@ -465,6 +465,14 @@ static void assess(struct answer *a)
         say(a, "The set-aside", "(%s) is deleted, and may hold the last copy of its records",
             units_bytes(c->amount).text);
         break;
+    case IMPACT_ACCEPT:
+        a->lost.bytes = c->amount > 0 ? (double)c->amount : 0;
+        if (c->amount == IMPACT_UNKNOWN)
+            say(a, "Entry", "can no longer be undone: all that is kept for it is erased");
+        else if (c->amount > 0)
+            say(a, "The files of entry", "(%s) are erased, and may hold the last copy of their records",
+                units_bytes(c->amount).text);
+        break;
     case IMPACT_CUTOFF_LIMIT:
         assess_cutoff_limit(a);
         break;

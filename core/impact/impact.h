@@ -28,6 +28,7 @@ enum impact_kind {
     IMPACT_ACLS,         // are removed
     IMPACT_QUOTAS,       // are removed
     IMPACT_SET_ASIDE,    // a cutoff file or a stray directory is removed
+    IMPACT_ACCEPT,       // an entry of the history is accepted; its bytes may be IMPACT_UNKNOWN
     IMPACT_CUTOFF_LIMIT, // a log directory gets another value of kraft.log.cutoff.max.bytes
     IMPACT_UNCLEAN_ELECTION,
     IMPACT_MIRROR_CLEANUP, // a mirror's copies take over the cleanup of their source

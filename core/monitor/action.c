@@ -32,6 +32,8 @@ static const struct action_type {
     {"delete_group", "group", action_delete_group, "Delete on this group", true},
     {"add_acl", "principal", action_add_acl, "Alter on the cluster", true},
     {"remove_acl", "principal", action_remove_acl, "Alter on the cluster", true},
+    {"undo", "id", action_undo, "to read what comes back, or to create its topic", true},
+    {"accept", "id", action_accept, "Alter on the cluster, or Delete on what was deleted", true},
 };
 
 struct action_call {

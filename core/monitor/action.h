@@ -90,6 +90,6 @@ static inline json_int_t json_number_of(const json_t *object, const char *key)
 
 action_step action_create_topic, action_alter_topic, action_add_partitions, action_empty_topic,
     action_delete_topic, action_send_record, action_reset_group, action_delete_group, action_add_acl,
-    action_remove_acl;
+    action_remove_acl, action_undo, action_accept;
 
 #endif

@@ -6,6 +6,7 @@
 #include "core/config/pools.h"
 #include "core/group/pattern.h"
 #include "core/monitor/autopilot_view.h"
+#include "core/monitor/entries_query.h"
 #include "core/monitor/exposition.h"
 #include "core/monitor/console_client.h"
 #include "core/monitor/reading.h"
@@ -73,6 +74,7 @@ static const struct route {
     {"/api/v1/configs", CONSOLE_API, .table = &table_configs},
     {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
     {"/api/v1/acls", CONSOLE, .handle = acls_serve},
+    {"/api/v1/entries", CONSOLE, .handle = entries_serve},
     {"/api/v1/clients", CONSOLE_API, .handle = clients_serve},
     {"/api/v1/readers", CONSOLE_API, .handle = readers_serve},
     {"/api/v1/broker-configs", CONSOLE, .handle = broker_configs_serve},

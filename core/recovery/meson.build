@@ -4,6 +4,9 @@ recovery_deps = [controller_dep, storage_dep, metadata_dep, record_dep, protocol
 recovery_lib = static_library('recovery',
   files(
     'differences.c',
+    'entries.c',
+    'entry_accept.c',
+    'entry_text.c',
     'founding.c',
     'generation.c',
     'history_marks.c',

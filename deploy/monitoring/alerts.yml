@@ -116,16 +116,16 @@ groups:
           summary: 'An election may have lost records'
           description: A leader was elected that may lack records.
           problems: records_lost
-          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin losses` says what is lost and how to replay what was set aside; then run `kraft-admin losses confirm TOPIC`. See docs/data-loss.md#losses-are-listed-until-you-confirm-them."
+          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin history` says what happened. Bring back what is kept with kraft-admin undo ID, then close the entry with kraft-admin accept ID. See docs/undo.md#records-were-lost."
 
       - alert: KraftCommittedRecordsSetAside
         expr: kraft_log_dir_set_aside_bytes{reason="committed"} > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} holds committed records that its leader has lost'
-          description: A replica holds committed records that its leader has lost. It fires until those files are gone, as after `kraft-admin log-dirs remove`.
+          description: A replica holds committed records that its leader has lost. It fires until those files are gone, as after `kraft-admin accept`.
           problems: records_lost
-          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin losses` says what is lost and how to replay what was set aside; then run `kraft-admin losses confirm TOPIC`. See docs/data-loss.md#losses-are-listed-until-you-confirm-them."
+          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin history` says what happened. Bring back what is kept with kraft-admin undo ID, then close the entry with kraft-admin accept ID. See docs/undo.md#records-were-lost."
 
       - alert: KraftUnconfirmedRecordsSetAside
         # A broker sets them aside right after its start, so the comparison must reach back over its outage.
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has set aside records that may have been committed'
           description: A replica has set aside records that may have been committed, and an election was unclean.
-          runbook: Find their partition with `kraft-admin log-dirs`. If `kraft-admin losses` lists it, run the replay that it prints.
+          runbook: Find their entry with `kraft-admin history`. If it is a loss, `kraft-admin undo` brings them back.
 
       - alert: KraftClockAhead
         expr: kraft_clock_ahead_seconds > 0

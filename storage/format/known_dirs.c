@@ -8,7 +8,7 @@
 
 #define FORMER_MAX 256 // remembered directories that are no longer there
 #define ID_CHARS (UUID_TEXT_BYTES - 1)
-#define MARK_TEXT "Another directory was at this path before. If its disk was replaced, delete this file.\n"
+#define MARK_TEXT "Another directory was at this path before. See 'kraft-admin history'.\n"
 
 struct known_dir {
     struct uuid id;
@@ -110,11 +110,26 @@ int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *
     return err;
 }
 
-bool known_dirs_is_new_disk(struct vfs *fs, const char *dir)
+int64_t known_dirs_new_disk_ms(struct vfs *fs, const char *dir)
 {
     struct vfs_stat st;
     char *mark = path_join(dir, KNOWN_DIRS_NEW_DISK);
     bool found = fs->ops->stat(fs, mark, &st) == 0;
     mem_free(mark);
-    return found;
+    if (!found)
+        return -1;
+    return st.mtime > 0 ? st.mtime : 0;
+}
+
+bool known_dirs_is_new_disk(struct vfs *fs, const char *dir)
+{
+    return known_dirs_new_disk_ms(fs, dir) >= 0;
+}
+
+int known_dirs_accept_disk(struct vfs *fs, const char *dir)
+{
+    char *mark = path_join(dir, KNOWN_DIRS_NEW_DISK);
+    int err = fs->ops->unlink(fs, mark);
+    mem_free(mark);
+    return err ? err : fs->ops->sync_dir(fs, dir);
 }

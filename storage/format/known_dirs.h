@@ -3,7 +3,7 @@
 //
 // A start formats an empty path, because that is how a disk is replaced. The mount point of a disk that is
 // missing looks the same, so only the operator can tell them apart. The new directory gets the file
-// KNOWN_DIRS_NEW_DISK, and is reported until the operator deletes that or mounts the former disk over it.
+// KNOWN_DIRS_NEW_DISK, and is reported until that is deleted or the former disk is mounted over it.
 //
 // KNOWN_DIRS_NAME, beside the metadata log, has a line "DIRECTORY-ID PATH" for each directory that was seen
 // at a path that is still configured, the present ones first. A node with one directory has no such file.
@@ -20,5 +20,9 @@ int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *
                       struct errmsg *msg);
 // Whether the directory has the mark. Blocks.
 bool known_dirs_is_new_disk(struct vfs *fs, const char *dir);
+// When it got the mark; -1 if it has none. Blocks.
+int64_t known_dirs_new_disk_ms(struct vfs *fs, const char *dir);
+// Deletes the mark. ERR_NOTFOUND: there is none. Blocks.
+int known_dirs_accept_disk(struct vfs *fs, const char *dir);
 
 #endif

@@ -6,6 +6,7 @@ storage_sources += files(
   'log_age.c',
   'log_append.c',
   'log_aside.c',
+  'log_aside_fetch.c',
   'log_aside_read.c',
   'log_checksums.c',
   'log_config.c',

@@ -252,6 +252,12 @@ static int find_command(struct args *a)
             a->command = *c;
         }
     }
+    for (const struct args_command *const *c = a->program->unlisted; c && *c; c++) {
+        if (match((*c)->name, a) > longest) {
+            longest = match((*c)->name, a);
+            a->command = *c;
+        }
+    }
     return longest;
 }
 

@@ -53,6 +53,7 @@ struct args_program {
     const char *name;                           // of the executable
     const char *purpose;                        // one line
     const struct args_command *const *commands; // ends with NULL
+    const struct args_command *const *unlisted; // the same, of those that only run; may be NULL
     const struct args_command *implied;         // runs when no command is named; may be NULL
     const struct args_option *options;          // accepted before and after any command; may be NULL
     const char *footer;                         // ends every help page

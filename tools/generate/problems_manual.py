@@ -25,7 +25,7 @@ PROCEDURES = {
     'dead-broker.md': 'broker_down',
     'controllers.md': 'voter_behind quorum_shrunk',
     'failover.md#elections': 'offline_partitions',
-    'data-loss.md#losses-are-listed-until-you-confirm-them': 'records_lost',
+    'undo.md#records-were-lost': 'records_lost',
     'damage.md': 'unreadable_records damaged_replicas coordinator_not_loading',
     'disks.md': 'log_dir_offline log_dir_replaced',
     'disks.md#a-disk-is-full': 'log_dir_full log_dir_low',

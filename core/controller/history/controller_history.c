@@ -3,6 +3,7 @@
 #include "core/controller/history/controller_history.h"
 
 #include "core/controller/history/event_kind.h"
+#include "core/controller/history/event_parts.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
@@ -84,7 +85,11 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
     for (const struct event *e = events; e < events + count; e++) { // the response outlives the image
         if ((in->id >= 0 && in->id != e->id) || !may_see(c, e))
             continue;
-        out->entries[out->entries_count++] = (struct kp_describe_history_response_entry){
+        struct slice new_topic = event_detail(c->image, e->id, KEPT_NEW_KEY);
+        if (!slice_is_null(new_topic))
+            (void)private_state_take_word(&new_topic);
+        struct kp_describe_history_response_entry *entry = &out->entries[out->entries_count++];
+        *entry = (struct kp_describe_history_response_entry){
             .id = e->id,
             .type = slice_str(event_type_name(e->type)),
             .state = slice_str(event_state_name(e->state)),
@@ -92,7 +97,10 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
             .until_ms = undo_ms > INT64_MAX - e->time ? INT64_MAX : e->time + undo_ms,
             .subject = arena_dup_slice(c->arena, e->subject),
             .principal = arena_dup_slice(c->arena, e->by),
-            .what = kinds[e->type]->describe(c, e)};
+            .what = kinds[e->type]->describe(c, e),
+            .new_topic = arena_dup_slice(c->arena, new_topic)};
+        if (in->id >= 0)
+            entry->parts = event_parts(c, e, &entry->parts_count);
     }
     struct refusal no = in->id >= 0 && out->entries_count == 0 ? no_entry(c, in->id) : NO_REFUSAL;
     out->error_code = (int16_t)no.code;
@@ -119,6 +127,9 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
     struct event e;
     if (!event_find(c->image, in->id, &e) || !may_see(c, &e))
         return no_entry(c, in->id);
+    if (in->action == HISTORY_ACCEPT && !slice_is_null(in->shown) &&
+        !slice_equal(in->shown, kinds[e.type]->describe(c, &e)))
+        return controller__refuse(c, KE_INVALID_REQUEST, "The entry has changed since it was shown.");
     if (in->action == HISTORY_ACCEPT)
         return accept_event(c, &e, records);
     if (in->action != HISTORY_UNDO || !kinds[e.type]->undo)

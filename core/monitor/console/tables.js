@@ -4,6 +4,7 @@
 const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 5;
 const UNBROKEN_CHARACTERS = 24; // longer names may wrap
 const TREND_POINTS_MIN = 3;
+const ENTRIES_PAUSE_MS = 10000; // each look at the history has all brokers list their directories
 
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
 
@@ -189,6 +190,12 @@ const TABLES = {
     columns: [['Principal', 'principal', text], ['Permission', 'permission', name => state(word(name))], ['Operation', 'operation', word],
       ['Type', 'resource_type', word], ['Resource', 'resource', text], ['Pattern', 'pattern', word], ['Host', 'host', text], ['', 'principal', aclButtons]],
   },
+  history: {
+    title: 'History', path: 'entries', empty: 'Nothing was deleted or lost.', searchable: true, command: () => 'history',
+    partial: 'The files of brokers that do not answer are missing.', pauseMs: ENTRIES_PAUSE_MS,
+    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => titled(what, next)], ['By', 'by', by => text(by || '–')],
+      ['Undo', 'state', undoState], ['', 'id', entryButtons]],
+  },
   moves: {
     title: 'Moves', empty: 'No replica is moving.', command: () => 'rebalance --status',
     note: ({plan}) => plan && `plan ${plan.state}, ${plan.moves_done} of ${plan.moves} done${plan.throttle ? `, limit ${rate(plan.throttle)}` : ''}`,
@@ -243,7 +250,7 @@ const fitTables = () => document.querySelectorAll('#cards .scroll').forEach(fitT
 class Card {
   // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
   constructor(name, filter, brief, shared) {
-    Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false});
+    Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false, dueAt: 0});
     const sort = this.type.columns.flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
     this.query = {offset: 0, limit: pageRows(name, brief, shared), sort, search: shared?.get('search') ?? ''};
     this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
@@ -292,17 +299,19 @@ class Card {
 
   change(query) {
     Object.assign(this.query, {offset: 0}, query);
+    this.dueAt = 0;
     const {search, sort} = this.query;
     if (this.shared) history.replaceState(null, '', `#${this.name}${search || sort ? `&${new URLSearchParams({search, sort})}` : ''}`);
     this.load().catch(showFailure);
   }
 
   async load() {
-    if (this.refused) return;
+    if (this.refused || performance.now() < this.dueAt) return;
     const asked = ++this.asked, answer = await get(this.type.path ?? this.name, {...this.filter, ...this.query}).catch(error => this.refuse(error));
     if (asked !== this.asked || !answer) return;
     const {total, rows, complete} = answer;
     if (!rows.length && this.query.offset) return this.change({});
+    if (this.type.pauseMs && !rows.some(row => row.state === 'undoing')) this.dueAt = performance.now() + this.type.pauseMs;
     this.draw(total, rows, complete);
   }
 

@@ -3,9 +3,12 @@
 //
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
+#include "core/controller/history/controller_history.h"
+#include "core/controller/history/history.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/acl_index.h"
+#include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/recopy_mirror_request.h"
@@ -183,12 +186,25 @@ static struct audit_line request_line(struct controller_op *op)
     return LINE(op, "metadata changed", "request=%s", kp_api_find(op->rq->api_key)->name);
 }
 
+static struct audit_line history_line(struct controller_op *op)
+{
+    const struct kp_alter_history_request *in = op->in;
+    struct event e;
+    if (op->rq->api_key != KP_API_ALTER_HISTORY || !event_find(op->node->latest, in->id, &e))
+        return NO_LINE;
+    return LINE(op, in->action == HISTORY_ACCEPT ? "entry accepted" : "undo begun",
+                "entry=%lld type=%s subject=%s", (long long)e.id, event_type_name(e.type),
+                AUDIT_TEXT(e.subject));
+}
+
 void controller_audit_prepare(struct controller_op *op, const struct record_list *records)
 {
     op->audit_count = 0;
     if (!op->rq || (op->rq->api->flags & REQUEST_BETWEEN_NODES) || records->count == 0)
         return;
-    op->audit = arena_alloc(op->arena, records->count * sizeof *op->audit);
+    op->audit = arena_alloc(op->arena, (records->count + 1) * sizeof *op->audit);
+    op->audit[0] = history_line(op);
+    op->audit_count = op->audit[0].change != NULL;
     for (uint32_t i = 0; i < records->count && op->rq->api_key != KP_API_ALTER_MOVE_PLAN; i++) {
         struct audit_line line = record_line(op, &records->items[i]);
         if (line.change)

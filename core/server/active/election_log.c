@@ -96,7 +96,7 @@ static void log_loss(struct controller_node *cn, const struct image *after, cons
     }
     if ((*count)++ >= LINES_MAX)
         return;
-    log_warn(cn->opts.log, "controller", "a partition may have lost records; see 'kraft-admin losses'",
+    log_warn(cn->opts.log, "controller", "a partition may have lost records; see 'kraft-admin history'",
              "topic=" SLICE_FMT " partition=%d cause=" SLICE_FMT " broker=%d from=%lld to=%lld",
              SLICE_ARG(topic_name(image_topic(after, loss.topic_id))), loss.partition, SLICE_ARG(loss.cause),
              loss.broker, (long long)loss.from, (long long)loss.to);

@@ -13,6 +13,7 @@ import kraft
 
 TOP = Path(kraft.TOP)
 PROGRAMS = "kraft-admin|kraft-format|kraft-server|kraft-dump"
+UNLISTED = ("losses", "losses confirm", "restores", "restores confirm", "log-dirs remove", "replay")  # they run, but --help leaves them out
 LITERAL = r'"(?:[^"\\\n]|\\.)*"'
 # Adjacent literals are one text. Comments and characters are matched only to be passed over.
 C_TOKEN = re.compile(rf"//[^\n]*|'(?:[^'\\\n]|\\.)+'|((?:{LITERAL}[\s\\]*)+)")
@@ -44,7 +45,8 @@ def help_of(program: str, *words: str) -> str:
 
 @functools.cache
 def commands_of(program: str) -> set[str]:
-    return set(re.findall(r"^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?)  ", help_of(program), re.MULTILINE))
+    unlisted = {name for name in UNLISTED if help_of(program, *name.split()).startswith(f"{program} {name}: ")}
+    return unlisted | set(re.findall(r"^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?)  ", help_of(program), re.MULTILINE))
 
 
 def command_lines(text: str) -> Iterator[tuple[str, list[str]]]:

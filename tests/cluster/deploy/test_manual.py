@@ -53,7 +53,7 @@ def test_the_index_lists_every_page():
 
 def test_the_pages_and_headings_that_released_programs_name_exist():
     named = {'operations': {'set-up', 'replace-a-controller', 'replace-a-disk', 'make-a-static-quorum-dynamic', 'alerts'},
-             'docker': {'files-that-name-zookeeper'}, 'kubernetes': {'add-brokers'}}
+             'docker': {'files-that-name-zookeeper'}, 'kubernetes': {'add-brokers'}, 'data-loss': {'losses-are-listed-until-you-confirm-them'}}
     pages = 'alerts backup configuration container-repairs exactly-once install migrating recovery security syncing upgrading zones'
     named |= {page: set() for page in pages.split()}
     assert {page: headings & anchors(DOCS / f'{page}.md') for page, headings in named.items()} == named

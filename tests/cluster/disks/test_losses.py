@@ -184,7 +184,7 @@ def test_a_wait_for_health_ends_at_a_loss(cluster):
     remove_the_partition(node)
     node.start()
     waited = kraft.admin(node.address, 'health', '--wait', check=False)
-    assert (waited.returncode, 'losses confirm t' in waited.stdout) == (1, True)
+    assert (waited.returncode, 'kraft-admin history' in waited.stdout) == (1, True)
 
 
 @pytest.mark.slow

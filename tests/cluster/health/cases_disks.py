@@ -73,11 +73,16 @@ def disk_that_is_mounted_after_the_start(cluster, operator):
     assert kraft.admin(disks.node.address, 'consume', 't', '--from-beginning', '-e').stdout.split() == ['saved'] * 2
 
 
+@case('log_dir_replaced')
+def disk_whose_mark_is_deleted(cluster, operator):
+    os.remove(os.path.join(start_without_the_second_disk(cluster, operator).b, '.kraft-new-disk'))
+
+
 @case('log_dir_replaced', slow=False)
 def disk_that_was_replaced(cluster, operator):
     """Neither an added directory nor paths that are swapped count as a replacement."""
     disks = start_without_the_second_disk(cluster, operator)
-    os.remove(os.path.join(disks.b, '.kraft-new-disk'))
+    operator.accepts(f'new disk at {disks.b}')
     assert states(disks.node) == ['online', 'online']
     disks.node.stop()
     for old, new in (disks.a, disks.a + '-moved'), (disks.b, disks.a), (disks.a + '-moved', disks.b):
@@ -141,7 +146,8 @@ def vanished_only_copy(cluster, operator):
     node, _ = test_losses.one_node(cluster)
     test_losses.remove_the_partition(node)
     assert operator.sees(node.start()).endswith(': t-0 (log_lost)')
-    assert 'kraft-admin replay' in operator.follows()
+    assert 't-0 may have lost records' in operator.follows()
+    operator.accepts('t-0')
 
 
 @case('unclean_shutdown', slow=False)
@@ -149,8 +155,8 @@ def power_cut_without_syncs(cluster, operator):
     node, _ = test_losses.one_node(cluster)
     test_losses.lose_power(node)
     assert operator.sees(node.start()) == 'a crash may have cost 1 partition its unsynced records'
-    assert 'A crash before 2' in operator.follows()
-    kraft.admin(node.address, 'losses', 'confirm', '--all')  # instead of a day's wait
+    assert 'in a crash' in operator.follows()
+    operator.accepts('crash')  # instead of a day's wait
 
 
 @case('damaged_replicas')

@@ -54,7 +54,8 @@ def shorter_copies_in_the_place_of_an_open_segment(cluster, operator, tmp_path):
         assert verifying.verify(node).returncode == 0
     assert [path.stat().st_size for path in sorted(segment.parent.glob('*.found.cutoff*'))] == [10, 20]
     operator.sees(node)
-    assert '.found.cutoff.1' in operator.follows()
+    assert 'files that were put into t-0' in operator.follows()
+    operator.accepts('t-0')
     assert segment.read_bytes() == records
 
 
@@ -103,8 +104,8 @@ def other_software_has_run_without_the_journal(cluster, operator):
         Path(node.data, 't-0', name).unlink(missing_ok=True)
     node.start()
     assert operator.sees(node).endswith(node.data)
-    assert '.cutoff' in operator.follows()
-    assert operator.admin('log-dirs', 'remove', '--broker', '1', '--reason', 'recovery', '--yes').returncode == 0
+    assert 'until accepted' in operator.follows()
+    operator.accepts('t-0')
 
 
 @case('directory_gone', slow=False)

@@ -13,8 +13,9 @@ from problem_cases import case
 def restored_only_replica(cluster, operator):
     site = test_topic_backup.restored_topic(cluster)
     assert operator.sees(site.nodes[0]).endswith(': orders-0')
-    assert 'loses 300 records' in operator.follows()
-    site.admin('restores', 'confirm', 'orders')
+    operator.follows()
+    assert 'loses 300 records' in operator.accepts('was restored', '--dry-run')
+    operator.accepts('was restored')
 
 
 @case('restore_set_aside')
@@ -22,8 +23,8 @@ def copy_on_one_of_two_replicas(cluster, operator):
     site = test_topic_backup.trimmed_topic(cluster, 2)
     site.put_back(site.nodes, site.nodes[:1])
     assert operator.sees(site.nodes[0]).endswith(': orders-0')
-    assert 'put the same' in operator.follows()
-    site.admin('restores', 'confirm', 'orders')
+    assert 'was not used' in operator.follows()
+    operator.accepts('was not used')
 
 
 @case('commit_beyond_end')

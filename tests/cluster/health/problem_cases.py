@@ -88,6 +88,13 @@ class Operator:
         self.has_followed = True
         return output
 
+    def accepts(self, words, *options):
+        """Accepts the one entry of the history that has these words, and returns the output."""
+        entry, = [entry for entry in json.loads(self.admin('history', '--output', 'json').stdout) if words in entry['what']]
+        done = self.admin('accept', entry['id'], *options)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
     def sees_it_go(self):
         assert self.has_followed
         self.wait(f'end of {self.codes}', lambda found: not self.codes & set(found))

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The examples of the pages on mirrors print what the manual shows."""
+import re
+
 import examples
 import kraft
 import monitoring
@@ -75,9 +77,10 @@ def test_a_lost_site(cluster, both):
         until('the problem', lambda: 'mirror_writable_twice' in str(west.status('dr')['problems']))
         page.until('mirror status', status=1)
         page.run('--dry-run', figures=[r'orders +0 +120 +7 '])
-        page.run('mirror reverse', 'log-dirs')
-        page.run('replay', figures=['Produced 7 records'])
-        page.run('log-dirs remove', 'mirror reverse')
+        page.run('mirror reverse')
+        page.names['f731906-wmcb'] = re.search(r'(\S+) .* a failback', page.until('history'))[1]
+        page.run('undo', figures=['back 7 records'])
+        page.run('accept', 'mirror reverse')
 
 
 def test_drills(cluster, both):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The examples of the pages on running a cluster print what the manual shows."""
 import concurrent.futures
+import re
 import shutil
 from pathlib import Path
 
@@ -108,7 +109,8 @@ def test_disks(site):
         disk.rename(unplugged)
         site.start_nodes(node)
         page.until('health', figures=['new log directory in place of a former one'])
-        page.script('.kraft-new-disk')
+        page.names['f204518-kqzd'] = re.search(r'(\S+) .* found a new disk', page.until('history'))[1]
+        page.run('accept')
         site.wait_healthy()
         page.run('drain', 'undrain')
 

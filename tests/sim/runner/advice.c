@@ -175,9 +175,9 @@ static const struct {
     [PROBLEM_UNDER_REPLICATED] = {"partitions explain", bring_replicas_back},
     // No plan destroys the last copy of a batch, so the records are never gone for good.
     [PROBLEM_UNREADABLE_RECORDS] = {"start every replica", bring_replicas_back},
-    [PROBLEM_RECORDS_LOST] = {"losses confirm", confirm_losses},
-    [PROBLEM_RESTORE_SET_ASIDE] = {"confirm the restore", confirm_restores},
-    [PROBLEM_RESTORE_UNCONFIRMED] = {"restores confirm", confirm_restores},
+    [PROBLEM_RECORDS_LOST] = {"kraft-admin accept", confirm_losses},
+    [PROBLEM_RESTORE_SET_ASIDE] = {"kraft-admin accept", confirm_restores},
+    [PROBLEM_RESTORE_UNCONFIRMED] = {"kraft-admin accept", confirm_restores},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
     [PROBLEM_JOURNAL_NOT_REPLAYED] = {"when the broker restarts", restart_after_damage},
     [PROBLEM_BROKER_DOWN] = {"start it", start_node},

@@ -335,8 +335,7 @@ static int report(struct give_up *g, bool dry_run)
         if (r->checked->problem)
             (void)printf("Broker %d makes the gap when it is back; then run this command once more.\n",
                          r->id);
-    (void)printf("'kraft-admin log-dirs' lists the cutoff files, and 'kraft-admin losses' the loss until you "
-                 "confirm it.\n");
+    (void)printf("'kraft-admin history' lists the loss and its files until you accept it.\n");
     return ADMIN_OK;
 }
 

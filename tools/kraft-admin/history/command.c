@@ -1,174 +1,107 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin history, undo and accept.
-#include <time.h>
-
-#include "core/controller/history/controller_history.h"
+// kraft-admin history, and the options of undo and accept.
 #include "core/controller/history/history.h"
-#include "core/protocol/gen/alter_history_request.h"
-#include "core/protocol/gen/alter_history_response.h"
-#include "core/protocol/gen/describe_history_request.h"
-#include "core/protocol/gen/describe_history_response.h"
-#include "tools/kraft-admin/session/inventory.h"
-#include "tools/kraft-admin/session/waiting.h"
+#include "tools/kraft-admin/history/history.h"
 
-typedef struct kp_describe_history_response_entry listed_entry;
-
-static json_t *time_json(int64_t ms)
+static void print_next_step(const json_t *row)
 {
-    char text[64];
-    struct tm parts;
-    time_t seconds = ms / 1000;
-    bool known =
-        ms > 0 && gmtime_r(&seconds, &parts) && strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts) > 0;
-    return known ? json_string(text) : json_null();
+    static const struct view view = {.line = "{text}"};
+    const char *text = json_string_value(json_object_get(row, "next"));
+    (void)putchar('\n');
+    while (text && *text) { // a sentence on each line
+        const char *end = strstr(text, ". ");
+        size_t len = end ? (size_t)(end - text) + 1 : strlen(text);
+        json_t *line = json_pack("{s:o}", "text", admin_text(slice_of(text, len)));
+        view_print(&view, line, stdout);
+        json_decref(line);
+        text += len + (end != NULL);
+    }
 }
 
-static json_t *entry_json(const listed_entry *e)
+static int show_entry(struct admin *a, const struct history *h, const char *id)
 {
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", json_sprintf("%lld", (long long)e->id),
-                     "type", admin_text(e->type), "state", admin_text(e->state), "time",
-                     time_json(e->time_ms), "until", time_json(e->until_ms), "subject",
-                     admin_text(e->subject), "by", admin_text(e->principal), "what", admin_text(e->what));
-}
-
-static int describe(struct admin *a, int64_t id, struct kp_describe_history_response *out)
-{
-    const struct kp_describe_history_request request = {.id = id};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_HISTORY, &request, out);
-    if (status == ADMIN_OK && out->error_code)
-        return admin_refusal(a, SLICE_LIT("history"), out->error_code, out->error_message);
-    if (status == ADMIN_OK && id >= 0 && out->entries_count != 1)
-        return admin_refused(a, "the history has no entry %lld", (long long)id);
-    return status;
-}
-
-static int read_id(struct admin *a, int64_t *id)
-{
-    return args_number(&a->args, "id", 0, INT64_MAX, -1, id) ? ADMIN_OK : admin_usage(a, "%s", a->args.error);
+    const struct entry *e;
+    int status = history_find(a, h, id, &e);
+    if (status != ADMIN_OK)
+        return status;
+    json_t *row = history_entry_json(a, e, true);
+    if (h->gap && !e->event)
+        (void)admin_refused(a, "warning: %s, so files may be missing", h->gap);
+    if (a->json)
+        return admin_print_json(json_pack("[o]", row));
+    history_print_entry(row, stdout);
+    print_next_step(row);
+    json_decref(row);
+    return ADMIN_OK;
 }
 
 static int list(struct admin *a)
 {
-    static const struct view table = {.empty = "the history is empty",
-                                      .columns = {{"ID", "{id}"},
-                                                  {"TIME", "{time|-}"},
-                                                  {"WHAT", "{what}"},
-                                                  {"BY", "{by|-}"},
-                                                  {"STATE", "{state}"},
-                                                  {"UNTIL", "{until|-}"}}};
-    struct kp_describe_history_response found;
-    int64_t id;
-    int status = read_id(a, &id);
-    if (status != ADMIN_OK || (status = describe(a, id, &found)) != ADMIN_OK)
-        return status;
+    static const struct view table = {
+        .empty = "the history is empty",
+        .columns = {
+            {"ID", "{id}"}, {"TIME", "{time|-}"}, {"WHAT", "{what}"}, {"BY", "{by|-}"}, {"UNDO", "{undo}"}}};
+    const char *id = args_value(&a->args, "id");
+    struct history h;
+    int status = history_read(a, id, &h);
+    if (status != ADMIN_OK || id)
+        return status == ADMIN_OK ? show_entry(a, &h, id) : status;
     json_t *rows = json_array();
-    for (int32_t i = found.entries_count - 1; i >= 0; i--)
-        json_array_append_new(rows, entry_json(&found.entries[i]));
-    return admin_print(a, rows, &table);
-}
-
-static int alter(struct admin *a, int64_t id, enum history_action action,
-                 struct kp_alter_history_response *out)
-{
-    const char *name = action == HISTORY_UNDO ? args_value(&a->args, "as") : NULL;
-    const struct kp_alter_history_request request = {.id = id,
-                                                     .action = (int8_t)action,
-                                                     .name = name ? slice_str(name) : SLICE_NULL,
-                                                     .validate_only = args_flag(&a->args, "dry-run")};
-    int status = admin_call_controller(a, KP_API_ALTER_HISTORY, &request, out);
-    if (status == ADMIN_OK && out->error_code)
-        return admin_refusal(a, SLICE_LIT("history"), out->error_code, out->error_message);
+    for (int32_t i = 0; i < h.count; i++)
+        json_array_append_new(rows, history_entry_json(a, &h.entries[i], false));
+    status = admin_print(a, rows, &table);
+    if (h.gap)
+        (void)admin_refused(a, "warning: %s, so files that were set aside may be missing", h.gap);
+    if (h.facts.events.undo_ms == 0 && !a->json)
+        (void)printf("Deletions, trims and resets are not kept: %s.\n",
+                     h.has_events ? UNDO_TIME_KEY " is 0, or not every node knows it"
+                                  : "the cluster's release keeps none");
     return status;
 }
 
-struct awaited_undo {
-    int64_t id;
-    bool has_failed;
-};
-
-static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
-{
-    struct awaited_undo *undo = data;
-    struct kp_describe_history_response found;
-    *status = describe(a, undo->id, &found);
-    if (*status != ADMIN_OK)
-        return WAITING_AGAIN;
-    if (slice_equal_str(found.entries[0].state, event_state_name(EVENT_UNDONE)))
-        return WAITING_DONE;
-    undo->has_failed = !slice_equal_str(found.entries[0].state, event_state_name(EVENT_UNDOING));
-    if (undo->has_failed) {
-        *status = admin_refused(a, SLICE_FMT, SLICE_ARG(found.entries[0].what));
-        return WAITING_FAILED;
-    }
-    *status = admin_refused(a, "the brokers are bringing it back");
-    return WAITING_AGAIN;
-}
-
-static int undo(struct admin *a)
-{
-    static const struct view view = {.line = "{outcome|it is undone}"};
-    struct kp_describe_history_response found;
-    struct kp_alter_history_response begun = {0};
-    int64_t id;
-    int status = admin_need(a, "id") ? read_id(a, &id) : ADMIN_USAGE;
-    if (status != ADMIN_OK || (status = describe(a, id, &found)) != ADMIN_OK)
-        return status;
-    if (slice_equal_str(found.entries[0].state, event_state_name(EVENT_KEPT)) &&
-        (status = alter(a, id, HISTORY_UNDO, &begun)) != ADMIN_OK)
-        return status;
-    struct awaited_undo awaited = {.id = id};
-    if (!args_flag(&a->args, "dry-run") && waiting_poll(a, a->timeout_ms, is_undone, &awaited) != ADMIN_OK)
-        return awaited.has_failed
-                   ? admin_refused(a, "%s", a->said.text)
-                   : admin_refused(a, "not undone yet: %s; run this again to go on waiting", a->said.text);
-    return admin_print(
-        a, json_pack("{s:o, s:o}", "topic", admin_text(begun.topic), "outcome", admin_text(begun.outcome)),
-        &view);
-}
-
-static int accept_entry(struct admin *a)
-{
-    static const struct view view = {.line = "accepted {id}: {what}"};
-    struct kp_describe_history_response found;
-    struct kp_alter_history_response answer;
-    int64_t id;
-    int status = admin_need(a, "id") ? read_id(a, &id) : ADMIN_USAGE;
-    if (status != ADMIN_OK || (status = describe(a, id, &found)) != ADMIN_OK)
-        return status;
-    if (!admin_confirm(a, SLICE_FMT "; this can no longer be undone afterwards.",
-                       SLICE_ARG(found.entries[0].what)))
-        return admin_refused(a, "nothing was accepted");
-    status = alter(a, id, HISTORY_ACCEPT, &answer);
-    return status == ADMIN_OK ? admin_print(a, json_pack("[o]", entry_json(&found.entries[0])), &view)
-                              : status;
-}
-
-static const struct args_option list_options[] = {{"id", "ID", "show this entry in full"}, {0}};
+static const struct args_option list_options[] = {
+    {"id", "ID", "show this entry with its partitions, its files and its next step"}, {0}};
 static const struct args_option undo_options[] = {
     {"id", "ID", "the entry"},
     {"as", "NAME", "the name of the topic that comes back"},
     {"dry-run", NULL, "say what would come back, and change nothing"},
+    {"source-profile", "NAME", "for a failback: reach the cluster that this one mirrors with this profile"},
+    {"source-config", "FILE", "or with these client properties (default: no login)"},
+    {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"},
     {0}};
-static const struct args_option accept_options[] = {{"id", "ID", "the entry"}, ADMIN_YES_OPTION, {0}};
+static const struct args_option accept_options[] = {
+    {"id", "ID", "the entry; repeatable"},
+    {"dry-run", NULL, "show what would be erased, and change nothing"},
+    ADMIN_YES_OPTION,
+    {0}};
 
 const struct admin_verb history_verbs[] = {
     {{.name = "history",
       .positional = "[ID]",
       .purpose = "list what was deleted or lost, and can be undone or accepted",
       .options = list_options,
-      .example = "kraft-admin history"},
+      .example = "kraft-admin history\nkraft-admin history 412"},
      list},
     {{.name = "undo",
       .positional = "ID",
+      .refuses_repeats = true,
       .purpose = "bring back what an entry of the history removed",
       .options = undo_options,
-      .example = "kraft-admin undo 412"},
-     undo},
+      .details = "It exits with 0 only when all is back. If --timeout passes first, the cluster goes on, and "
+                 "the same command waits again. "
+                 "Records that were set aside pass through this machine and its $TMPDIR, and arrive behind "
+                 "newer ones; "
+                 "a second run sends none twice.",
+      .example = "kraft-admin undo 412 --as orders-old"},
+     history_undo},
     {{.name = "accept",
-      .positional = "ID",
-      .purpose = "close an entry of the history, and erase what is kept for it",
+      .positional = "ID...",
+      .purpose = "close entries of the history, and erase what is kept for them",
       .options = accept_options,
-      .example = "kraft-admin accept 412"},
-     accept_entry},
+      .details =
+          "The letters at the end of an id change when its entry does, and the former id is then refused. "
+          "Accepting a restore lets retention run again.",
+      .example = "kraft-admin accept 412 --dry-run"},
+     history_accept},
     {.run = NULL},
 };

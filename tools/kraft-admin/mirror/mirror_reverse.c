@@ -290,10 +290,10 @@ static int report(struct reversal *r, const char *outcome)
                                outcome, "address", admin_text(slice_str(r->address)), "plan", r->plan);
     int status = admin_print(r->here, answer, &view);
     if (!r->here->json && field_at(r->plan, "cuts", 0))
-        puts("'kraft-admin log-dirs' at the old source lists the tails, and 'kraft-admin replay' sends them "
+        puts("'kraft-admin history' at the old source lists the tails, and 'kraft-admin undo' sends them "
              "here.");
     else if (!r->here->json && mirror_is(r->mirror, MIRROR_PROMOTED))
-        puts("If the old source took writes after the plan was made, 'kraft-admin log-dirs' there lists "
+        puts("If the old source took writes after the plan was made, 'kraft-admin history' there lists "
              "their tails.");
     return status;
 }
@@ -527,7 +527,7 @@ const struct admin_verb mirror_reverse_verbs[] = {
           "Run it on the cluster that has the mirror; the source must be Kraft. It shows a plan, makes the "
           "source "
           "read-only, promotes the mirror and moves it to the source, which keeps its data. If the mirror "
-          "was promoted before, the source sets aside what this cluster lacks, for 'replay'. If the command "
+          "was promoted before, the source sets aside what this cluster lacks, for 'undo'. If the command "
           "is "
           "interrupted, the clusters finish the switch or undo it by themselves.",
       .example = "kraft-admin -P west mirror reverse dr --source-profile east --dry-run\n"

@@ -22,10 +22,13 @@ struct found_marker {
     bool commit;         // or abort
 };
 
-static int map_file(const char *path, struct slice *out, struct errmsg *msg)
+int batch_files_add(struct batch_files *f, int fd, const char *path, struct errmsg *msg)
 {
     struct stat info;
-    int err = 0, fd = named_file_open(path, O_NONBLOCK);
+    int err = 0;
+    f->files = mem_realloc(f->files, ((size_t)f->files_count + 1) * sizeof *f->files);
+    struct slice *out = &f->files[f->files_count++];
+    *out = SLICE_NULL;
     if (fd < 0 || fstat(fd, &info) != 0) {
         err = err_set(msg, ERR_IO, "%s: %s", path, strerror(errno));
     } else if (!S_ISREG(info.st_mode)) {
@@ -104,16 +107,11 @@ static void drop_repetition(struct slice *first, struct slice *second)
     *first = SLICE_NULL;
 }
 
-int batch_files_open(struct batch_files *f, char *const *paths, int count, struct errmsg *msg)
+int batch_files_index(struct batch_files *f, char *const *paths, struct errmsg *msg)
 {
-    *f = (struct batch_files){.files = mem_calloc((size_t)count, sizeof *f->files), .files_count = count};
-    for (int i = 0; i < count; i++) {
-        int err = map_file(paths[i], &f->files[i], msg);
-        if (err != 0)
-            return err;
-        if (i > 0 && strcmp(paths[i - 1], paths[i]) != 0)
+    for (int i = 1; i < f->files_count; i++)
+        if (strcmp(paths[i - 1], paths[i]) != 0)
             drop_repetition(&f->files[i - 1], &f->files[i]);
-    }
     struct batch_cursor at = {0};
     size_t room = 0;
     for (log_offset next = 0; batch_files_next(f, &at); next = batch_next_offset(at.batch)) {
@@ -130,6 +128,15 @@ int batch_files_open(struct batch_files *f, char *const *paths, int count, struc
     return 0;
 }
 
+int batch_files_open(struct batch_files *f, char *const *paths, int count, struct errmsg *msg)
+{
+    int err = 0;
+    *f = (struct batch_files){0};
+    for (int i = 0; err == 0 && i < count; i++)
+        err = batch_files_add(f, named_file_open(paths[i], O_NONBLOCK), paths[i], msg);
+    return err ? err : batch_files_index(f, paths, msg);
+}
+
 void batch_files_close(struct batch_files *f)
 {
     for (int i = 0; i < f->files_count; i++)
@@ -137,6 +144,7 @@ void batch_files_close(struct batch_files *f)
             munmap((void *)(uintptr_t)f->files[i].data, f->files[i].len);
     mem_free(f->files);
     mem_free(f->ends);
+    *f = (struct batch_files){0};
 }
 
 // The producer's next marker ends the transaction, unless an earlier one may be missing in between.

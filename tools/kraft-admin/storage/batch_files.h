@@ -32,6 +32,9 @@ struct batch_cursor {
 
 // ERR_IO: a file cannot be read. ERR_INVALID: the offsets do not ascend. Close it also after an error.
 int batch_files_open(struct batch_files *f, char *const *paths, int count, struct errmsg *msg);
+// The same in steps, on a zeroed struct. The first closes `fd`, and reports errno if that is negative.
+int batch_files_add(struct batch_files *f, int fd, const char *path, struct errmsg *msg);
+int batch_files_index(struct batch_files *f, char *const *paths, struct errmsg *msg);
 void batch_files_close(struct batch_files *f);
 // Moves to the next batch with a valid checksum. False after the last.
 bool batch_files_next(const struct batch_files *f, struct batch_cursor *at);

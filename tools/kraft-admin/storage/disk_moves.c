@@ -158,11 +158,11 @@ int disks_check_cutoffs(struct admin *a, const struct disks *d)
             const char *reason = field_text(item, "reason");
             if (r && r->disk == &d->items[i] && r->target && r->target != r->disk &&
                 (strcmp(reason, "committed") == 0 || strcmp(reason, "damaged") == 0))
-                status = admin_refused(
-                    a,
-                    "the move would delete %s/%s, which holds committed records. Replay or copy "
-                    "such files, then delete them with 'kraft-admin log-dirs remove'.",
-                    r->disk->path, field_text(item, "name"));
+                status = admin_refused(a,
+                                       "the move would delete %s/%s, which holds committed records. Find it "
+                                       "with 'kraft-admin history', "
+                                       "undo that entry if you want the records, and accept it.",
+                                       r->disk->path, field_text(item, "name"));
         }
     }
     json_decref(rows);

@@ -18,12 +18,11 @@
 #include "core/protocol/gen/manage_set_aside_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
+#include "core/recovery/entries.h"
 #include "core/recovery/replay_offers.h"
 
 #define EARLIEST_TIMESTAMP (-2) // of ListOffsets
 
-typedef struct kp_manage_set_aside_response_set_aside_dir aside_dir;
-typedef struct kp_manage_set_aside_response_set_aside_item aside_item;
 typedef struct kp_describe_restores_response restore_list;
 
 // ASIDE_REASONS for one of a later release.
@@ -76,7 +75,9 @@ struct lossy {
     json_t *losses;
     const char *topic;
     partition_id index;
-    broker_id leader; // -1 none
+    broker_id leader;     // -1 none
+    struct uuid topic_id; // zero: not known
+    const json_t *among;  // see loss_sources_add
     struct replay_source *sources;
     size_t count;
 };
@@ -102,29 +103,36 @@ static json_t *offer_json(const struct lossy *p, const struct replay_source *s)
     else if (s->from > s->first) // the log has no more than the beginning of those, and never shows it
         strbuf_add_str(&command, " --whole-transactions");
     json_int_t bytes = 0;
+    json_t *names = json_array();
     const aside_item *item = at->first;
     do {
         const char *path = arena_printf(&p->a->arena, SLICE_FMT "/" SLICE_FMT, SLICE_ARG(at->dir->path),
                                         SLICE_ARG(item->name));
         strbuf_printf(&command, " %s%s", SHELL_WORD(path), s->reason == ASIDE_STRAY ? "/*.log" : "");
         bytes += item->bytes;
+        json_array_append_new(names, admin_text(item->name));
     } while ((item = next_file(at->dir, at->first, item)) != NULL);
     json_t *row = json_pack("{s:i, s:o, s:o, s:o, s:I, s:o}", "broker", at->broker, "directory",
                             admin_text(at->dir->path), "name", admin_text(at->first->name), "reason",
                             admin_text(at->first->reason), "bytes", bytes, "replay",
                             admin_text(strbuf_slice(&command)));
+    json_object_update_new(row, json_pack("{s:o, s:o, s:o}", "names", names, "from_offset",
+                                          s->from > s->first ? json_integer(s->from) : json_null(),
+                                          "to_offset", s->to < s->end ? json_integer(s->to) : json_null()));
+    json_object_set_new(row, "offsets", json_pack("[II]", (json_int_t)s->from, (json_int_t)s->to));
     strbuf_fini(&command);
     return row;
 }
 
 // ---- questions to the leader, whose answers are -1 after any error ----------------------------------------
-static broker_id find_leader(struct admin *a, const char *topic, partition_id index)
+static broker_id find_leader(struct lossy *p)
 {
     struct kp_metadata_response r;
-    if (admin_find_leaders(a, topic, &r) != 0 || r.topics_count != 1)
+    if (admin_find_leaders(p->a, p->topic, &r) != 0 || r.topics_count != 1)
         return -1;
+    p->topic_id = r.topics->topic_id;
     for (int32_t i = 0; i < r.topics->partitions_count; i++)
-        if (r.topics->partitions[i].partition_index == index)
+        if (r.topics->partitions[i].partition_index == p->index)
             return r.topics->partitions[i].leader_id;
     return -1;
 }
@@ -163,8 +171,16 @@ static void ask_fork(const struct lossy *p, struct replay_source *s)
 }
 
 // ---- the offers -------------------------------------------------------------------------------------------
+// A stray may be of an earlier topic of the same name.
 static void add_source(struct lossy *p, struct place at)
 {
+    const char *key = loss_sources_key(p->a, at.broker, at.dir->path, at.first->name);
+    if (p->among && !json_object_get(p->among, key))
+        return;
+    if (p->count == 0)
+        p->leader = find_leader(p);
+    if (!uuid_equal(at.first->topic_id, UUID_ZERO) && !uuid_equal(at.first->topic_id, p->topic_id))
+        return;
     const aside_item *last = at.first;
     for (const aside_item *item = at.first; (item = next_file(at.dir, at.first, item)) != NULL;)
         last = item->end_offset != 0 ? item : last;
@@ -178,8 +194,6 @@ static void add_source(struct lossy *p, struct place at)
                                .last_epoch = last->last_epoch,
                                .fork = -1,
                                .data = arena_dup(&p->a->arena, &at, sizeof at)};
-    if (p->count == 1)
-        p->leader = find_leader(p->a, p->topic, p->index);
     ask_fork(p, &p->sources[p->count - 1]);
 }
 
@@ -195,10 +209,9 @@ static void read_items(struct admin *a, const json_t *by_name, broker_id broker,
 {
     if (listed->omitted > 0)
         (void)fprintf(stderr,
-                      "kraft-admin losses: warning: broker %d has %d more items set aside than it lists, and "
-                      "none of them is offered; "
-                      "remove others with 'kraft-admin log-dirs remove'\n",
-                      broker, listed->omitted);
+                      "kraft-admin %s: warning: broker %d has %d more items set aside than it lists, and "
+                      "none of them is offered; erase others with 'kraft-admin accept'\n",
+                      a->verb, broker, listed->omitted);
     struct kp_manage_set_aside_request q = {.directory = listed->path, .with_extents = true};
     q.names = arena_alloc(&a->arena, ((size_t)listed->items_count + 1) * sizeof *q.names);
     for (const aside_item *item = listed->items; item < listed->items + listed->items_count; item++) {
@@ -244,12 +257,13 @@ struct listing {
     struct kp_manage_set_aside_response all;
 };
 
-static void add_offers(struct admin *a, const char *name, json_t *losses, const struct listing *listings,
-                       int32_t count)
+static void add_offers(struct admin *a, const char *name, json_t *losses, const json_t *among,
+                       const struct listing *listings, int32_t count)
 {
     const json_t *loss = json_array_get(losses, 0);
     struct lossy p = {.a = a,
                       .losses = losses,
+                      .among = among,
                       .topic = json_string_value(json_object_get(loss, "topic")),
                       .index = (partition_id)offset_in(loss, "partition")};
     if (topic_name_is_internal(slice_str(p.topic))) // it refuses a replay
@@ -275,7 +289,7 @@ static void mark_restored(struct admin *a, json_t *by_name, const restore_list *
     }
 }
 
-static void ask_brokers(struct admin *a, json_t *by_name)
+static void ask_brokers(struct admin *a, json_t *by_name, const json_t *among)
 {
     const struct kp_describe_cluster_request q = {.endpoint_type = 1};
     const struct kp_manage_set_aside_request all = {0};
@@ -299,10 +313,16 @@ static void ask_brokers(struct admin *a, json_t *by_name)
         count++;
     }
     for (void *it = json_object_iter(by_name); it; it = json_object_iter_next(by_name, it))
-        add_offers(a, json_object_iter_key(it), json_object_iter_value(it), listings, count);
+        add_offers(a, json_object_iter_key(it), json_object_iter_value(it), among, listings, count);
 }
 
-void loss_sources_add(struct admin *a, json_t *losses)
+const char *loss_sources_key(struct admin *a, broker_id broker, struct slice directory, struct slice name)
+{
+    return arena_printf(&a->arena, "%d " SLICE_FMT "/" SLICE_FMT, broker, SLICE_ARG(directory),
+                        SLICE_ARG(name));
+}
+
+void loss_sources_add(struct admin *a, json_t *losses, const json_t *among)
 {
     json_t *by_name = json_object();
     for (size_t i = 0; i < json_array_size(losses); i++) {
@@ -317,7 +337,7 @@ void loss_sources_add(struct admin *a, json_t *losses)
         (void)json_array_append(json_object_get(by_name, name), loss);
     }
     if (json_object_size(by_name) > 0)
-        ask_brokers(a, by_name);
+        ask_brokers(a, by_name, among);
     json_decref(by_name);
 }
 

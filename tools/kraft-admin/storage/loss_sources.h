@@ -8,7 +8,9 @@
 // Asks the brokers, and gives each of the `losses` (rows with "topic" and "partition") the keys "set_aside"
 // and "restored_end", which is null unless the partition has an unconfirmed restore.
 // Prints nothing and cannot fail; a broker that does not answer is left out.
-void loss_sources_add(struct admin *a, json_t *losses);
+// Unless `among` is NULL, only the items count that it has a key for.
+void loss_sources_add(struct admin *a, json_t *losses, const json_t *among);
+const char *loss_sources_key(struct admin *a, broker_id broker, struct slice directory, struct slice name);
 void loss_sources_print(const json_t *losses); // how to get the records back
 
 #endif

@@ -180,7 +180,7 @@ static int list(struct admin *a)
         return status;
     json_t *doubts = take_doubts(&l);
     json_t *rows = rows_json(&l);
-    loss_sources_add(a, rows);
+    loss_sources_add(a, rows, NULL);
     status = admin_print(a, json_incref(rows), &table);
     if (!a->json && l.response.losses_count > 0)
         print_next_steps(a, &l, rows);

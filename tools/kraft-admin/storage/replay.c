@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin replay: produces the records of cutoff files or segments again.
-#include "tools/kraft-admin/storage/batch_files.h"
+#include "tools/kraft-admin/storage/replay.h"
+
 #include "tools/kraft-admin/records/producer.h"
 #include "tools/kraft-admin/storage/replay_held.h"
 #include "tools/kraft-admin/storage/replay_tail.h"
@@ -23,6 +24,7 @@ struct replay {
     int64_t replaced; // records of a tail that were left out for a newer value of their key
     struct producer_transaction transaction; // around a tail that has transactions
     int64_t transaction_seconds;             // its timeout
+    struct replay_sum *sum;                  // takes the place of the report; may be NULL
 };
 
 static volatile sig_atomic_t interrupted;
@@ -123,6 +125,7 @@ static void visit_held(struct replay *c, const struct batch_files *files, bool w
 }
 
 // What the files have before --from is in the partition too, and must not pass for an equal later record.
+// What a tail has sent lies beyond its fork.
 static int find_held(struct replay *c, const struct batch_files *files)
 {
     struct batch_cursor first = {0};
@@ -130,8 +133,8 @@ static int find_held(struct replay *c, const struct batch_files *files)
         return ADMIN_OK;
     visit_held(c, files, true);
     int status = replay_held_search(&c->held, c->producer.a, c->producer.topic, c->producer.only,
-                                    batch_base_offset(first.batch));
-    if (status == ADMIN_OK)
+                                    c->tail.fork >= 0 ? c->tail.fork : batch_base_offset(first.batch));
+    if (status == ADMIN_OK && c->tail.fork < 0)
         visit_held(c, files, false);
     return status;
 }
@@ -198,6 +201,14 @@ static void report(struct replay *c, const struct batch_files *files)
             "{dry_run?Would produce:Produced} {records} record{records#} to {topic}. Left out: {aborted} "
             "aborted, {undecided} of undecided transactions, {damaged_bytes} damaged byte{damaged_bytes#}."};
     const struct producer *p = &c->producer;
+    if (c->sum) {
+        c->sum->records += c->dry_run ? c->selected : p->records;
+        c->sum->present += c->present;
+        c->sum->replaced += c->replaced;
+        c->sum->undecided += c->skipped[BATCH_UNDECIDED];
+        c->sum->damaged_bytes += files->damaged_bytes;
+        return;
+    }
     (void)admin_print(
         p->a,
         json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I}", "topic", admin_text(slice_str(p->topic)),
@@ -259,22 +270,18 @@ static int open_transaction(struct replay *c, const struct batch_files *files)
     return status;
 }
 
-static int open_and_replay(struct replay *c)
+static int send_files(struct replay *c, const struct batch_files *files)
 {
     struct admin *a = c->producer.a;
-    struct batch_files files;
-    int err = batch_files_open(&files, a->args.words, a->args.words_count, &a->err);
-    if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
-        err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
-    int status = err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
+    int status = ADMIN_OK;
     c->codecs = codec_cache_create();
     replay_held_init(&c->held);
+    if (c->tail.fork >= 0 && !c->dry_run && !args_flag(&a->args, "no-transaction"))
+        status = open_transaction(c, files);
     if (status == ADMIN_OK && args_flag(&a->args, "missing-only"))
-        status = find_held(c, &files);
-    if (status == ADMIN_OK && c->tail.fork >= 0 && !c->dry_run && !args_flag(&a->args, "no-transaction"))
-        status = open_transaction(c, &files);
+        status = find_held(c, files);
     if (status == ADMIN_OK && c->tail.fork >= 0)
-        status = replay_tail_find_newer(&c->tail, a, &files, c->producer.topic, c->producer.only);
+        status = replay_tail_find_newer(&c->tail, a, files, c->producer.topic, c->producer.only);
     if (c->by_hash)
         c->producer.only = -1;
     if (status == ADMIN_OK)
@@ -286,33 +293,94 @@ static int open_and_replay(struct replay *c)
     }
     if (status == ADMIN_OK) {
         hmap_init_for_peers(&c->open_at_to, HMAP_U64);
-        status = replay_files(c, &files);
-        report(c, &files);
-        warn_of_halves(c, &files);
+        status = replay_files(c, files);
+        report(c, files);
+        if (!c->sum)
+            warn_of_halves(c, files);
         hmap_fini(&c->open_at_to);
     }
     replay_held_fini(&c->held);
     codec_cache_destroy(c->codecs);
     producer_close(&c->producer);
     producer_transaction_close(&c->transaction);
+    return status;
+}
+
+static int open_and_replay(struct replay *c)
+{
+    struct admin *a = c->producer.a;
+    struct batch_files files;
+    int err = batch_files_open(&files, a->args.words, a->args.words_count, &a->err);
+    if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
+        err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
+    int status = err == 0 ? send_files(c, &files) : admin_usage(a, "%s", a->err.text);
     batch_files_close(&files);
+    return status;
+}
+
+static struct replay replay_to(struct admin *a, const char *topic)
+{
+    return (struct replay){.producer = {.a = a,
+                                        .topic = topic,
+                                        .opts = BUILDER_OPTIONS_DEFAULT,
+                                        .acks = -1,
+                                        .idempotent = true,
+                                        .squeezes = true,
+                                        .batch_bytes = BATCH_BYTES,
+                                        .position_name = "offset"},
+                           .cut_until = -1};
+}
+
+// The steps of a replay read their options from the command line, so an order gets one of its own. They
+// also reset the command's arena.
+int replay_carry_out(struct admin *a, const struct replay_order *order, struct replay_sum *sum)
+{
+    static const struct args_option known[] = {{"topic", "NAME", ""},
+                                               {"missing-only", NULL, ""},
+                                               {"fork", "OFFSET", ""},
+                                               {"placement", "HOW", ""},
+                                               {0}};
+    static const struct args_command command = {.name = "replay", .options = known};
+    const struct args typed = a->args;
+    const char *fork = arena_printf(&a->arena, "%lld", (long long)order->fork);
+    const struct arena kept = a->arena;
+    arena_init(&a->arena);
+    a->args = (struct args){.program = typed.program,
+                            .command = &command,
+                            .words = order->names,
+                            .words_count = order->files->files_count};
+    (void)args_add(&a->args, "topic", order->topic);
+    (void)args_add(&a->args, "missing-only", NULL);
+    if (order->spares_newer) {
+        (void)args_add(&a->args, "fork", fork);
+        (void)args_add(&a->args, "placement",
+                       "unchanged"); // without a promotion, nothing shows added partitions
+    }
+    struct replay c = replay_to(a, order->topic);
+    c.producer.only = order->partition;
+    c.from = order->from;
+    c.to = order->to;
+    c.whole = order->whole_transactions;
+    c.dry_run = order->dry_run;
+    c.transaction_seconds =
+        a->timeout_ms / 1000 > TRANSACTION_SECONDS ? a->timeout_ms / 1000 : TRANSACTION_SECONDS;
+    c.sum = sum;
+    int status = replay_tail_open(&c.tail, a, order->partition);
+    if (status == ADMIN_OK)
+        status = send_files(&c, order->files);
+    replay_tail_close(&c.tail);
+    arena_fini(&a->arena);
+    a->arena = kept;
+    a->args = typed;
     return status;
 }
 
 static int replay(struct admin *a)
 {
-    struct replay c = {.producer = {.a = a,
-                                    .topic = admin_need(a, "topic"),
-                                    .opts = BUILDER_OPTIONS_DEFAULT,
-                                    .acks = -1,
-                                    .idempotent = true,
-                                    .squeezes = true,
-                                    .batch_bytes = BATCH_BYTES,
-                                    .position_name = "offset"},
-                       .cut_until = -1,
-                       .dry_run = args_flag(&a->args, "dry-run"),
-                       .undecided = args_flag(&a->args, "include-undecided"),
-                       .whole = args_flag(&a->args, "whole-transactions")};
+    struct replay c = replay_to(a, admin_need(a, "topic"));
+    c.dry_run = args_flag(&a->args, "dry-run");
+    c.undecided = args_flag(&a->args, "include-undecided");
+    c.whole = args_flag(&a->args, "whole-transactions");
     int64_t partition;
     if (!c.producer.topic)
         return ADMIN_USAGE;

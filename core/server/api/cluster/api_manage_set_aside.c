@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ManageSetAside (Kraft's own): lists or removes cutoff files and stray directories.
+// ManageSetAside (Kraft's own): lists, removes or reads cutoff files and stray directories.
 //
 // A name in the request never becomes a path. It only selects among the items that the broker has listed.
 #include "core/base/mem.h"
@@ -11,9 +11,11 @@
 #include "core/server/broker/broker.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
-#include "storage/log/log_aside.h"
+#include "storage/format/known_dirs.h"
+#include "storage/log/log_aside_fetch.h"
 
-#define ITEMS_MAX 5000 // of one directory in a response, and of the names in a request
+#define ITEMS_MAX 5000            // of one directory in a response, and of the names in a request
+#define READ_BYTES_MAX (4U << 20) // in a response
 
 typedef struct kp_manage_set_aside_response_set_aside_dir dir_answer;
 typedef struct kp_manage_set_aside_response_set_aside_item item_answer;
@@ -33,6 +35,46 @@ static struct slice copy_text(struct aside_op *op, const char *text)
     return arena_dup_slice(&op->rq->arena, slice_str(text));
 }
 
+static bool refuse(struct aside_op *op, int16_t error, const char *message)
+{
+    op->out.error_code = error;
+    op->out.error_message = copy_text(op, message);
+    return false;
+}
+
+static void read_item(struct aside_op *op, struct log_dir *dir, const struct aside_item *item)
+{
+    struct errmsg why;
+    struct aside_read r = {.file = op->in->read_file,
+                           .position = (uint64_t)op->in->read_position,
+                           .size = item->bytes < READ_BYTES_MAX ? (size_t)item->bytes : READ_BYTES_MAX};
+    r.buffer = arena_alloc(&op->rq->arena, r.size + 1);
+    if (log_aside_fetch(dir, item, &r, &why) != 0) {
+        (void)refuse(op, KE_KAFKA_STORAGE_ERROR, why.text);
+        return;
+    }
+    op->out.files = r.files;
+    op->out.data = slice_of(r.buffer, r.size);
+    if (r.size > 0 && r.position == 0)
+        audit_change(op->broker->log, op->rq->ctx, "set-aside data read", "dir=%s name=%s file=%d",
+                     AUDIT_TEXT(op->in->directory), AUDIT_TEXT(slice_str(item->name)), r.file);
+}
+
+static void accept_disk(struct aside_op *op, struct log_dir *dir, dir_answer *d)
+{
+    bool is_named = false;
+    for (int32_t i = 0; i < op->in->names_count; i++)
+        is_named |= slice_equal_str(op->in->names[i], KNOWN_DIRS_NEW_DISK);
+    if (!is_named || !op->in->remove || op->in->validate_only)
+        return;
+    int err = known_dirs_accept_disk(log_dir_fs(dir), log_dir_path(dir));
+    if (err == 0)
+        audit_change(op->broker->log, op->rq->ctx, "new disk accepted", "dir=%s", AUDIT_TEXT(d->path));
+    else if (err != ERR_NOTFOUND)
+        d->problem = slice_str(
+            arena_printf(&op->rq->arena, "cannot remove " KNOWN_DIRS_NEW_DISK ": %s", err_text(err)));
+}
+
 static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item *item, dir_answer *d)
 {
     struct errmsg why;
@@ -50,6 +92,10 @@ static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item
                        .first_epoch = extent.first_epoch,
                        .last_epoch = extent.last_epoch,
                        .problem = failed ? copy_text(op, why.text) : SLICE_NULL};
+    if (op->in->with_extents && item->reason == ASIDE_STRAY)
+        a->topic_id = log_aside_topic_id(dir, item);
+    if (op->in->read)
+        read_item(op, dir, item);
     if (item->removed)
         audit_change(op->broker->log, op->rq->ctx, "set-aside data removed",
                      "dir=%s name=%s reason=%s bytes=%lld", AUDIT_TEXT(d->path), AUDIT_TEXT(a->name),
@@ -94,6 +140,8 @@ static void add_dir(struct aside_op *op, unsigned index)
     else if (list.count > 0)
         add_items(op, dir, &list, d);
     aside_list_fini(&list);
+    accept_disk(op, dir, d);
+    d->new_disk_ms = known_dirs_new_disk_ms(log_dir_fs(dir), log_dir_path(dir));
 }
 
 static void work(struct node_job *j)
@@ -117,11 +165,21 @@ static void done(struct node_job *j)
         REQUEST_REPLY(op->rq, manage_set_aside_response, &op->out);
 }
 
-static bool refuse(struct aside_op *op, int16_t error, const char *message)
+// The name of an item begins with that of its partition.
+static bool accept_reading(struct aside_op *op)
 {
-    op->out.error_code = error;
-    op->out.error_message = slice_str(message);
-    return false;
+    const struct kp_manage_set_aside_request *in = op->in;
+    if (in->remove || in->names_count != 1 || slice_is_null(in->directory) || in->read_file < 0 ||
+        in->read_position < 0 || in->read_position > INT64_MAX / 2)
+        return refuse(op, KE_INVALID_REQUEST, "reading takes a directory, one name and a position");
+    char topic[250], *folder = arena_printf(&op->rq->arena, SLICE_FMT, SLICE_ARG(in->names[0]));
+    partition_id index;
+    enum log_dir_kind kind;
+    folder[strcspn(folder, "/")] = '\0';
+    if (!log_dir_parse_name(folder, topic, &index, &kind))
+        return refuse(op, KE_INVALID_REQUEST, "that is not the name of an item");
+    return authorize(op->rq->ctx, ACL_READ, ACL_TOPIC, slice_str(topic)) ||
+           refuse(op, KE_TOPIC_AUTHORIZATION_FAILED, "reading needs READ on the topic");
 }
 
 static bool accept_request(struct aside_op *op)
@@ -130,6 +188,8 @@ static bool accept_request(struct aside_op *op)
     const struct replica_manager *m = op->broker->replicas;
     if (in->remove && !authorize(op->rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
         return refuse(op, KE_CLUSTER_AUTHORIZATION_FAILED, "removing needs ALTER on the cluster");
+    if (in->read && !accept_reading(op))
+        return false;
     if (in->names_count > ITEMS_MAX)
         return refuse(op, KE_INVALID_REQUEST, "too many names");
     while (op->only_reason < ASIDE_REASONS &&
@@ -168,6 +228,7 @@ void api_manage_set_aside(struct request *rq)
                             .broker = request_broker(rq),
                             .in = in,
                             .only_dir = -1};
+    kp_manage_set_aside_response_init(&op->out);
     if (!accept_request(op)) {
         REQUEST_REPLY(rq, manage_set_aside_response, &op->out);
         return;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['recovery', 'replay_offers']
+groups = ['entries', 'recovery', 'replay_offers']
 sources = []
 foreach group : groups
   sources += f'test_@group@.c'

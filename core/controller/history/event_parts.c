@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// Says what an event keeps of each partition.
+#include "core/controller/history/event_parts.h"
+
+#include "core/base/strbuf.h"
+#include "core/controller/history/kept_topic.h"
+#include "core/controller/history/positions.h"
+#include "core/security/authorize.h"
+
+struct lines {
+    struct controller *c;
+    struct slice *items;
+    int32_t count;      // also those that found no room
+    struct strbuf text; // of the next one
+};
+
+static void end_line(struct lines *l)
+{
+    if (l->count < EVENT_PARTS_MAX)
+        l->items[l->count] = arena_dup_slice(l->c->arena, strbuf_slice(&l->text));
+    l->count++;
+    strbuf_clear(&l->text);
+}
+
+static void list_holders(struct lines *l, const struct event *e)
+{
+    int32_t count = 0;
+    const struct kept_partition *partitions = kept_partitions_read(l->c->image, e->id, l->c->arena, &count);
+    for (partition_id i = 0; i < count; i++) {
+        struct broker_list holders = partitions[i].holders;
+        strbuf_printf(&l->text, SLICE_FMT "-%d is kept on %sbroker%s", SLICE_ARG(e->subject), i,
+                      holders.count > 0 ? "" : "no ", holders.count > 1 ? "s" : "");
+        for (int32_t k = 0; k < holders.count; k++)
+            strbuf_printf(&l->text, "%s%d", k > 0 ? "," : " ", holders.ids[k]);
+        end_line(l);
+    }
+}
+
+static void list_former_offsets(struct lines *l, const struct event *e)
+{
+    struct controller *c = l->c;
+    struct positions former = {.arena = c->arena};
+    positions_read(&former, c->image, e->id, 0);
+    for (int32_t i = 0; i < former.count; i++) {
+        const struct position *p = &former.items[i];
+        const struct image_topic *t = image_topic(c->image, p->topic);
+        if (!t || (c->caller && !authorize_quiet(c->caller, ACL_DESCRIBE, ACL_TOPIC, topic_name(t))))
+            continue;
+        strbuf_printf(&l->text, SLICE_FMT "-%d ", SLICE_ARG(topic_name(t)), p->partition);
+        if (p->exists)
+            strbuf_printf(&l->text, "was at offset %lld", (long long)p->offset);
+        else
+            strbuf_add_str(&l->text, "had no offset");
+        end_line(l);
+    }
+}
+
+struct slice *event_parts(struct controller *c, const struct event *e, int32_t *count)
+{
+    struct lines l = {.c = c, .items = arena_alloc(c->arena, (EVENT_PARTS_MAX + 1) * sizeof *l.items)};
+    if (e->type == EVENT_TOPIC_DELETED && e->state == EVENT_KEPT)
+        list_holders(&l, e);
+    else if (e->type == EVENT_OFFSETS_CHANGED)
+        list_former_offsets(&l, e);
+    strbuf_fini(&l.text);
+    if (l.count > EVENT_PARTS_MAX)
+        l.items[EVENT_PARTS_MAX] =
+            slice_str(arena_printf(c->arena, "and %d more", l.count - EVENT_PARTS_MAX));
+    *count = l.count > EVENT_PARTS_MAX ? EVENT_PARTS_MAX + 1 : l.count;
+    return l.items;
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// The actions that undo and accept an entry of the history.
+#include "core/config/check.h"
+#include "core/controller/history/controller_history.h"
+#include "core/monitor/action.h"
+#include "core/monitor/entries_query.h"
+#include "core/protocol/gen/alter_history_request.h"
+#include "core/protocol/json.h"
+#include "core/recovery/entry_accept.h"
+#include "core/recovery/entry_text.h"
+
+static void report_undo(struct action *a)
+{
+    json_t *response = json_array_get(a->responses, 0);
+    action_finish(a, json_pack("{s:O?, s:O?}", "topic", json_object_get(response, "topic"), "outcome",
+                               json_object_get(response, "outcome")));
+}
+
+// It ends when the undo has begun.
+void action_undo(struct action *a)
+{
+    const char *name = NULL;
+    int64_t id = -1;
+    if (!action_read(a, "{s?s}", "as", &name))
+        return;
+    if (!config_read_long(slice_str(a->subject), &id) || id < 0) {
+        action_refuse(a, 400, "needs_command",
+                      "Records that were set aside come back only with kraft-admin undo ID.");
+        return;
+    }
+    const struct kp_alter_history_request q = {
+        .id = id, .action = HISTORY_UNDO, .name = slice_str(name), .validate_only = a->dry_run};
+    action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, arena_dup(&a->arena, &q, sizeof q));
+    action_then(a, report_undo);
+}
+
+struct acceptance {
+    struct entries_query query;
+    struct action *action;
+    const struct entry *entry;
+    const struct accept_step *step, *end; // the one that is under way
+};
+
+static void show_impact(struct action *a)
+{
+    const struct acceptance *s = a->state;
+    const struct entry *e = s->entry;
+    const char *gap = entry_facts_gap(&s->query.facts, &a->arena);
+    const struct impact_change change = {IMPACT_ACCEPT, slice_str(e->id),
+                                         .amount =
+                                             e->event && entry_can_be_undone(e) ? IMPACT_UNKNOWN : e->bytes};
+    json_t *warnings = json_array();
+    if (entry_holds_cleanup(e))
+        json_array_append_new(warnings, json_string("Retention applies again, so restored records may expire "
+                                                    "at once. With --dry-run, the command counts them."));
+    if (gap)
+        json_array_append_new(warnings, json_sprintf("Not all can be erased now: %s.", gap));
+    action_finish(a, json_pack("{s:[o*], s:o}", "destroys", impact_assess(&change), "warnings", warnings));
+}
+
+static void take_step(struct action *a);
+
+static void judge_step(struct action *a)
+{
+    struct acceptance *s = a->state;
+    const struct kp_message_type *type = kp_message_of_api(s->step->api, KP_RESPONSE);
+    void *response = arena_alloc(&a->arena, type->size);
+    struct accept_failure failure = {KE_UNKNOWN_SERVER_ERROR, SLICE_LIT("The response cannot be read.")};
+    struct errmsg why;
+    enum accept_outcome outcome = ACCEPT_FAILED;
+    if (kp_message_from_json(type, response, json_array_get(a->responses, 0), 0, KP_JSON_LOOSE, &a->arena,
+                             &why) == 0)
+        outcome = entry_accept_judge(s->step, response, &failure);
+    s->step += outcome == ACCEPT_DONE;
+    if (outcome == ACCEPT_FAILED)
+        action_refuse(a, 409, kafka_error_name(failure.error), SLICE_FMT, SLICE_ARG(failure.message));
+    else
+        take_step(a);
+}
+
+static void take_step(struct action *a)
+{
+    const struct acceptance *s = a->state;
+    if (s->step == s->end) {
+        action_succeed(a);
+        return;
+    }
+    action_send(a, s->step->broker < 0 ? ANY_BROKER : s->step->broker, s->step->api, 0, s->step->request);
+    action_then(a, judge_step);
+}
+
+static void preview(struct action *a, const struct entry *e)
+{
+    if (e->event) {
+        const struct kp_alter_history_request q = {
+            .id = e->event->id, .action = HISTORY_ACCEPT, .validate_only = true};
+        action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, arena_dup(&a->arena, &q, sizeof q));
+        action_then(a, show_impact);
+    } else if (action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        show_impact(a);
+    }
+}
+
+static void collected_cb(struct entries_query *q)
+{
+    struct acceptance *s = LIST_ENTRY(q, struct acceptance, query);
+    struct action *a = s->action;
+    int32_t count = 0;
+    const struct entry *entries = entries_of(&q->facts, &a->arena, &count);
+    s->entry = entries_find(entries, count, a->subject);
+    if (q->failure) {
+        action_refuse(a, 503, "unavailable", "%s", q->failure);
+    } else if (!s->entry && q->is_denied) {
+        action_refuse(a, 403, "denied", "%s", action_denial(a));
+    } else if (!s->entry) {
+        action_refuse(a, 404, "not_found", "The history has no such entry.");
+    } else if (strcmp(s->entry->id, a->subject) != 0) {
+        action_refuse(a, 409, "changed", "The entry has changed, and is %s now. Look at it again.",
+                      s->entry->id);
+    } else if (a->dry_run) {
+        preview(a, s->entry);
+    } else {
+        s->step = entry_accept_steps(s->entry, &q->facts, &a->arena, &count);
+        s->end = s->step + count;
+        take_step(a);
+    }
+}
+
+void action_accept(struct action *a)
+{
+    if (!action_read(a, "{}"))
+        return;
+    struct acceptance *s = a->state = arena_alloc(&a->arena, sizeof *s);
+    *s = (struct acceptance){.query = {.arena = &a->arena, .done = collected_cb}, .action = a};
+    entries_query_send(&s->query, a->monitor, &a->brokers);
+}

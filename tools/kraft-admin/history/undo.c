@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin undo: has the cluster undo a stored event, and waits for that.
+#include "core/controller/history/controller_history.h"
+#include "core/controller/history/history.h"
+#include "core/protocol/gen/alter_history_request.h"
+#include "core/protocol/gen/alter_history_response.h"
+#include "core/protocol/gen/describe_history_request.h"
+#include "tools/kraft-admin/history/history.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/session/waiting.h"
+
+struct watch {
+    int64_t id;
+    bool is_over;    // waiting cannot help
+    char topic[250]; // that the undo has created
+};
+
+static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
+{
+    struct watch *w = data;
+    const struct kp_describe_history_request q = {.id = w->id};
+    struct kp_describe_history_response r;
+    if ((*status = admin_call_controller(a, KP_API_DESCRIBE_HISTORY, &q, &r)) != ADMIN_OK)
+        return WAITING_AGAIN;
+    if (r.error_code != KE_NONE || r.entries_count != 1) {
+        *status = admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+        w->is_over = r.error_code == KE_RESOURCE_NOT_FOUND || r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED;
+        return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
+    }
+    if (r.entries->new_topic.len > 0)
+        (void)snprintf(w->topic, sizeof w->topic, SLICE_FMT, SLICE_ARG(r.entries->new_topic));
+    if (slice_equal_str(r.entries->state, event_state_name(EVENT_UNDONE)))
+        return WAITING_DONE;
+    w->is_over = !slice_equal_str(r.entries->state, event_state_name(EVENT_UNDOING));
+    *status =
+        w->is_over
+            ? admin_refused(a, SLICE_FMT, SLICE_ARG(r.entries->what))
+            : admin_refused(
+                  a, "the brokers are bringing it back; 'kraft-admin health' names any that is missing");
+    return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
+}
+
+// A request that was sent twice finds the undo begun.
+static int begin(struct admin *a, const struct entry *e, struct kp_alter_history_response *out)
+{
+    const char *name = args_value(&a->args, "as");
+    const struct kp_alter_history_request q = {.id = e->event->id,
+                                               .action = HISTORY_UNDO,
+                                               .name = name ? slice_str(name) : SLICE_NULL,
+                                               .validate_only = args_flag(&a->args, "dry-run")};
+    int status = admin_call_controller(a, KP_API_ALTER_HISTORY, &q, out);
+    if (status == ADMIN_OK && out->error_code != KE_NONE && out->error_code != KE_DUPLICATE_RESOURCE)
+        return admin_refusal(a, slice_str(arena_printf(&a->arena, "entry %s", e->id)), out->error_code,
+                             out->error_message);
+    return status;
+}
+
+static int undo_event(struct admin *a, const struct entry *e)
+{
+    static const struct view view = {.line = "{dry_run?Would undo:Undid} entry {id}. {outcome}"};
+    struct kp_alter_history_response begun = {0};
+    struct watch w = {.id = e->event->id};
+    const char *name = args_value(&a->args, "as");
+    bool dry_run = args_flag(&a->args, "dry-run");
+    if (slice_equal_str(e->event->state, event_state_name(EVENT_GONE)))
+        return admin_refused(a, "entry %s is not undone: " SLICE_FMT, e->id, SLICE_ARG(e->event->what));
+    if (!entry_can_be_undone(e) && (dry_run || (name && !slice_equal_str(e->event->new_topic, name))))
+        return admin_refused(a, "the undo of entry %s has begun already%s" SLICE_FMT, e->id,
+                             e->event->new_topic.len > 0 ? ", as the topic " : "",
+                             SLICE_ARG(e->event->new_topic.len > 0 ? e->event->new_topic : SLICE_LIT("")));
+    int status = entry_can_be_undone(e) ? begin(a, e, &begun) : ADMIN_OK;
+    if (status != ADMIN_OK)
+        return status;
+    if (!dry_run && (status = waiting_poll(a, a->timeout_ms, is_undone, &w)) != ADMIN_OK) {
+        (void)admin_refused(a,
+                            w.is_over ? "entry %s is not undone: %s"
+                                      : "entry %s is not undone yet: %s. Run this again to go on waiting",
+                            e->id, a->said.text);
+        return status;
+    }
+    struct slice topic = w.topic[0] ? slice_str(w.topic) : begun.topic, outcome = begun.outcome;
+    if (outcome.len == 0 && topic.len > 0)
+        outcome =
+            slice_str(arena_printf(&a->arena, "The records are in topic " SLICE_FMT ".", SLICE_ARG(topic)));
+    else if (outcome.len == 0)
+        outcome = slice_str(arena_printf(&a->arena, "Group " SLICE_FMT " has its former offsets.",
+                                         SLICE_ARG(e->event->subject)));
+    return admin_print(a,
+                       json_pack("{s:s, s:b, s:o, s:o}", "id", e->id, "dry_run", dry_run, "topic",
+                                 admin_text(topic), "outcome", admin_text(outcome)),
+                       &view);
+}
+
+int history_undo(struct admin *a)
+{
+    const char *id = admin_need(a, "id");
+    struct history h;
+    const struct entry *e;
+    int status = id ? history_read(a, id, &h) : ADMIN_USAGE;
+    if (status != ADMIN_OK || (status = history_find(a, &h, id, &e)) != ADMIN_OK)
+        return status;
+    return e->event ? undo_event(a, e) : history_undo_files(a, &h, e);
+}
