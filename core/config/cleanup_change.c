@@ -158,7 +158,6 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
     add_min_isr(&change->min_isr, before.topic.min_insync_replicas, after.topic.min_insync_replicas);
     change->by_default = edits->layer != CONFIG_SOURCE_TOPIC;
     change->tiered |= before.tier.enabled;
-    change->starts_deletion |= after.topic.cleanup_delete && !before.topic.cleanup_delete;
     if (after.topic.cleanup_compact) {
         change->starts_compaction |= !before.topic.cleanup_compact;
         change->hastens_compaction |=

@@ -29,7 +29,6 @@ struct min_isr_change {
 // All zero: nothing changes.
 struct cleanup_change {
     struct cleanup_limit age, size; // retention.ms and retention.bytes
-    bool starts_deletion;           // cleanup.policy gets delete, so those limits begin to apply
     bool starts_compaction;
     bool hastens_compaction;  // replaced records or tombstones stay for a shorter time
     bool drops_remote_tier;   // tiering is turned off

@@ -7,6 +7,7 @@
 #include "core/controller/controller_copies.h"
 #include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/history/records_removed.h"
 #include "core/controller/lockout.h"
 #include "core/controller/protected_topics.h"
 #include "core/controller/tier_store.h"
@@ -462,6 +463,7 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
     for (int32_t i = 0; i < count; i++)
         if (out->responses[i].error_code == KE_NONE)
             copies__store_change(c, &in->resources[i].unknown_tags, records);
+    records_removed_store_events(c, first, records);
     if (in->validate_only)
         record_list_cut(records, 0);
 }

@@ -128,8 +128,8 @@ struct comparison {
 };
 
 // Most brokers have the same defaults, and one comparison serves for a run of those.
-static bool keeps_less(const struct comparison *with, const struct image_topic *t,
-                       const struct image_config *own)
+static struct cleanup_change change_of(const struct comparison *with, const struct image_topic *t,
+                                       const struct image_config *own)
 {
     struct cleanup_change change = {0};
     const struct reached *compared = NULL;
@@ -145,7 +145,39 @@ static bool keeps_less(const struct comparison *with, const struct image_topic *
         strbuf_fini(&settings);
         compared = b;
     }
+    return change;
+}
+
+static bool keeps_less(const struct comparison *with, const struct image_topic *t,
+                       const struct image_config *own)
+{
+    struct cleanup_change change = change_of(with, t, own);
     return cleanup_change_keeps_less(&change);
+}
+
+// Compares on the broker of this name if the edits are its own, and otherwise on all.
+static struct comparison comparison_of(struct controller *c, const struct protected_request *r,
+                                       struct config_edits edits, struct slice resource)
+{
+    struct comparison with = {.edits = edits,
+                              .cluster = configs_of(c, r, CONFIG_RESOURCE_BROKER, ALL_BROKERS)};
+    with.brokers = arena_alloc(c->arena, (size_t)image_broker_count(c->image) * sizeof *with.brokers + 1);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));) {
+        struct slice name = slice_str(arena_printf(c->arena, "%d", b->id));
+        if (edits.layer != CONFIG_SOURCE_DYNAMIC_BROKER || slice_equal(name, resource))
+            with.brokers[with.brokers_count++] = reach(c, r, b, name);
+    }
+    return with;
+}
+
+struct cleanup_change protected_topics__change_of(struct controller *c, const struct image_topic *t,
+                                                  const struct config_edits *edits)
+{
+    struct protected_request none;
+    protected_topics__begin(&none, false);
+    struct comparison with = comparison_of(c, &none, *edits, topic_name(t));
+    protected_topics__end(&none);
+    return change_of(&with, t, image_config(c->image, CONFIG_RESOURCE_TOPIC, topic_name(t)));
 }
 
 // The differences in the keys that decide what a topic keeps.
@@ -177,16 +209,10 @@ static struct config_edits edits_of(struct controller *c, const struct image_con
 static const struct image_topic *find_harmed(struct controller *c, const struct protected_request *r,
                                              const struct image_config *next)
 {
-    struct comparison with = {.edits = edits_of(c, next)};
-    if (with.edits.count == 0)
+    struct config_edits edits = edits_of(c, next);
+    if (edits.count == 0)
         return NULL;
-    with.cluster = configs_of(c, r, CONFIG_RESOURCE_BROKER, ALL_BROKERS);
-    with.brokers = arena_alloc(c->arena, (size_t)image_broker_count(c->image) * sizeof *with.brokers + 1);
-    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));) {
-        struct slice name = slice_str(arena_printf(c->arena, "%d", b->id));
-        if (with.edits.layer != CONFIG_SOURCE_DYNAMIC_BROKER || slice_equal(name, next->name))
-            with.brokers[with.brokers_count++] = reach(c, r, b, name);
-    }
+    struct comparison with = comparison_of(c, r, edits, next->name);
     if (next->type == CONFIG_RESOURCE_TOPIC) {
         const struct image_topic *t = image_topic_named(c->image, next->name);
         return keeps_less(&with, t, configs_of(c, r, CONFIG_RESOURCE_TOPIC, next->name)) ? t : NULL;

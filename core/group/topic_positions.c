@@ -7,6 +7,7 @@
 //
 // The positions are written in the step that first sees the new topic, so before any request can name it.
 #include "core/base/mem.h"
+#include "core/controller/history/removal.h"
 #include "core/group/offsets.h"
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
@@ -154,14 +155,19 @@ int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can
 // ---- the undo
 
 // An offset that the new topic has is from an earlier coordinator's undo, or a commit after that.
-static void restore(struct shard *s, struct topic_event *t, const struct image_topic *to)
+static void restore(struct shard *s, const struct event *e, struct topic_event *t,
+                    const struct image_topic *to)
 {
     struct positions list = t->unstored;
     if (list.count == 0) {
         list.arena = &s->scratch;
         positions_read(&list, s->image, t->id, s->partition);
     }
-    for (const struct position *p = list.items; p && p < list.items + list.count; p++) {
+    for (struct position *p = list.items; p && p < list.items + list.count; p++) {
+        if (e->type == EVENT_RECORDS_REMOVED) { // the new topic has only a part of the offsets
+            p->offset = seed_position(s->image, e->id, p->partition, p->offset);
+            p->epoch = -1;
+        }
         const struct group *g = group_find(s, p->group);
         const struct committed_offset *o =
             g ? offsets_find(hmap_get(&g->offsets, topic_name(to)), p->partition) : NULL;
@@ -200,7 +206,7 @@ bool topic_positions_follow(struct shard *s, log_offset id, const struct event *
     if (!t)
         hmap_put_u64(topics, (uint64_t)id, t = create(e));
     if (to && !uuid_equal(t->restored, topic_id(to)))
-        restore(s, t, to);
+        restore(s, e, t, to);
     return (to || is_stored) && let_go(s, t);
 }
 

@@ -29,9 +29,7 @@ static const char *obstacle_in_configs(const struct cleanup_change *c)
         return "an election is final";
     if (!c->age.lowered && !c->size.lowered)
         return "what ordinary retention removes is not kept";
-    if (c->by_default)
-        return "what a lower default removes is not kept";
-    return c->starts_deletion ? "what another cleanup.policy removes is not kept" : NULL;
+    return c->by_default ? "what a lower default removes is not kept" : NULL;
 }
 
 // The same for any removal.

@@ -248,6 +248,8 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     mutex_unlock(c->options.lock);
 
     *replaced = (struct plog_doomed){.fs = c->at.fs, .dir_path = mem_strdup(c->at.dir), .count = count};
+    replaced->end = c->sources[c->source - 1].end;
+    replaced->is_sparse = true;
     replaced->bases = mem_calloc(count, sizeof *replaced->bases);
     bool had_holes = false;
     for (unsigned i = 0; i < count; i++) {

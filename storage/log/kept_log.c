@@ -247,6 +247,58 @@ int kept_logs_sync(struct log_dir *d, const struct kept_logs *list, uint64_t pro
     return rc;
 }
 
+// ---- filling ----------------------------------------------------------------------------------------------
+static int add_name(void *names, const char *name, bool is_dir)
+{
+    strbuf_add(names, name, strlen(name) + 1);
+    return 0;
+}
+
+// Moves the files of a folder that `stays` does not accept. With `to` NULL it removes them.
+static int move_files(struct vfs *fs, const char *from, const char *to, bool (*stays)(const char *file))
+{
+    struct strbuf names = {0};
+    int rc = fs->ops->list(fs, from, add_name, &names);
+    for (size_t at = 0; rc == 0 && at < names.len; at += strlen(names.data + at) + 1) {
+        char old[LAYOUT_PATH_BYTES], fresh[LAYOUT_PATH_BYTES];
+        const char *file = names.data + at;
+        if (!layout_join(old, from, file) || (to && !layout_join(fresh, to, file)))
+            rc = ERR_TOO_LARGE;
+        else if (!stays(file) && strcmp(file, NOTE_NAME) != 0)
+            rc = to ? fs->ops->rename(fs, old, fresh) : fs->ops->unlink(fs, old);
+    }
+    strbuf_fini(&names);
+    return rc;
+}
+
+int kept_log_fill(struct partition_log *future, const struct kept_log_name *name,
+                  bool (*stays)(const char *file), uint64_t process, struct errmsg *msg)
+{
+    struct log_dir *d = future->dir;
+    char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
+    log_offset end = plog_end_offset(future);
+    struct note note =
+        note_of(name->event, &(struct kept_log_offsets){plog_start_offset(future), end, end, end, 0});
+    close_files(future, process, &note);
+    plog__dir(future, from);
+    kept_log_path(d, name, to);
+    int rc = note.of[NOTE_PROCESS] != 0 ? 0 : ERR_IO;
+    if (rc == 0)
+        rc = kept_log_describe(d, name, &(struct kept_log_offsets){.former_end = LOG_LOST_WHOLE}, NULL);
+    if (rc == 0)
+        rc = move_files(d->fs, to, NULL, stays);
+    if (rc == 0)
+        rc = move_files(d->fs, from, to, stays);
+    if (rc == 0)
+        rc = write_note(d->fs, to, NOTE_NAME, &note, NULL);
+    if (rc == 0)
+        rc = sync_files(d, to);
+    if (rc)
+        return err_set(msg, rc, "cannot move a log into %s: %s", to, err_text(rc));
+    (void)write_note(d->fs, to, SYNCED_NAME, &note, NULL);
+    return log_dir_sync_retired(d, msg);
+}
+
 // ---- taking -----------------------------------------------------------------------------------------------
 static void fill_saved(struct log_dir *d, struct hmap *map, const struct plog_open_args *args,
                        const struct note *note, bool is_closed)

@@ -46,6 +46,10 @@ int kept_log_retire(struct partition_log *log, const struct kept_log_name *name,
 // segments, which are recovered from offsets->recovery on when the log is taken.
 int kept_log_describe(struct log_dir *d, const struct kept_log_name *name,
                       const struct kept_log_offsets *offsets, struct errmsg *msg);
+// Moves the files of a flushed future log (log_future.h) into the kept log, and syncs them. Of the files that
+// were there, only those remain that `stays` accepts. The future log can only be discarded afterwards.
+int kept_log_fill(struct partition_log *future, const struct kept_log_name *name,
+                  bool (*stays)(const char *file), uint64_t process, struct errmsg *msg);
 void kept_log_path(const struct log_dir *d, const struct kept_log_name *name, char out[LAYOUT_PATH_BYTES]);
 bool kept_log_exists(struct log_dir *d, const struct kept_log_name *name);
 

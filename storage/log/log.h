@@ -346,6 +346,8 @@ struct plog_doomed {
     unsigned count;    // how many; 0: nothing to do
     uint64_t bytes;    // what they hold
     int64_t delay_ms;  // file.delete.delay.ms
+    log_offset end;    // of the last one
+    bool is_sparse;    // compaction may have left gaps in them
 };
 // Takes out the segments wholly below the log start offset only, whatever the cleanup policy (metadata log
 // after a snapshot).

@@ -37,16 +37,21 @@ static int remove_files(const struct partition_log *log, struct errmsg *msg)
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
+struct partition_log *plog_future_open(struct log_dir *dir, const struct plog_open_args *args)
+{
+    struct partition_log *future = plog__new(dir, args);
+    future->future = true;
+    log_dir__attach(dir, future);
+    return future;
+}
+
 struct partition_log *plog_future_new(const struct partition_log *source, struct log_dir *dir)
 {
     struct plog_open_args args = {.topic = source->topic,
                                   .partition = source->partition,
                                   .topic_id = source->topic_id,
                                   .config = source->config};
-    struct partition_log *future = plog__new(dir, &args);
-    future->future = true;
-    log_dir__attach(dir, future);
-    return future;
+    return plog_future_open(dir, &args);
 }
 
 int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *msg)

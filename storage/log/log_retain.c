@@ -194,6 +194,8 @@ int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *
     if (lock)
         mutex_lock(lock);
     forget_segments(log, out);
+    out->end = l->segments[0]->base;
+    out->is_sparse = plog__may_be_compacted(log);
     if (rc == 0) // segments that it still lists would count as lost
         rc = plog__checksums_write_unlocking(log, lock, msg);
     if (rc) {

@@ -2,6 +2,8 @@
 storage_sources += files(
   'cutoff.c',
   'kept_log.c',
+  'kept_seed.c',
+  'kept_segments.c',
   'log_adoption.c',
   'log_age.c',
   'log_append.c',

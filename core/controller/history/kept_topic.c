@@ -7,6 +7,7 @@
 #include "core/base/hmap.h"
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
+#include "core/controller/history/removal.h"
 #include "core/metadata/fence_reason.h"
 
 #define KEY_BYTES 32
@@ -162,7 +163,7 @@ bool kept_partition_is_held_by(const struct image *image, log_offset event, part
 
 bool event_covers(const struct image *image, const struct event *e, partition_id index, broker_id id)
 {
-    return (e->type == EVENT_RECORDS_REMOVED && e->state == EVENT_KEPT) ||
+    return removal_keeps(image, e) ||
            (e->state != EVENT_GONE && kept_partition_is_held_by(image, e->id, index, id));
 }
 

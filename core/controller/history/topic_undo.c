@@ -38,20 +38,27 @@ static struct refusal check_name(struct controller *c, struct slice name)
     return controller__check_topic_name(c, name);
 }
 
+struct refusal topic_undo_check(struct controller *c, const struct event *e, struct slice name)
+{
+    struct refusal no = check_rights(c, e, name);
+    return no.code == KE_NONE ? check_name(c, name) : no;
+}
+
 static struct refusal add_partition(struct controller *c, struct uuid topic, partition_id index,
                                     const struct kept_partition *p, leader_epoch epoch,
                                     struct record_list *records)
 {
-    struct broker_list isr = broker_list_create(c->arena, p->holders.count);
-    for (int32_t i = 0; i < p->holders.count; i++)
-        if (image_broker_active(image_broker(c->image, p->holders.ids[i])))
-            isr.ids[isr.count++] = p->holders.ids[i];
+    struct broker_list whole = p->holders.count > 0 ? p->holders : p->replicas;
+    struct broker_list isr = broker_list_create(c->arena, whole.count);
+    for (int32_t i = 0; i < whole.count; i++)
+        if (image_broker_active(image_broker(c->image, whole.ids[i])))
+            isr.ids[isr.count++] = whole.ids[i];
     if (isr.count == 0 ||
         !controller__add_partition(c, records, topic, index, p->replicas.ids, p->replicas.count))
         return controller__refuse(c, KE_BROKER_NOT_AVAILABLE,
                                   "No running broker has the records of partition %d. Start broker %d, and "
                                   "try again.",
-                                  index, p->holders.count > 0 ? p->holders.ids[0] : LEADER_NONE);
+                                  index, whole.count > 0 ? whole.ids[0] : LEADER_NONE);
     struct kp_partition_record *r = &records->items[records->count - 1].body.partition;
     BROKER_LIST_STORE(r, isr, isr);
     r->leader = isr.ids[0];
@@ -69,9 +76,7 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
                                 struct undo *undo, struct record_list *records)
 {
     struct slice name = undo->name = slice_is_null(undo->name) ? topic->name : undo->name;
-    struct refusal no = check_rights(c, e, name);
-    if (no.code == KE_NONE)
-        no = check_name(c, name);
+    struct refusal no = topic_undo_check(c, e, name);
     if (no.code == KE_NONE)
         no = controller__check_configs(c, CONFIG_RESOURCE_TOPIC, name, topic->configs, topic->configs_count);
     if (no.code != KE_NONE)

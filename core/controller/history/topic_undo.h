@@ -14,12 +14,14 @@
 struct kept_topic {
     struct slice name;                        // unless the caller has given one
     leader_epoch epoch;                       // no kept log has a higher one
-    const struct kept_partition *partitions;  // each has a holder
+    const struct kept_partition *partitions;  // one without a holder starts empty
     const struct image_config_entry *configs; // of the new topic
     int32_t partitions_count, configs_count;
 };
 
-// Checks the caller's rights and the name, creates the topic, and makes the event EVENT_UNDOING. Sets
+// Checks the caller's rights and the name.
+struct refusal topic_undo_check(struct controller *c, const struct event *e, struct slice name);
+// Does that too, creates the topic, and makes the event EVENT_UNDOING. Sets
 // undo->name.
 struct refusal topic_undo_begin(struct controller *c, const struct event *e, const struct kept_topic *topic,
                                 struct undo *undo, struct record_list *records);

@@ -150,6 +150,10 @@ struct broker_env {
     atomic_bool aside_changed;       // cutoff files or strays have changed since their last review began
     _Atomic int64_t aside_dropped;   // bytes of them that were evicted or not kept
     void (*want_flush)(struct partition *p); // appends wait for the disk; no lock is held
+    struct replica_removed *removed_records; // what trims and lowered retentions need kept
+    // A log is about to lose its segments, and the leader's starts at `log_start`. With both of its locks
+    // held.
+    void (*keep_removed)(struct partition *p, log_offset log_start);
 
     // From upkeep.
     struct scheduler *scheduler; // of background work, on the first data loop

@@ -97,6 +97,9 @@ int partition_cut_locked(struct partition *p, struct partition_cut *cut, struct 
     cut->old_end = p->state.log_end;
     if (err == 0) {
         log_offset local_start = plog_start_offset(p->log);
+        if (p->env != NULL && p->env->keep_removed != NULL &&
+            (cut->keep.restart || cut->keep.offset <= local_start))
+            p->env->keep_removed(p, cut->keep.offset > local_start ? cut->keep.offset : local_start);
         err = cut_log(p->log, cut, why);
         cut->was_tried = err != ERR_AGAIN;
         if (err == 0 || plog_end_offset(p->log) != cut->old_end || plog_start_offset(p->log) != local_start)

@@ -14,6 +14,7 @@ server_sources += files(
   'replica_placement.c',
   'replica_recovery.c',
   'replica_removal.c',
+  'replica_removed.c',
   'replica_retention.c',
   'replica_settings.c',
   'replica_strand.c',

@@ -24,6 +24,7 @@
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_kept.h"
+#include "core/server/replicas/replica_removed.h"
 #include "core/server/replicas/topic_needs.h"
 #include "storage/log/log_aside.h"
 #include "storage/log/log_dir_losses.h"
@@ -115,6 +116,10 @@ static void delete_log(struct applying *a, struct partition *p, const struct del
     struct replica_manager *m = a->m;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
+    m->env->keep_removed(p, p->state.log_start);
+    if (d->after == NULL && p->state.role == REPLICA_LEADER) {
+        replica_removed_end_ranges_locked(p, p->state.log_start);
+    }
     struct partition_log *log = p->log;
     p->log = NULL;
     int64_t delay_ms = p->rules->log->file_delete_delay_ms;
@@ -490,6 +495,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         replica_read_settings(m, image);
     }
     replica_kept_applying(m, image);
+    replica_removed_applying(m->env, image, delta);
     replica_find_deletions(&a);
     if (!m->seen_image && hmap_count(&a.deletions) > 0) {
         replica_keep_stored(&a);
@@ -527,6 +533,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         settle_losses(m);
     }
     replica_kept_applied(m, delta);
+    replica_removed_applied(m->env, delta);
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
         if (o->applied != NULL) {
             o->applied(o, image, delta);

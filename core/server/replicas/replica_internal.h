@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_observer.h"
+#include "core/server/replicas/replica_removed.h"
 
 #define RESTORE_ADVICE                                                                                       \
     "If it is a backup: stop the broker, remove the backup's partition.metadata, and put it in place again"
@@ -34,12 +35,14 @@ struct doomed {
     mono_us due;         // when
     bool has_failed;     // so `due` holds on a full disk too
 
-    struct plog_doomed files; // segments; count 0: a partition's directory instead
-    struct log_dir *dir;      // where that is; NULL for segments
-    char *topic;              // whose; own copy
-    partition_id partition;   // "
-    int64_t bytes;            // of that directory
-    char uuid_text[33];       // as plog_delete was given it
+    struct plog_doomed files;    // segments; count 0: a partition's directory instead
+    struct segments_owner owner; // of those segments
+    int64_t rest_ms;             // of their delay, once REMOVED_GRACE_MS are over
+    struct log_dir *dir;         // where that is; NULL for segments
+    char *topic;                 // whose; own copy
+    partition_id partition;      // "
+    int64_t bytes;               // of that directory
+    char uuid_text[33];          // as plog_delete was given it
 };
 
 // A partition of a stalled directory that is no longer in the table.
@@ -107,7 +110,8 @@ bool flusher_flush_together(struct flusher *f, struct partition *const *partitio
 bool replica_removal_due(struct replica_manager *m);
 void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks
 void replica_doomed_free(struct doomed *d);          // not its segments
-void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files);
+// With no lock held. Blocks.
+void replica_doom_segments(struct replica_manager *m, struct partition *p, struct plog_doomed *files);
 // What plog_delete has left of a partition.
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
                             partition_id partition, const char uuid_text[33], int64_t delay_ms,

@@ -9,6 +9,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_kept.h"
+#include "core/server/replicas/replica_removed.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/partition/traffic.h"
 
@@ -65,6 +66,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     log_tails_init(&m->env->tails, env->loops_count, env->tails_budget);
     m->aside = replica_aside_create(env->settings->log_dirs_count);
     m->kept = replica_kept_create(m);
+    replica_removed_open(m);
     m->retention = replica_retention_create(m);
     m->files =
         file_cache_new(env->settings->open_files_max > 0 ? env->settings->open_files_max : OPEN_FILES_MAX);
@@ -294,6 +296,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
         throttle_fini(&m->env->throttles[i]);
     }
     replica_retention_destroy(m->retention);
+    replica_removed_close(m);
     replica_kept_destroy(m->kept);
     replica_aside_destroy(m->aside);
     traffic_free(m->env->traffic);

@@ -16,12 +16,19 @@ static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)
     mutex_unlock(&m->lock);
 }
 
-void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files)
+void replica_doom_segments(struct replica_manager *m, struct partition *p, struct plog_doomed *files)
 {
     struct doomed *d = mem_zalloc(sizeof *d);
     d->files = *files;
     *files = (struct plog_doomed){0};
-    doom(m, d, d->files.delay_ms);
+    mutex_lock(&p->lock);
+    d->owner = (struct segments_owner){p->topic_id, p->index, p->dir, p->state.log_start, 0};
+    bool is_tiered = p->rules->tier.enabled;
+    mutex_unlock(&p->lock);
+    replica_removed_keep(m->env, &d->owner, &d->files);
+    bool has_grace = !is_tiered && replica_removed_undo_ms(m->env) > 0;
+    d->rest_ms = has_grace ? d->files.delay_ms - REMOVED_GRACE_MS : 0;
+    doom(m, d, has_grace ? REMOVED_GRACE_MS : d->files.delay_ms);
 }
 
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
@@ -59,6 +66,18 @@ struct removal {
     struct doomed *due; // under the manager's lock
 };
 
+// An event may have arrived since. If the replica has left, the path may be another log's by now. True: the
+// segments have yet to wait.
+static bool review_segments(struct replica_manager *m, struct doomed *d)
+{
+    struct partition *p = replica_manager_find(m, &d->owner.topic, d->owner.index);
+    if (p != NULL && p->dir == d->owner.dir) {
+        replica_removed_keep(m->env, &d->owner, &d->files);
+    }
+    partition_unref(p);
+    return d->rest_ms > 0 && d->owner.dir != NULL && !log_dir_is_full(d->owner.dir);
+}
+
 static void remove_cb(void *data, unsigned thread)
 {
     struct removal *r = data;
@@ -70,7 +89,11 @@ static void remove_cb(void *data, unsigned thread)
         if (d == NULL) {
             return;
         }
-        if (remove_doomed(d)) {
+        if (d->dir == NULL && review_segments(r->manager, d)) {
+            int64_t rest_ms = d->rest_ms;
+            d->rest_ms = 0;
+            doom(r->manager, d, rest_ms);
+        } else if (remove_doomed(d)) {
             if (d->dir != NULL) {
                 replica_dir_of(r->manager->env, d->dir)->releasing -= d->bytes;
             }

@@ -9,6 +9,7 @@
 #include "core/config/resolve.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_removed.h"
 #include "storage/log/log_retain.h"
 
 #define AHEAD_MS_MIN 60000 // a record time that is less far ahead is not worth a warning
@@ -110,7 +111,8 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
                                    .expiry_time = now,
                                    .high_watermark = p->state.high_watermark,
                                    .only_below_start = !partition_may_locked(p, WORK_LEAD | WORK_CLEAN) ||
-                                                       partition_starts_remotely_locked(p)};
+                                                       partition_starts_remotely_locked(p) ||
+                                                       replica_removed_awaits_range_locked(p)};
     if (!rules.only_below_start)
         rules.expiry_time = replica_retention_time_locked(m, p);
     unsigned count;
@@ -120,6 +122,8 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
         (void)partition_load_locked(p);
     if (count == 0)
         return err != 0 ? err : partition_save_log_start_locked(p);
+    if (!rules.only_below_start && plog_start_offset(p->log) > p->state.log_start)
+        replica_removed_end_ranges_locked(p, p->state.log_start);
     // Requests that are served during the renames must see the same start as the log.
     if (!rules.only_below_start && partition_state_log_start(&p->state, plog_start_offset(p->log)))
         partition_high_watermark_moved_locked(p, 0, wl);

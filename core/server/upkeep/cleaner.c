@@ -161,7 +161,7 @@ static struct task_next pass_step(struct task *t)
     bool begun = w->pass != NULL || begin_pass(w, m->env->node);
     w->result = begun ? compaction_step(w->pass, w->step_bytes, &step, &why) : ERR_CANCELED;
     if (step.replaced.count > 0) {
-        replica_doom_segments(m, &step.replaced);
+        replica_doom_segments(m, w->partition, &step.replaced);
     }
     if (begun && w->result != ERR_AGAIN) {
         end_pass(w, m->env->broker, why.text);

@@ -148,6 +148,7 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     bool was_mirrored = p->mirror != NULL;
     plog_future_copy_state(fresh, old); // it may have changed during the syncs
     (void)plog_advance_start(fresh, plog_start_offset(old), NULL);
+    m->env->keep_removed(p, p->state.log_start);
     log_tail_drop(&p->tail); // the new log counts its generations anew
     p->log = fresh;
     atomic_store(&p->dir, to);

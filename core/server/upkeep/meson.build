@@ -5,6 +5,7 @@ server_sources += files(
   'local_retention.c',
   'log_move.c',
   'log_mover.c',
+  'removal_work.c',
   'replica_check.c',
   'scrubber.c',
   'shrink_check.c',

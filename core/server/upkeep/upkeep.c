@@ -21,6 +21,7 @@
 #include "core/server/upkeep/cleaner.h"
 #include "core/server/upkeep/local_retention.h"
 #include "core/server/upkeep/log_mover.h"
+#include "core/server/upkeep/removal_work.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/sync_points.h"
 #include "core/server/upkeep/tier_resyncer.h"
@@ -60,7 +61,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
     mutex_unlock(&p->io_lock);
     wake_list_send(&wl);
     if (files.count > 0) {
-        replica_doom_segments(m, &files);
+        replica_doom_segments(m, p, &files);
     }
 }
 
@@ -383,6 +384,7 @@ void upkeep_create(struct broker *b)
     shrink_checks_init(u);
     u->resyncer = tier_resyncer_create(b->replicas);
     u->scrubber = scrubber_create(b->replicas);
+    u->removals = removal_work_create(b);
     replica_manager_observe(b->replicas, &u->observer);
 }
 
@@ -408,6 +410,7 @@ void upkeep_destroy(struct broker *b)
     scheduler_fini(&u->scheduler);
     cleaner_destroy(u->cleaner);
     scrubber_destroy(u->scrubber);
+    removal_work_destroy(u->removals);
     log_mover_destroy(u->mover);
     tier_resyncer_destroy(u->resyncer);
     mem_free(u);

@@ -17,6 +17,7 @@ struct upkeep {
     struct scrubber *scrubber;
     struct tier_resyncer *resyncer;
     struct log_mover *mover;
+    struct removal_work *removals;
     struct task_class verifier, shrink_checks;
     struct node_task start_task, stop_task; // both can be posted at the same time
     struct replica_observer observer;       // resumes the interrupted moves after the first image

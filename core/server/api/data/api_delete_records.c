@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // DeleteRecords: moves the log start up; answers when every live replica has followed.
 //
-// The leader moves at once. Followers learn it with their fetches, so the operation looks again every few
-// milliseconds until all have it or the time is over (REQUEST_TIMED_OUT; the records are gone all the same).
-// Unlike in Kafka, an acknowledged deletion is durable: the leader writes its log start checkpoint before it
-// answers, followers write theirs before they report the new start, and the ISR must have its minimum size,
-// because below that a replica outside the ISR may become the next leader.
+// The leader moves once the history has the trim (trim_reports.h). Followers learn it with their fetches, so
+// the operation looks again every few milliseconds until all have it or the time is over (REQUEST_TIMED_OUT;
+// the records are gone all the same). Unlike in Kafka, an acknowledged deletion is durable: the leader writes
+// its log start checkpoint before it answers, followers write theirs before they report the new start, and
+// the ISR must have its minimum size, because below that a replica outside the ISR may become the next
+// leader.
 #include "core/base/hmap.h"
 #include "core/metadata/mirrors.h"
 #include "core/metadata/protection.h"
@@ -15,6 +16,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
+#include "core/server/api/data/trim_reports.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_query.h"
@@ -33,6 +35,7 @@ struct delete_part {
 
 struct delete_op {
     struct request *rq;                    // the request
+    struct kp_delete_records_request *in;  // what it asks for
     struct delete_part *parts;             // that wait
     int32_t parts_count;                   // number of them
     mono_us deadline;                      // when to give up
@@ -171,21 +174,11 @@ static bool deferred(struct request *rq, const struct kp_delete_records_request 
     return preload_defer(&logs);
 }
 
-void api_delete_records(struct request *rq)
+static void trim(void *data)
 {
-    struct kp_delete_records_request *in = REQUEST_DECODE(rq, delete_records_request);
-    if (in == NULL || deferred(rq, in)) {
-        return;
-    }
-    size_t all = 0;
-    for (int32_t i = 0; i < in->topics_count; i++) {
-        all += (size_t)in->topics[i].partitions_count;
-    }
-    struct delete_op *op = arena_zalloc(&rq->arena, sizeof *op);
-    op->rq = rq;
-    op->parts = arena_alloc(&rq->arena, all * sizeof *op->parts);
-    op->deadline = node_now(rq->loop->loop) + (mono_us)(in->timeout_ms > 0 ? in->timeout_ms : 0) * 1000;
-    op->timer.fire = look_again;
+    struct delete_op *op = data;
+    struct request *rq = op->rq;
+    const struct kp_delete_records_request *in = op->in;
     kp_delete_records_response_init(&op->out);
     op->out.throttle_time_ms = rq->throttle_ms;
     op->out.topics_count = in->topics_count;
@@ -204,4 +197,23 @@ void api_delete_records(struct request *rq)
     }
     op->job = (struct node_job){.work = persist, .done = persist_cb, .loop = rq->loop->loop};
     node_pool_run(request_broker(rq)->pool_short, &op->job);
+}
+
+void api_delete_records(struct request *rq)
+{
+    struct kp_delete_records_request *in = REQUEST_DECODE(rq, delete_records_request);
+    if (in == NULL || deferred(rq, in)) {
+        return;
+    }
+    size_t all = 0;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        all += (size_t)in->topics[i].partitions_count;
+    }
+    struct delete_op *op = arena_zalloc(&rq->arena, sizeof *op);
+    op->rq = rq;
+    op->in = in;
+    op->parts = arena_alloc(&rq->arena, all * sizeof *op->parts);
+    op->deadline = node_now(rq->loop->loop) + (mono_us)(in->timeout_ms > 0 ? in->timeout_ms : 0) * 1000;
+    op->timer.fire = look_again;
+    trim_reports_send(rq, in, op, trim);
 }

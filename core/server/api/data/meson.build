@@ -12,5 +12,6 @@ server_sources += files(
   'leader_hints.c',
   'produce_hold.c',
   'produce_validate.c',
+  'trim_reports.c',
   'nearest_replica.c',
 )

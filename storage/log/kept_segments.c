@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists, chooses, moves and copies segments with removed records.
+#include "storage/log/kept_segments.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "core/base/mem.h"
+#include "core/base/path.h"
+#include "core/base/strbuf.h"
+#include "core/record/batch.h"
+#include "storage/log/log_dir.h"
+#include "storage/log/log_dir_losses.h"
+#include "storage/log/segment_reader.h"
+#include "storage/small_file.h"
+
+#define PREFIX "removed-"
+#define COPY_NAME "copy.tmp"
+#define NAME_BYTES 80
+#define WRITE_BYTES (1U << 20)
+
+static void format_name(const struct segment_file *s, char out[NAME_BYTES])
+{
+    (void)snprintf(out, NAME_BYTES, PREFIX "%lld-%lld%s.tmp", (long long)s->base, (long long)s->end,
+                   s->is_sparse ? "-sparse" : "");
+}
+
+static bool parse_name(const char *name, struct segment_file *out)
+{
+    char *rest = NULL, again[NAME_BYTES];
+    if (strncmp(name, PREFIX, sizeof PREFIX - 1) != 0)
+        return false;
+    *out = (struct segment_file){.base = strtoll(name + sizeof PREFIX - 1, &rest, 10)};
+    out->end = *rest == '-' ? strtoll(rest + 1, &rest, 10) : -1;
+    out->is_sparse = *rest == '-';
+    format_name(out, again);
+    return out->base >= 0 && out->base < out->end && strcmp(name, again) == 0;
+}
+
+bool kept_segment_has_name(const char *file)
+{
+    return parse_name(file, &(struct segment_file){0});
+}
+
+// ---- lists ------------------------------------------------------------------------------------------------
+static void add(struct segment_files *list, struct segment_file s)
+{
+    if (list->count == list->room) {
+        list->room = 2 * list->room + 8;
+        list->items = mem_realloc(list->items, list->room * sizeof s);
+    }
+    list->items[list->count++] = s;
+}
+
+void segment_files_fini(struct segment_files *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        mem_free(list->items[i].path);
+    mem_free(list->items);
+    *list = (struct segment_files){0};
+}
+
+struct listing {
+    const char *folder;
+    struct segment_files *list;
+};
+
+static int add_live(void *data, const char *name, bool is_dir)
+{
+    const struct listing *l = data;
+    struct layout_name n = layout_parse(name);
+    if (!is_dir && n.kind == LAYOUT_LOG && n.state == LAYOUT_PLAIN)
+        add(l->list,
+            (struct segment_file){.path = path_join(l->folder, name), .base = n.offset, .is_live = true});
+    return 0;
+}
+
+static int by_base(const void *left, const void *right)
+{
+    const struct segment_file *a = left, *b = right;
+    return (a->base > b->base) - (a->base < b->base);
+}
+
+int segment_files_of_log(struct vfs *fs, const char *folder, log_offset committed, bool is_sparse,
+                         struct segment_files *list)
+{
+    size_t first = list->count;
+    int rc = fs->ops->list(fs, folder, add_live, &(struct listing){folder, list});
+    if (list->count > first)
+        qsort(list->items + first, list->count - first, sizeof *list->items, by_base);
+    while (list->count > first && (rc != 0 || list->items[list->count - 1].base >= committed))
+        mem_free(list->items[--list->count].path);
+    for (size_t i = first; i < list->count; i++) {
+        list->items[i].end = i + 1 < list->count ? list->items[i + 1].base : committed;
+        list->items[i].is_sparse = is_sparse;
+    }
+    return rc == ERR_NOTFOUND ? 0 : rc;
+}
+
+static int add_kept(void *data, const char *name, bool is_dir)
+{
+    const struct listing *l = data;
+    struct segment_file s;
+    if (!is_dir && parse_name(name, &s)) {
+        s.path = path_join(l->folder, name);
+        add(l->list, s);
+    }
+    return 0;
+}
+
+int segment_files_kept(struct log_dir *d, const struct kept_log_name *name, struct segment_files *list)
+{
+    char folder[LAYOUT_PATH_BYTES];
+    struct vfs *fs = log_dir_fs(d);
+    kept_log_path(d, name, folder);
+    int rc = fs->ops->list(fs, folder, add_kept, &(struct listing){folder, list});
+    return rc == ERR_NOTFOUND ? 0 : rc;
+}
+
+void segment_files_doomed(const struct plog_doomed *doomed, struct segment_files *list)
+{
+    char path[LAYOUT_PATH_BYTES];
+    for (unsigned i = 0; i < doomed->count; i++)
+        if (layout_path(path, doomed->dir_path, doomed->bases[i], LAYOUT_LOG, LAYOUT_DELETE))
+            add(list, (struct segment_file){.path = mem_strdup(path),
+                                            .base = doomed->bases[i],
+                                            .end = i + 1 < doomed->count ? doomed->bases[i + 1] : doomed->end,
+                                            .is_sparse = doomed->is_sparse});
+}
+
+// Compaction only joins segments, so an earlier version ends no later.
+static bool is_earlier(const struct segment_file *a, const struct segment_file *b)
+{
+    return a->is_live != b->is_live ? b->is_live : a->end < b->end;
+}
+
+const struct segment_file *segment_files_find(const struct segment_files *list, log_offset offset)
+{
+    const struct segment_file *best = NULL;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct segment_file *s = &list->items[i];
+        if (s->base <= offset && offset < s->end && (!best || is_earlier(s, best)))
+            best = s;
+    }
+    return best;
+}
+
+log_offset segment_files_first_lack(const struct segment_files *list, const struct removed_ranges *ranges)
+{
+    log_offset next = removed_ranges_next(ranges, 0);
+    for (const struct segment_file *s; (s = segment_files_find(list, next)) != NULL;)
+        next = removed_ranges_next(ranges, s->end);
+    return next;
+}
+
+int segment_file_read(const struct segment_file *s, struct vfs_file *file, struct segment_reader *r)
+{
+    struct segment segment = {.base = s->base, .epoch_limit = INT64_MAX};
+    int rc = file->fs->ops->size(file, &segment.size);
+    if (rc)
+        return rc;
+    segment_reader_init(r, &segment, file);
+    r->compacted = s->is_sparse;
+    return 0;
+}
+
+// ---- transactions -----------------------------------------------------------------------------------------
+// A snapshot that cannot be read may have any transaction.
+bool segment_file_continues_transaction(struct vfs *fs, const struct segment_file *s, log_offset offset)
+{
+    char folder[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES], *bytes = NULL;
+    size_t len = 0;
+    (void)snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(s->path, '/') - s->path), s->path);
+    int rc = ERR_NOTFOUND;
+    for (enum layout_state state = LAYOUT_PLAIN; state <= LAYOUT_DELETE && rc == ERR_NOTFOUND; state++)
+        if (layout_path(path, folder, s->base, LAYOUT_SNAPSHOT, state))
+            rc = small_file_read(fs, path, &bytes, &len, NULL);
+    if (rc)
+        return rc != ERR_NOTFOUND;
+    struct producer_states *producers = producer_states_new();
+    rc = producer_states_decode(producers, slice_of(bytes, len), NULL);
+    log_offset open = producer_states_first_open(producers);
+    producer_states_free(producers);
+    mem_free(bytes);
+    return rc != 0 || (open >= 0 && open < offset);
+}
+
+// ---- keeping ----------------------------------------------------------------------------------------------
+// Compaction may replace a segment again and again.
+static bool is_kept(struct log_dir *d, const struct kept_log_name *name, const struct segment_file *s,
+                    const struct removed_ranges *ranges)
+{
+    struct segment_files kept = {0};
+    struct removed_ranges part = removed_ranges_within(ranges, s->base, s->end);
+    bool found = s->is_sparse && segment_files_kept(d, name, &kept) == 0 &&
+                 (part.count > 0 ? segment_files_first_lack(&kept, &part) == RANGE_OPEN
+                                 : segment_files_find(&kept, s->base) != NULL);
+    segment_files_fini(&kept);
+    return found;
+}
+
+// The note says that the directory is no log yet.
+static int make_folder(struct log_dir *d, const struct kept_log_name *name, char folder[LAYOUT_PATH_BYTES])
+{
+    kept_log_path(d, name, folder);
+    if (kept_log_exists(d, name))
+        return 0;
+    int rc = kept_log_describe(d, name, &(struct kept_log_offsets){.former_end = LOG_LOST_WHOLE}, NULL);
+    return rc ? rc : log_dir_sync_retired(d, NULL);
+}
+
+// A failed sync has lost pages, and so takes the directory offline.
+static int sync_file(struct log_dir *d, struct vfs_file *file, const char *path)
+{
+    int rc = file->fs->ops->sync(file);
+    if (rc)
+        log_dir_offline(d, "cannot sync %s: %s", path, err_text(rc));
+    return rc;
+}
+
+static int put_in_place(struct vfs *fs, const char *from, const char *folder, const struct segment_file *s)
+{
+    char name[NAME_BYTES], to[LAYOUT_PATH_BYTES];
+    format_name(s, name);
+    int rc = layout_join(to, folder, name) ? fs->ops->rename(fs, from, to) : ERR_TOO_LARGE;
+    return rc ? rc : fs->ops->sync_dir(fs, folder);
+}
+
+int kept_segment_move(struct log_dir *d, const struct kept_log_name *name, const struct segment_file *s,
+                      const struct removed_ranges *ranges)
+{
+    char folder[LAYOUT_PATH_BYTES];
+    struct vfs *fs = log_dir_fs(d);
+    struct vfs_file *file = NULL;
+    if (is_kept(d, name, s, ranges))
+        return 0;
+    int rc = fs->ops->open(fs, s->path, VFS_WRITE, &file, NULL);
+    if (rc)
+        return rc;
+    rc = sync_file(d, file, s->path);
+    vfs_file_unref(file);
+    if (rc == 0)
+        rc = make_folder(d, name, folder);
+    return rc ? rc : put_in_place(fs, s->path, folder, s);
+}
+
+struct copying {
+    struct log_dir *dir;
+    struct vfs_file *to;
+    uint64_t written;
+    struct strbuf batches;    // that are not written yet
+    struct segment_file part; // what the copy has
+};
+
+static int write_batches(struct copying *c)
+{
+    struct iovec bytes = {c->batches.data, c->batches.len};
+    if (bytes.iov_len == 0)
+        return 0;
+    int rc = kept_logs_crowd(c->dir) ? ERR_NOSPACE : c->to->fs->ops->pwritev(c->to, &bytes, 1, c->written);
+    c->written += bytes.iov_len;
+    strbuf_clear(&c->batches);
+    return rc;
+}
+
+// The copy ends where damage begins. The marker of a transaction may be anywhere behind its records.
+static int copy_batches(struct copying *c, struct segment_reader *r, const struct segment_file *s,
+                        log_offset to, bool to_the_end)
+{
+    struct slice b;
+    int rc = 0;
+    while (rc == 0 && c->part.end < s->end && (to_the_end || c->part.end < to)) {
+        int found = segment_reader_next(r, &b);
+        if (found == ERR_CORRUPT && r->hole.to >= 0 && r->hole.to <= c->part.end)
+            continue;
+        if (s->is_sparse && (found == ERR_NOTFOUND || (found == 0 && r->next > s->end)))
+            c->part.end = s->end;
+        if (found != 0 || r->next > s->end)
+            break;
+        if (r->next <= c->part.end)
+            continue;
+        if (batch_base_offset(b.data) < c->part.base)
+            c->part.base = batch_base_offset(b.data);
+        to_the_end |= batch_is_transactional(b.data);
+        c->part.end = r->next;
+        strbuf_add_slice(&c->batches, b);
+        rc = c->batches.len >= WRITE_BYTES ? write_batches(c) : 0;
+    }
+    return rc ? rc : write_batches(c);
+}
+
+int kept_segment_copy(struct log_dir *d, const struct kept_log_name *name, const struct segment_file *s,
+                      struct vfs_file *file, const struct removed_ranges *ranges, bool to_the_end)
+{
+    char folder[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
+    struct vfs *fs = log_dir_fs(d);
+    log_offset from = removed_ranges_next(ranges, 0) > s->base ? removed_ranges_next(ranges, 0) : s->base;
+    struct copying c = {.dir = d, .part = {.base = from, .end = from, .is_sparse = s->is_sparse}};
+    struct segment_reader r = {0};
+    if (is_kept(d, name, s, ranges))
+        return 0;
+    int rc = make_folder(d, name, folder);
+    if (rc == 0 && !layout_join(path, folder, COPY_NAME))
+        rc = ERR_TOO_LARGE;
+    if (rc == 0)
+        rc = fs->ops->open(fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &c.to, NULL);
+    if (rc)
+        return rc;
+    rc = segment_file_read(s, file, &r);
+    if (rc == 0)
+        rc = copy_batches(&c, &r, s, removed_ranges_end(ranges), to_the_end);
+    segment_reader_fini(&r);
+    strbuf_fini(&c.batches);
+    if (rc == 0)
+        rc = c.part.end > from ? sync_file(d, c.to, path) : ERR_CORRUPT;
+    vfs_file_unref(c.to);
+    if (rc == 0)
+        rc = put_in_place(fs, path, folder, &c.part);
+    if (rc)
+        (void)small_file_remove(fs, path, NULL);
+    return rc;
+}

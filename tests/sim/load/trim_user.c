@@ -1,0 +1,428 @@
+// SPDX-License-Identifier: Apache-2.0
+// The operator who trims a topic or lowers its retention by mistake and undoes that, and
+// removed-records-come-back.
+//
+// It writes to a topic of its own. After each undo it reads the new topic, which must have every acknowledged
+// record of the event's ranges at its offset, and no record outside them. An undo may name records as missing
+// only if a fault explains that.
+#include <stdlib.h>
+#include "core/base/bytes.h"
+#include "core/controller/history/controller_history.h"
+#include "core/controller/history/kept_topic.h"
+#include "core/controller/history/removal.h"
+#include "core/controller/loss/losses.h"
+#include "core/protocol/gen/alter_history_request.h"
+#include "core/protocol/gen/delete_records_request.h"
+#include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/fetch_request.h"
+#include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/produce_response.h"
+#include "core/record/builder.h"
+#include "tests/sim/check/check.h"
+#include "tests/sim/check/reference.h"
+#include "tests/sim/load/load_priv.h"
+
+#define CHECKER "removed-records-come-back"
+#define PARTITIONS 2
+#define OFFSETS_MAX 2400 // of a partition
+#define RECORDS 3        // of a batch
+#define VALUE_BYTES 120
+#define ANSWER_MS 3000
+#define RETRY_MS 5000    // of a creation or deletion
+#define SLOW_TRIM_MS 900 // it may not have waited for the controller
+
+struct written_partition {
+    uint64_t values[OFFSETS_MAX]; // how the acknowledged records begin; 0: not known
+    log_offset end, trimmed;
+    uint32_t witnesses;         // in sync since the event began, in one process and directory; bits by id
+    struct removed_ranges owed; // by the new topic
+    log_offset checked;         // the new topic was read up to here
+};
+
+struct trim_user {
+    struct client *client;
+    struct sim *sim;
+    size_t seen;            // committed batches that were looked at
+    struct uuid topic_id;   // zero: there is none
+    struct uuid checked_id; // of the new topic that is being read; zero none
+    bool has_new_topic;
+    bool is_lossy;     // a loss was listed, so offsets may have been given out twice
+    bool was_slow;     // a trim, so its event may have come after the segments went
+    log_offset event;  // the oldest whose undo has not ended; -1 none
+    bool is_undoing;   // that one
+    uint64_t next_ms;  // of the next mistake or undo
+    uint64_t admin_ms; // of the next creation or deletion
+    struct written_partition partitions[PARTITIONS];
+
+    bool asking;
+    struct uuid asked_id;
+    uint64_t asked_ms;
+    int32_t partition;
+    uint64_t values[RECORDS];
+};
+
+// ---- what is committed ------------------------------------------------------------------------------------
+static bool has_loss(const struct image *image, struct uuid topic, struct arena *arena)
+{
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(image, arena, &count);
+    for (int32_t i = 0; i < count; i++)
+        if (uuid_equal(losses[i].topic_id, topic))
+            return true;
+    return false;
+}
+
+static uint32_t unchanged_in_sync(const struct image *before, const struct image *image, struct uuid topic,
+                                  partition_id index)
+{
+    const struct image_partition *was = image_partition(before, topic, index);
+    const struct image_partition *p = image_partition(image, topic, index);
+    uint32_t ids = 0;
+    for (int32_t i = 0; was && p && i < p->isr_count; i++) {
+        broker_id id = partition_isr(p)[i];
+        const struct image_broker *former = image_broker(before, id), *b = image_broker(image, id);
+        if (former && image_broker_active(b) && former->epoch == b->epoch &&
+            uuid_equal(partition_directory_of(was, id), partition_directory_of(p, id)))
+            ids |= 1U << id;
+    }
+    return ids;
+}
+
+// A witness can miss a segment if its disk fails, or if it hears of the event too late.
+static bool may_be_missing(const struct trim_user *u)
+{
+    bool explained = u->is_lossy || u->was_slow;
+    for (enum plan_kind kind = PLAN_PAUSE; kind <= PLAN_DAMAGE; kind++)
+        explained |= u->sim->counts[kind] > 0;
+    for (int i = 0; i < PARTITIONS; i++)
+        explained |= u->partitions[i].witnesses == 0;
+    return explained;
+}
+
+static void see_end(struct trim_user *u, const struct image *image, const struct event *e)
+{
+    struct slice undo = event_detail(image, e->id, SLICE_LIT("undo"));
+    log_offset attempt = private_state_take_number(&undo);
+    int64_t offsets = 0;
+    if (e->state == EVENT_GONE && !may_be_missing(u))
+        sim_fail(u->sim, CHECKER, "each partition has an unharmed replica, but event %lld says: " SLICE_FMT,
+                 (long long)e->id, SLICE_ARG(event_detail(image, e->id, KEPT_GONE_KEY)));
+    u->checked_id = event_new_topic(image, e->id);
+    for (partition_id i = 0; i < PARTITIONS; i++) {
+        struct written_partition *p = &u->partitions[i];
+        struct seed seed = {0};
+        p->owed = removal_of_partition(image, e->id, i).ranges;
+        (void)seed_find(image, e->id, i, attempt, &seed);
+        if (e->state == EVENT_GONE)
+            p->owed = removed_ranges_within(&p->owed, seed.first, seed.reach);
+        p->checked = removed_ranges_next(&p->owed, 0);
+        offsets += removed_ranges_size(&p->owed);
+    }
+    if (offsets > 0 && uuid_is_zero(u->checked_id))
+        sim_fail(u->sim, CHECKER, "event %lld has ended without a topic", (long long)e->id);
+    sim_trace(u->sim, "undo", "removal %lld of a %s is %s with %lld offsets", (long long)e->id,
+              removal_is_trim(image, e) ? "trim" : "retention", event_state_name(e->state), (long long)offsets);
+}
+
+// An event that began during the undo of another has no witnesses.
+static void see_events(struct trim_user *u, const struct image *image, struct arena *arena)
+{
+    struct event e;
+    if (u->event >= 0 && event_find(image, u->event, &e) && e.state >= EVENT_UNDONE)
+        see_end(u, image, &e);
+    int32_t count = 0;
+    const struct event *events = events_list(image, arena, &count);
+    log_offset former = u->event;
+    u->event = -1;
+    for (int32_t i = count - 1; i >= 0; i--) {
+        if (events[i].type != EVENT_RECORDS_REMOVED || events[i].state >= EVENT_UNDONE ||
+            !slice_equal_str(events[i].subject, PLAN_TRIM_TOPIC_NAME) || !uuid_equal(events[i].topic_id, u->topic_id))
+            continue;
+        u->event = events[i].id;
+        u->is_undoing = events[i].state == EVENT_UNDOING;
+    }
+    for (int i = 0; i < PARTITIONS && u->event != former; i++)
+        u->partitions[i].witnesses = former < 0 ? UINT32_MAX : 0;
+    if (u->event != former)
+        u->next_ms = client_now_ms(u->client) + client_between(u->client, 0, 1U << client_between(u->client, 8, 13));
+}
+
+static void look(struct trim_user *u)
+{
+    struct sim_reference *r = sim_checks_reference(u->sim->checks);
+    for (; u->seen < sim_reference_count(r); u->seen++) {
+        const struct image *image = sim_reference_batch(r, u->seen)->after;
+        const struct image *before = u->seen > 0 ? sim_reference_batch(r, u->seen - 1)->after : image;
+        const struct image_topic *t = image_topic_named(image, SLICE_LIT(PLAN_TRIM_TOPIC_NAME));
+        struct uuid id = t ? topic_id(t) : UUID_ZERO;
+        if (!uuid_equal(id, u->topic_id)) {
+            memset(u->partitions, 0, sizeof u->partitions);
+            u->topic_id = id;
+            u->checked_id = UUID_ZERO;
+            u->is_lossy = false;
+            u->event = -1;
+        }
+        struct arena arena;
+        arena_init(&arena);
+        u->has_new_topic = image_topic_named(image, SLICE_LIT(PLAN_UNTRIMMED_TOPIC_NAME)) != NULL;
+        u->is_lossy |= has_loss(image, id, &arena);
+        see_events(u, image, &arena);
+        for (partition_id i = 0; i < PARTITIONS; i++)
+            u->partitions[i].witnesses &= unchanged_in_sync(before, image, id, i);
+        if (!image_topic(image, u->checked_id) || has_loss(image, u->checked_id, &arena))
+            u->checked_id = UUID_ZERO;
+        arena_fini(&arena);
+    }
+}
+
+// ---- requests ---------------------------------------------------------------------------------------------
+static void ask(struct trim_user *u, unsigned node, int16_t api, int16_t version, const void *body,
+                void (*done)(void *data, enum wire_outcome outcome, const void *answer))
+{
+    u->asking = true;
+    u->asked_ms = client_now_ms(u->client);
+    u->asked_id = api == KP_API_FETCH ? u->checked_id : u->topic_id;
+    wire_send(&u->client->wire, &(struct wire_request){.node = node,
+                                                       .api = api,
+                                                       .version = version,
+                                                       .body = body,
+                                                       .timeout_ms = ANSWER_MS,
+                                                       .done = done,
+                                                       .data = u});
+}
+
+static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
+{
+    struct trim_user *u = data;
+    u->asking = false;
+    look(u);
+}
+
+static void on_produced(void *data, enum wire_outcome outcome, const void *answer)
+{
+    struct trim_user *u = data;
+    const struct kp_produce_response *a = answer;
+    const struct kp_produce_response_partition_produce_response *r =
+        outcome == WIRE_ANSWERED ? a->responses[0].partition_responses : NULL;
+    struct written_partition *p = &u->partitions[u->partition];
+    on_answer(u, outcome, answer);
+    if (!r || r->error_code != KE_NONE) {
+        topics_refresh_soon(&u->client->topics);
+    } else if (uuid_equal(u->asked_id, u->topic_id)) {
+        p->end = r->base_offset + RECORDS;
+        if (p->end <= OFFSETS_MAX)
+            memcpy(p->values + r->base_offset, u->values, sizeof u->values);
+    }
+}
+
+static void produce(struct trim_user *u, unsigned leader)
+{
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    struct builder b;
+    builder_init(&b, &options);
+    for (int i = 0; i < RECORDS; i++) {
+        uint8_t value[VALUE_BYTES] = {0};
+        u->values[i] = client_random(u->client) | 1;
+        bytes_store_be64(value, u->values[i]);
+        builder_append(&b, world_host_wall(u->client->host), SLICE_NULL, slice_of(value, sizeof value), NULL, 0);
+    }
+    struct kp_produce_request_partition_produce_data part = {.index = u->partition};
+    int err = builder_finish(&b, &part.records.bytes, NULL);
+    MUST(err == 0);
+    struct kp_produce_request_topic_produce_data t = {
+        .topic_id = u->topic_id, .partition_data = &part, .partition_data_count = 1};
+    ask(u, leader, KP_API_PRODUCE, 13,
+        &(struct kp_produce_request){
+            .acks = -1, .timeout_ms = ANSWER_MS / 2, .topic_data = &t, .topic_data_count = 1},
+        on_produced);
+    builder_fini(&b);
+}
+
+static void on_trimmed(void *data, enum wire_outcome outcome, const void *answer)
+{
+    struct trim_user *u = data;
+    u->was_slow |= outcome == WIRE_UNKNOWN || client_now_ms(u->client) - u->asked_ms >= SLOW_TRIM_MS;
+    on_answer(u, outcome, answer);
+}
+
+static void trim(struct trim_user *u, unsigned leader)
+{
+    struct written_partition *p = &u->partitions[u->partition];
+    if (p->end > p->trimmed)
+        p->trimmed += (log_offset)client_between(u->client, 1, (uint64_t)(p->end - p->trimmed));
+    struct kp_delete_records_request_delete_records_partition part = {
+        .partition_index = u->partition, .offset = client_chance(u->client, 20) ? -1 : p->trimmed};
+    struct kp_delete_records_request_delete_records_topic t = {
+        .name = SLICE_LIT(PLAN_TRIM_TOPIC_NAME), .partitions = &part, .partitions_count = 1};
+    ask(u, leader, KP_API_DELETE_RECORDS, 2,
+        &(struct kp_delete_records_request){.topics = &t, .topics_count = 1, .timeout_ms = ANSWER_MS * 2 / 3},
+        on_trimmed);
+}
+
+static void lower_retention(struct trim_user *u)
+{
+    struct kp_incremental_alter_configs_request_alterable_config config = {
+        .name = client_chance(u->client, 50) ? SLICE_LIT("retention.ms") : SLICE_LIT("retention.bytes"),
+        .value = SLICE_LIT("300")};
+    struct kp_incremental_alter_configs_request_alter_configs_resource topic = {
+        .resource_type = CONFIG_RESOURCE_TOPIC,
+        .resource_name = SLICE_LIT(PLAN_TRIM_TOPIC_NAME),
+        .configs = &config,
+        .configs_count = 1};
+    ask(u, topics_any_broker(&u->client->topics), KP_API_INCREMENTAL_ALTER_CONFIGS, 1,
+        &(struct kp_incremental_alter_configs_request){.resources = &topic, .resources_count = 1}, on_answer);
+}
+
+static void check_record(struct trim_user *u, struct written_partition *p, const struct record *r)
+{
+    log_offset owed = removed_ranges_next(&p->owed, p->checked);
+    uint64_t written = r->offset < OFFSETS_MAX && !u->is_lossy ? p->values[r->offset] : 0;
+    if (r->offset != owed)
+        sim_fail(u->sim, CHECKER, "partition %d has offset %lld where %lld is owed", u->partition,
+                 (long long)r->offset, (long long)owed);
+    if (written != 0 && (r->value.len != VALUE_BYTES || bytes_load_be64(r->value.data) != written))
+        sim_fail(u->sim, CHECKER, "partition %d lacks the record that was acknowledged at offset %lld",
+                 u->partition, (long long)r->offset);
+    p->checked = r->offset + 1;
+}
+
+static void on_fetched(void *data, enum wire_outcome outcome, const void *answer)
+{
+    struct trim_user *u = data;
+    const struct kp_fetch_response *a = answer;
+    const struct kp_fetch_response_partition_data *d =
+        outcome == WIRE_ANSWERED && a->responses_count == 1 ? a->responses[0].partitions : NULL;
+    struct written_partition *p = &u->partitions[u->partition];
+    on_answer(u, outcome, answer);
+    if (!d || d->error_code != KE_NONE || !uuid_equal(u->asked_id, u->checked_id)) {
+        topics_refresh_soon(&u->client->topics);
+        return;
+    }
+    if (d->high_watermark > removed_ranges_end(&p->owed))
+        sim_fail(u->sim, CHECKER, "partition %d goes on behind the removed records", u->partition);
+    for (struct batch_iter it = batch_iter_of(d->records.bytes); batch_iter_next(&it);) {
+        struct record_iter records;
+        struct record r;
+        record_iter_init(&records, it.batch, NULL, NULL);
+        while (record_iter_next(&records, &r, NULL) == 0)
+            check_record(u, p, &r);
+        record_iter_fini(&records);
+    }
+}
+
+static bool is_read(const struct written_partition *p)
+{
+    return p->checked >= removed_ranges_end(&p->owed);
+}
+
+static void fetch(struct trim_user *u, unsigned leader, leader_epoch epoch)
+{
+    struct kp_fetch_request_fetch_partition part;
+    kp_fetch_request_fetch_partition_init(&part);
+    part.partition = u->partition;
+    part.current_leader_epoch = epoch;
+    part.fetch_offset = u->partitions[u->partition].checked;
+    part.partition_max_bytes = 1 << 16;
+    struct kp_fetch_request q;
+    kp_fetch_request_init(&q);
+    q.topics = &(struct kp_fetch_request_fetch_topic){
+        .topic_id = u->checked_id, .partitions = &part, .partitions_count = 1};
+    q.topics_count = 1;
+    ask(u, leader, KP_API_FETCH, 16, &q, on_fetched);
+}
+
+// ---- the client -------------------------------------------------------------------------------------------
+static void operate(struct trim_user *u, enum plan_kind kind, int64_t topic)
+{
+    if (client_now_ms(u->client) < u->admin_ms)
+        return;
+    u->admin_ms = client_now_ms(u->client) + RETRY_MS;
+    operator_event(u->client->load->operator_client,
+                   &(struct plan_event){.kind = kind, .a = topic, .b = PARTITIONS});
+}
+
+// A deletion could overtake the next undo, but that only ends a check early.
+static void keep_topics(struct trim_user *u)
+{
+    bool is_checking = !uuid_is_zero(u->checked_id);
+    if (u->has_new_topic && !is_checking && (u->event >= 0 ? !u->is_undoing : !u->sim->calm))
+        operate(u, PLAN_TOPIC_DELETE, PLAN_UNTRIMMED_TOPIC);
+    else if (uuid_is_zero(u->topic_id) && !u->sim->calm)
+        operate(u, PLAN_TOPIC_CREATE, PLAN_TRIM_TOPIC);
+}
+
+static void use_topic(struct trim_user *u)
+{
+    struct client *c = u->client;
+    leader_epoch epoch = -1;
+    bool is_checking = !uuid_is_zero(u->checked_id), is_time = client_now_ms(c) >= u->next_ms;
+    u->partition = (int32_t)client_between(c, 0, PARTITIONS - 1);
+    int leader = topics_leader(&c->topics, is_checking ? u->checked_id : u->topic_id, u->partition, &epoch);
+    if (u->event >= 0 && is_time && !u->is_undoing && !u->has_new_topic) {
+        u->next_ms = client_now_ms(c) + client_between(c, 100, 1000);
+        ask(u, topics_any_broker(&c->topics), KP_API_ALTER_HISTORY, 0,
+            &(struct kp_alter_history_request){
+                .id = u->event, .action = HISTORY_UNDO, .name = SLICE_LIT(PLAN_UNTRIMMED_TOPIC_NAME)},
+            on_answer);
+    } else if (leader < 0) {
+        topics_refresh_soon(&c->topics);
+    } else if (is_checking) {
+        if (!is_read(&u->partitions[u->partition]))
+            fetch(u, (unsigned)leader, epoch);
+    } else if (!u->sim->calm && u->event < 0 && is_time && client_chance(c, 2)) {
+        lower_retention(u);
+    } else if (!u->sim->calm && (u->event >= 0 ? !u->is_undoing : is_time) && client_chance(c, 5)) {
+        trim(u, (unsigned)leader);
+    } else if (!c->stopped && u->partitions[u->partition].end < OFFSETS_MAX) {
+        produce(u, (unsigned)leader);
+    }
+}
+
+static uint64_t tick(struct client *c)
+{
+    struct trim_user *u = c->state;
+    look(u);
+    bool has_read = true;
+    for (int i = 0; i < PARTITIONS; i++)
+        has_read &= is_read(&u->partitions[i]);
+    if (has_read)
+        u->checked_id = UUID_ZERO;
+    keep_topics(u);
+    if (!u->asking && !uuid_is_zero(u->topic_id))
+        use_topic(u);
+    return client_pause(c);
+}
+
+static bool idle(const struct client *c)
+{
+    const struct trim_user *u = c->state;
+    return !u->asking && u->event < 0 && uuid_is_zero(u->checked_id);
+}
+
+bool sim_load_awaits_removed(const struct sim_load *l)
+{
+    for (unsigned i = 0; i < l->count; i++)
+        if (l->clients[i]->type == &trim_user_type)
+            return ((const struct trim_user *)l->clients[i]->state)->event >= 0;
+    return false;
+}
+
+static void *make(struct client *c)
+{
+    struct trim_user *u = calloc(1, sizeof *u);
+    MUST(u != NULL);
+    u->client = c;
+    u->sim = c->load->sim;
+    u->event = -1;
+    return u;
+}
+
+static void drop(struct client *c)
+{
+    free(c->state);
+}
+
+const struct client_type trim_user_type = {
+    .name = "user of a trimmed topic", .make = make, .tick = tick, .idle = idle, .drop = drop};
