@@ -38,7 +38,7 @@ class Peer:
         self.settings = {'process.roles': 'broker,controller', 'node.id': node_id,
                          'listeners': f'PLAINTEXT://{HOST}:{self.port},CONTROLLER://{HOST}:{self.controller_port}',
                          'controller.listener.names': 'CONTROLLER', 'log.dirs': f'{self.dir}/data',
-                         'auto.create.topics.enable': 'false', 'log.segment.delete.delay.ms': 100}
+                         'auto.create.topics.enable': 'false', 'log.segment.delete.delay.ms': 100, 'kraft.undo.ms': 0}
 
     def command(self):
         raise NotImplementedError

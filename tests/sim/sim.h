@@ -66,11 +66,18 @@ static inline bool sim_topic_is_restored(const char *name)
     return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0;
 }
 
+// The ledger does not follow a topic across its undo, so load/undo_user.c judges this one's records and
+// losses.
+static inline bool sim_topic_is_undone(const char *name)
+{
+    return strcmp(name, PLAN_UNDO_TOPIC_NAME) == 0;
+}
+
 // Plain producers and consumers stay away from these, so the ledger has none of their records.
 static inline bool sim_topic_is_reserved(const char *name)
 {
     return sim_topic_is_internal(name) || strcmp(name, PLAN_TXN_TOPIC_NAME) == 0 ||
-           sim_topic_is_restored(name);
+           sim_topic_is_restored(name) || sim_topic_is_undone(name);
 }
 
 // Whether it has flush.messages=1 by now.
@@ -86,7 +93,8 @@ static inline bool sim_topic_may_sync(const struct sim *s, const char *name)
         return true;
     // It syncs while any topic does, and the topic of the fault `copy` is such a one.
     return strcmp(name, "__transaction_state") == 0 &&
-           (s->plan->flushed_topics > 0 || plan_has_event(s->plan, PLAN_COPY));
+           (s->plan->flushed_topics > 0 || plan_has_event(s->plan, PLAN_COPY) ||
+            (s->plan->mistakes && plan_topic_is_flushed(s->plan, PLAN_UNDO_TOPIC_NAME)));
 }
 
 static inline bool sim_topic_is_compacted(const struct sim *s, const char *name)

@@ -2,6 +2,7 @@
 // Stores the event of a deleted topic, and undoes it.
 #include "core/controller/history/topic_deleted.h"
 
+#include "core/controller/history/positions.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/metadata/mirrors.h"
@@ -157,7 +158,7 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
 
 static void go_on(struct controller *c, const struct event *e, struct record_list *records)
 {
-    if (topic_undo_is_through(c, e))
+    if (positions_are_restored(c->image, e) && topic_undo_is_through(c, e))
         topic_undo_end(c, e, records);
 }
 

@@ -21,7 +21,7 @@
 #include "core/server/request/limits.h"
 #include "core/server/request/quota_meter.h"
 
-#define HISTORY_SWEEP_US 5000000
+#define HISTORY_SWEEP_US 1000000
 
 static uint64_t random_next(void *data)
 {

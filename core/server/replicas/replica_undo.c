@@ -7,6 +7,7 @@
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_kept.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/log/kept_log.h"
 #include "storage/log/log_dir_losses.h"
@@ -143,9 +144,15 @@ static void retire_stored(struct applying *a, struct stored_log *s)
 // A copy is an operator's, and of two logs with one name nothing tells which counts. Those become strays.
 static bool is_of_deleted_topic(const struct applying *a, const struct stored_log *s)
 {
-    return s->twin == NULL && replica_manager_dir_is_online(a->m, s->dir) &&
-           plog_adoption(s->log).kind != PLOG_COPIED_IN &&
-           hmap_get_uuid(&a->deletions, plog_topic_id(s->log)) != NULL;
+    if (s->twin != NULL || !replica_manager_dir_is_online(a->m, s->dir) ||
+        plog_adoption(s->log).kind == PLOG_COPIED_IN ||
+        hmap_get_uuid(&a->deletions, plog_topic_id(s->log)) == NULL)
+        return false;
+    char path[LAYOUT_PATH_BYTES];
+    struct uuid found; // an idle log has only the manifest's
+    plog_path(s->log, path, sizeof path);
+    return partition_metadata_read(a->m->env->vfs, path, &found, NULL) == 0 &&
+           uuid_equal(found, plog_topic_id(s->log));
 }
 
 void replica_keep_stored(struct applying *a)

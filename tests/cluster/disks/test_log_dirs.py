@@ -29,7 +29,7 @@ class Disks:
     def __init__(self, cluster, log_dirs=None):
         self.a, self.b = (os.path.join(cluster.root, name) for name in 'ab')
         self.node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': log_dirs or f'{self.a},{self.b}',
-                                          'log.segment.delete.delay.ms': 0,
+                                          'log.segment.delete.delay.ms': 0, 'kraft.undo.ms': 0,
                                           'metadata.log.dir': os.path.join(cluster.root, 'metadata'),
                                           'replica.high.watermark.checkpoint.interval.ms': 50, 'broker.session.timeout.ms': 60000})
         self.brokers = replicated.Brokers([self.node])

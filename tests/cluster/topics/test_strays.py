@@ -11,7 +11,7 @@ import releases
 import replicated
 import wire
 
-QUICK = {'kraft.autopilot.interval.ms': 100, 'kraft.autopilot.disk.high.percent': 100}
+QUICK = {'kraft.autopilot.interval.ms': 100, 'kraft.autopilot.disk.high.percent': 100, 'kraft.undo.ms': 0}
 
 
 def strays(node):

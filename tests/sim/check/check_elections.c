@@ -99,6 +99,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     const struct image_partition *now = image_partition(img, topic, index);
     if (sim_topic_is_restored(p->topic)) // any of its logs may be exchanged; see copies.h
         return;
+    if (sim_topic_is_undone(p->topic))
+        return;
     // Until such a broker registers again, it may be given more replicas on the disk that is gone.
     for (unsigned i = 0; i < now->replicas_count; i++) {
         const struct image_broker *b = image_broker(img, partition_replicas(now)[i]);

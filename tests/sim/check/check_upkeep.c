@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // upkeep-is-done: once nobody asks for anything brokers do what they should by themselves: records are
-// flushed after flush.ms, deleted logs and segments are gone after file.delete.delay.ms.
+// flushed after flush.ms, deleted logs and segments are gone after file.delete.delay.ms, and kept logs
+// with their entry of the history.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/replica.h"
 
 #define NAME "upkeep-is-done"
@@ -28,6 +30,16 @@ static void *make(struct sim *s)
     return u;
 }
 
+static const struct image *earlier_image(struct sim *s)
+{
+    const struct sim_reference *r = sim_checks_reference(s->checks);
+    size_t count = sim_reference_count(r);
+    while (count > 1 &&
+           sim_reference_batch(r, count - 1)->since_us + (PATIENCE_MS * 1000ULL) > world_now(s->world))
+        count--;
+    return count > 0 ? sim_reference_batch(r, count - 1)->after : sim_reference_image(r);
+}
+
 static void note(void *state, const struct sim_note *note)
 {
     struct upkeep *u = state;
@@ -35,7 +47,7 @@ static void note(void *state, const struct sim_note *note)
                     (note->kind == NOTE_FAULT && note->node && plan_kind_is_fault(note->event->kind));
     for (unsigned i = 0; note->kind == NOTE_IDLE && i < sim_cluster_count(u->sim->cluster); i++) {
         struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
-        const char *what = sim_node_neglects(n, PATIENCE_MS);
+        const char *what = sim_node_neglects(n, PATIENCE_MS, earlier_image(u->sim));
         if (what)
             sim_fail(u->sim, NAME, "node %d: %s", n->id, what);
     }

@@ -114,8 +114,9 @@ void sim_node_held(struct sim_node *n, struct sim_held *out); // frees what the 
 unsigned sim_node_segments(const struct sim_node *n);         // of a running broker's logs and remote cache
 bool sim_node_has_tails(const struct sim_node *n);            // log tails in memory
 unsigned sim_node_dirs_offline(struct sim_node *n); // directories that a running broker has given up
-// What a running broker should have done by itself this long ago, and has not; NULL: nothing.
-const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms);
+// What a running broker should have done by itself this long ago, and has not; NULL: nothing. `earlier` is
+// the metadata that was committed then.
+const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms, const struct image *earlier);
 bool sim_node_failures_are_known(struct sim_node *n); // to the active controller, of these directories
 // The directory by which the active controller knows the member of this id (a voter, or one that becomes
 // one).

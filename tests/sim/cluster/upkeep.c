@@ -2,8 +2,10 @@
 // What a node should have done by itself by now, and has not.
 #include <stdlib.h>
 #include <string.h>
+#include "core/controller/history/history.h"
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
+#include "storage/log/kept_log.h"
 #include "storage/log/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/format.h"
@@ -55,18 +57,40 @@ static unsigned count_files(const struct sim_node *n, const char *dir, const cha
     return names.count;
 }
 
-static const char *unremoved(const struct sim_node *n, const struct replica_manager *m, mono_us now)
+struct kept_count {
+    const struct image *earlier; // what was committed before the broker's time to act
+    unsigned count;
+};
+
+// A kept log may stay while the history offers its undo. Its name ends with the entry's id.
+static void count_kept(void *data, const char *name)
 {
+    struct kept_count *k = data;
+    if (!kept_log_has_name(name))
+        return;
+    struct event e;
+    log_offset id = strtoll(strrchr(name, '-') - 16, NULL, 16);
+    k->count += id > image_offset(k->earlier) ||
+                (event_find(k->earlier, id, &e) && (e.state == EVENT_KEPT || e.state == EVENT_UNDOING));
+}
+
+static const char *unremoved(const struct sim_node *n, const struct replica_manager *m, mono_us now,
+                             const struct image *earlier)
+{
+    struct kept_count kept = {.earlier = earlier};
     unsigned doomed = 0, there = 0;
     for (const struct doomed *d = m->doomed; d; d = d->next) {
         doomed += d->dir != NULL;
         if (d->due < now)
             return "files that were to be removed are still there";
     }
-    for (unsigned i = 0; i < n->dirs_count; i++)
-        if (m->dirs[i].dir && !log_dir_is_offline(m->dirs[i].dir)) // NULL: it could not be opened
-            there += count_files(n, format_dir_path(i), "-delete");
-    return there > doomed ? "a deleted log stays on the disk" : NULL;
+    for (unsigned i = 0; i < n->dirs_count; i++) {
+        if (!m->dirs[i].dir || log_dir_is_offline(m->dirs[i].dir)) // NULL: it could not be opened
+            continue;
+        there += count_files(n, format_dir_path(i), "-delete");
+        vfs_faulty_peek_names(world_host_disk(n->host), format_dir_path(i), false, count_kept, &kept);
+    }
+    return there > doomed + kept.count ? "a deleted log stays on the disk" : NULL;
 }
 
 // Clocks that jump back make snapshots look younger than they are.
@@ -140,7 +164,7 @@ static const char *unpruned(struct sim_node *n)
                                                                     : NULL;
 }
 
-const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms)
+const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms, const struct image *earlier)
 {
     const char *metadata = n->running && n->server ? unpruned(n) : NULL;
     if (metadata || !n->running || !n->server || !n->server->broker_ready)
@@ -148,5 +172,5 @@ const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms)
     const struct replica_manager *m = n->server->broker.replicas;
     mono_us now = world_host_mono(n->host);
     const char *what = unflushed(m, world_host_wall(n->host) - (time_ms)patience_ms);
-    return what ? what : unremoved(n, m, now - patience_ms * 1000);
+    return what ? what : unremoved(n, m, now - patience_ms * 1000, earlier);
 }

@@ -95,7 +95,8 @@ bool plan_topic_is_flushed(const struct plan *p, const char *name)
     if (p->syncs && (name[0] == '_' || strcmp(name, PLAN_GROUP_TOPIC_NAME) == 0 ||
                      strcmp(name, PLAN_TXN_TOPIC_NAME) == 0))
         return true;
-    return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0;
+    return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0 ||
+           (p->seed % 2 == 1 && strcmp(name, PLAN_UNDO_TOPIC_NAME) == 0);
 }
 
 bool plan_has_event(const struct plan *p, enum plan_kind kind)

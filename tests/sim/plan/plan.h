@@ -40,6 +40,9 @@
 // The topic whose files PLAN_COPY replaces. It has one partition and a client of its own.
 #define PLAN_COPY_TOPIC (PLAN_TOPICS_MAX + 2)
 #define PLAN_COPY_TOPIC_NAME "t10"
+// The topic that is deleted by mistake and brought back. It has a client of its own.
+#define PLAN_UNDO_TOPIC (PLAN_TOPICS_MAX + 3)
+#define PLAN_UNDO_TOPIC_NAME "t11"
 
 enum plan_mode {
     PLAN_SURVIVE, // faults stay within what the cluster must survive

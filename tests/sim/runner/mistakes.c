@@ -58,6 +58,8 @@ const char *run_mistake_open(struct run *r)
     if (!r->sim.plan->mistakes || !active)
         return NULL;
     const struct image *image = sim_node_image(active);
+    if (sim_load_awaits_undo(r->sim.load))
+        return "a deleted topic is not back";
     if (autopilot_paused(image))
         return "the autopilot is still paused";
     if (has_config(image, "", CLEANUP_PAUSED_KEY))

@@ -39,7 +39,7 @@ static bool has_recovered(struct run *r, struct sim_node *n)
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
         if (ip && partition_has_replica(ip, n->id) && !sim_topic_is_restored(p->topic) &&
-            !replica_set_must_hold(&p->replicas, n->id))
+            !sim_topic_is_undone(p->topic) && !replica_set_must_hold(&p->replicas, n->id))
             return false;
     }
     return true;
@@ -51,7 +51,8 @@ static bool others_are_whole(struct run *r, const struct sim_node *n)
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
-        bool has_another = !ip || !partition_has_replica(ip, n->id) || sim_topic_is_restored(p->topic);
+        bool has_another = !ip || !partition_has_replica(ip, n->id) || sim_topic_is_restored(p->topic) ||
+                           sim_topic_is_undone(p->topic);
         for (int32_t k = 0; !has_another && k < ip->replicas_count; k++) {
             broker_id id = partition_replicas(ip)[k];
             has_another = id != n->id && replica_set_must_hold(&p->replicas, id);

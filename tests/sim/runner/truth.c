@@ -300,8 +300,10 @@ static void add_log_name(char *names, size_t size, const char *line)
 
 static void note_logged(struct run *r, const struct sim_note *n)
 {
-    bool doubts = strstr(n->text, "the last stop may have lost records") ||
-                  (strstr(n->text, "log is shorter than it was") && !is_starting_over(r, n));
+    bool doubts =
+        strstr(n->text, "the last stop may have lost records") ||
+        (strstr(n->text, "log is shorter than it was") && !is_starting_over(r, n) &&
+         !strstr(n->text, "log=" PLAN_UNDO_TOPIC_NAME "-")); // a kept log may be short since long ago
     if (strstr(n->text, "log: truncated"))
         add_log_name(r->cut_logs, sizeof r->cut_logs, n->text);
     if (strstr(n->text, "log: log is missing"))
@@ -361,7 +363,7 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
 {
     char name[64];
     (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
-    if (sim_ledger_lost_from(p, 0) != INT64_MAX ||
+    if (sim_ledger_lost_from(p, 0) != INT64_MAX || sim_topic_is_undone(p->topic) ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
         return true;
     bool was_cut = strstr(r->cut_logs, name) != NULL; // its intact batches show where it has ended

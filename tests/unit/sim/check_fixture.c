@@ -61,7 +61,7 @@ bool sim_cluster_member_dir(struct sim_cluster *c, node_id id, struct uuid *dir)
     return true;
 }
 
-const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms)
+const char *sim_node_neglects(struct sim_node *n, uint64_t patience_ms, const struct image *earlier)
 {
     return NULL;
 }

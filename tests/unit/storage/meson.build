@@ -19,6 +19,7 @@ groups = [
   'journal',
   'journal_ring',
   'kafka_dirs',
+  'kept_log',
   'log',
   'log_dir',
   'meta_properties',

@@ -8,6 +8,7 @@
 
 #include "core/config/normalize.h"
 #include "core/config/server_config.h"
+#include "core/controller/history/history.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_configs_request.h"
@@ -99,6 +100,9 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
     struct config_answer a;
     config_resolve(chain, k, name, &a);
     keep_told(k, &a);
+    if (slice_is_null(a.value) && slice_equal_str(name, UNDO_TIME_KEY)) // its default is in the metadata
+        a.value =
+            slice_str(arena_printf(&d->rq->arena, "%lld", (long long)history_undo_ms(d->image, SLICE_NULL)));
     described_key *out = &to->configs[to->configs_count++];
     kp_describe_configs_response_describe_configs_resource_result_init(out);
     bool sensitive = config_is_sensitive(k);

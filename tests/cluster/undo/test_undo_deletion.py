@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Undoing the deletion of a topic, and how long its records are kept."""
+import json
+import shutil
+from pathlib import Path
+
+import guarded
+import kraft
+import pytest
+import quorum
+import replicated
+import txn_wire
+import wire
+from confluent_kafka.admin import AdminClient
+from steady_load import Load
+from test_undo_offsets import SETTINGS, TOPIC, Application, admin, entry_of, history, start
+
+ALL = [11, 12, 13]
+
+
+def kept(node):
+    return sorted(path.name.split('.')[0] for path in Path(node.data).glob('*-delete'))
+
+
+def delete(brokers, topic=TOPIC):
+    """Returns the entry's id, once the running brokers have applied the deletion."""
+    client = AdminClient({'bootstrap.servers': ','.join(n.address for n in brokers.running()), 'log_level': 0})
+    client.delete_topics([topic])[topic].result(30)
+    kraft.wait_for('the deletion', lambda: not any(replicated.partitions(n, topic) for n in brokers.running()))
+    return entry_of(brokers, topic)['id']
+
+
+def write(brokers, count=3, topic=TOPIC):
+    for number in range(count):
+        brokers.produce(topic, wire.batch([b'%d' % number]))
+    return replicated.log_bytes(brokers.wait_leader(topic).data, topic)
+
+
+def refusal(brokers, *args):
+    done = admin(brokers, *args, check=False)
+    assert done.returncode == 1, done
+    return done.stderr
+
+
+def assert_healthy(brokers):
+    admin(brokers, 'health', '--wait')
+    assert json.loads(admin(brokers, 'losses', '-o', 'json').stdout) == []
+
+
+def test_a_topic_comes_back_under_its_producer_and_its_group(cluster):
+    brokers = start(cluster, 3)
+    admin(brokers, 'topics', 'alter', TOPIC, '--config', 'max.message.bytes=5000')
+    app = Application(brokers)
+    with Load(brokers, {'enable.idempotence': True, 'topic.metadata.refresh.interval.ms': 200}) as load:
+        app.work(load, reset='earliest')
+        load.wait_for_more()
+        admin(brokers, 'undo', delete(brokers))
+        app.work(load)
+    assert 'max.message.bytes' in admin(brokers, 'topics', 'describe', TOPIC).stdout
+    assert [e['state'] for e in history(brokers)] == ['undone']
+    brokers.wait_equal(TOPIC, ALL)
+    assert not any(kept(n) for n in brokers.nodes)
+    assert_healthy(brokers)
+
+
+@pytest.mark.slow
+def test_after_an_absence_a_restart_and_a_change_of_controller(cluster):
+    brokers = start(cluster, 3, controllers=3)
+    app = Application(brokers)
+    with Load(brokers, {'enable.idempotence': True, 'topic.metadata.refresh.interval.ms': 200}) as load:
+        app.work(load, reset='earliest')
+        brokers[11].stop()
+        load.wait_for_more()
+        entry = delete(brokers)
+        brokers[11].start()
+        brokers[12].stop()
+        brokers[12].start()
+        active = quorum.wait_leader(brokers[11])
+        next(n for n in brokers.controllers if n.id == active).kill()
+        admin(brokers, 'undo', entry)
+        app.work(load)
+    for partition in 0, 1:
+        brokers.wait_equal(TOPIC, ALL, partition)
+    assert not list(Path(brokers[11].data).glob('*-stray'))
+
+
+def test_a_taken_name_needs_another_and_the_start_stays(cluster):
+    brokers = start(cluster, 1)
+    written = write(brokers)
+    admin(brokers, 'topics', 'trim', TOPIC, '--partition', '0', '--before', '1')
+    entry = delete(brokers)
+    brokers.create_topic(TOPIC, [[11]])
+    assert '--as NAME' in refusal(brokers, 'undo', entry)
+    admin(brokers, 'undo', entry, '--as', 'old')
+    admin(brokers, 'undo', delete(brokers, 'old'))
+    brokers[11].kill()
+    brokers[11].start()
+    assert brokers.produce('old', wire.batch(), 1) == 0 == brokers.produce(TOPIC, wire.batch())
+    with wire.Client(brokers[11].port) as client:
+        assert (client.list_offset('old', -2)[2], client.end_offset('old')) == (1, 3)
+    assert replicated.log_bytes(brokers[11].data, 'old') == written
+    assert_healthy(brokers)
+
+
+@pytest.mark.parametrize('end', ['stop', pytest.param('kill', marks=pytest.mark.slow)])
+def test_the_only_replica_was_down_at_the_deletion(cluster, end):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[12], [12]])
+    written = write(brokers)
+    getattr(brokers[12], end)()
+    entry = delete(brokers)
+    assert 'Start broker 12' in kraft.wait_for('the refusal', lambda: admin(brokers, 'undo', entry, '--dry-run', check=False).stderr, step=0.2)
+    brokers[12].start()
+    assert kept(brokers[12]) == ['events-0', 'events-1']
+    admin(brokers, 'undo', entry)
+    assert replicated.log_bytes(brokers[12].data, TOPIC) == written
+    assert_healthy(brokers)
+
+
+@pytest.mark.slow
+def test_a_holder_without_its_files_or_down_at_the_undo_gets_the_records_too(cluster):
+    brokers = start(cluster, 3)
+    written = write(brokers)
+    entry = delete(brokers)
+    for path in Path(brokers[11].data).glob('*-delete'):
+        shutil.rmtree(path)
+    brokers[13].stop()
+    admin(brokers, 'undo', entry)
+    brokers[13].start()
+    assert brokers.wait_equal(TOPIC, ALL) == written
+    assert_healthy(brokers)
+
+
+@pytest.mark.parametrize('noticed', [True, False])
+def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
+    brokers = start(cluster, 1)
+    write(brokers)
+    entry = delete(brokers)
+    directory, = Path(brokers[11].data).glob('events-0.*-delete')
+    kraft.wait_for('the review', (directory / 'kept-synced.tmp').exists)
+    shutil.rmtree(directory)
+    if noticed:
+        brokers[11].stop()
+        brokers[11].start()
+        kraft.wait_for('the new state', lambda: entry_of(brokers, TOPIC)['state'] == 'gone')
+        kraft.wait_for('removal of the rest', lambda: not kept(brokers[11]))
+    assert any(words in refusal(brokers, 'undo', entry) for words in ('partition 0 are no longer kept', 'partition 0 lacks records'))
+    assert not noticed or not replicated.partitions(brokers[11], TOPIC)
+
+
+def test_accept_and_a_time_of_zero_erase_at_once(cluster):
+    brokers = start(cluster, 1)
+    brokers.create_topic('other', [[11]])
+    assert '86400000' in admin(brokers, 'configs', 'describe', '--broker', '11', '--all', '--key', 'kraft.undo.ms').stdout
+    entry, _ = delete(brokers), delete(brokers, 'other')
+    admin(brokers, 'accept', entry, '--yes')
+    kraft.wait_for('the removal', lambda: kept(brokers[11]) == ['other-0'])
+    with wire.Client(brokers[11].port) as client:
+        assert client.alter_config(4, '', 'kraft.undo.ms', '0')[0] == wire.NONE
+    kraft.wait_for('the removal', lambda: not kept(brokers[11]))
+    assert history(brokers) == []
+
+
+def test_an_open_transaction_is_aborted_and_a_producer_goes_on_with_any_sequence(cluster):
+    brokers = replicated.start(cluster, 1, extra=SETTINGS | {'transaction.state.log.num.partitions': 1})
+    brokers.create_topic(TOPIC, [[11]])
+
+    def send(producer, sequence, value=b'v'):
+        with wire.Client(brokers[11].port) as client:
+            return client.produce(TOPIC, wire.batch([value], producer=(producer, 0, sequence)))
+    assert [send(producer, sequence)[0] for producer in (7001, 7002, 7003) for sequence in (0, 1)] == [wire.NONE] * 6
+    writer = txn_wire.Producer(brokers.nodes, 'writer')
+    assert writer.send(TOPIC, 'open') == wire.NONE
+    entry = delete(brokers)
+    assert writer.end(commit=False) == wire.NONE
+    admin(brokers, 'undo', entry)
+    assert send(7001, 1) == (wire.NONE, 1)  # a retry
+    assert send(7002, 40) == (wire.NONE, 8) and send(7002, 50)[0] != wire.NONE
+    assert [send(7003, sequence, b'anew') for sequence in (0, 1)] == [(wire.NONE, 9), (wire.NONE, 10)]
+    assert 'aborted a transaction that was open before an undo' in brokers[11].log_tail(1000)
+
+
+def test_an_undo_needs_the_rights_to_read_and_to_create(cluster):
+    node = guarded.Node(cluster, ['ann'])
+    node.create_topic(TOPIC)
+    entry = int(delete(replicated.Brokers([node.server])))
+    answers = []
+    with node.connect('ann') as ann:
+        for right in ('describe', TOPIC), ('read', TOPIC), ('create', 'mine'):
+            node.allow('ann', right[0], '--topic', right[1])
+            answers.append(ann.ask('AlterHistory', 0, {'id': entry, 'action': 0, 'name': 'mine'}))
+    assert [a['errorCode'] for a in answers] == [29, 29, 0]
+    assert 'READ' in answers[0]['errorMessage'] and 'CREATE' in answers[1]['errorMessage']

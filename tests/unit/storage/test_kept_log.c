@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+// Kept logs: what comes back, at what cost, and what is said of one that a fault has shortened.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include "storage/log/kept_log.h"
+#include "storage/log/log_dir_losses.h"
+#include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
+
+enum { EVENT = 412, PROCESS = 1, NEXT_PROCESS = 2, START = 3, WATERMARK = 48, END = 50 };
+#define NEW_ID ((struct uuid){{9, 9, 9}})
+
+static struct kept_log_name name_of(const struct store *s, log_offset event)
+{
+    return (struct kept_log_name){event, s->topic_id, "t", 0};
+}
+
+static void keep(struct store *s, log_offset event, int batches, log_offset former_end)
+{
+    s->config.segment_bytes = 1000;
+    struct partition_log *log = store_create(s, "t");
+    store_fill(s, log, batches, 1);
+    assert_int_equal(plog_advance_start(log, batches > 0 ? START : 0, NULL), 0);
+    struct kept_log_name name = name_of(s, event);
+    assert_int_equal(kept_log_retire(log, &name, batches > 0 ? WATERMARK : 0, former_end, PROCESS, NULL), 0);
+    assert_int_equal(log_dir_sync_retired(s->dir, NULL), 0);
+}
+
+static void sync_kept(struct store *s)
+{
+    struct kept_logs list;
+    assert_int_equal(kept_logs_list(s->dir, &list), 0);
+    assert_int_equal(kept_logs_sync(s->dir, &list, PROCESS), 0);
+    kept_logs_fini(&list);
+}
+
+static int take(struct store *s, uint64_t process, struct partition_log **log, log_offset *former_end)
+{
+    struct kept_log_name name = name_of(s, EVENT);
+    struct plog_open_args args = {.topic = "u", .topic_id = NEW_ID, .config = log_config_new(&s->config)};
+    int rc = kept_log_take(s->dir, &name, &args, process, log, former_end, NULL);
+    log_config_unref(args.config);
+    return rc;
+}
+
+static void restart(struct store *s, uint64_t power_seed)
+{
+    if (power_seed > 0)
+        vfs_faulty_crash(s->disk, power_seed);
+    else
+        vfs_faulty_kill(s->disk);
+    store_drop_dir(s);
+    store_open_dir(s);
+    assert_int_equal(log_dir_remove_doomed(s->dir, NULL, NULL), 0);
+}
+
+static void expect_whole(struct partition_log *log)
+{
+    assert_int_equal(plog_start_offset(log), START);
+    assert_int_equal(plog_end_offset(log), END);
+    assert_int_equal(store_verify(log), END - START);
+    assert_int_equal(plog_adoption(log).kind, PLOG_NOT_ADOPTED);
+    assert_true(uuid_equal(plog_topic_id(log), NEW_ID));
+}
+
+static void a_log_that_is_on_the_disk_comes_back_unread(void **state)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct store s;
+        store_init(&s, 1);
+        keep(&s, EVENT, END, 0);
+        if (restarts) {
+            sync_kept(&s);
+            restart(&s, 0);
+        }
+        struct partition_log *log;
+        log_offset former_end = -1;
+        assert_int_equal(take(&s, restarts ? NEXT_PROCESS : PROCESS, &log, &former_end), 0);
+        assert_true(plog_is_idle(log));
+        assert_int_equal(former_end, 0);
+        assert_int_equal(plog_high_watermark(log), WATERMARK);
+        expect_whole(log);
+        plog_drop(log);
+        store_fini(&s);
+    }
+}
+
+static void a_log_is_whole_or_says_that_it_is_not_after_a_power_failure(void **state)
+{
+    unsigned whole = 0, short_ones = 0;
+    for (uint64_t seed = 0; seed < 60; seed++) {
+        struct store s;
+        store_init(&s, 1);
+        keep(&s, EVENT, END, 0);
+        if (seed % 3 == 1)
+            sync_kept(&s);
+        restart(&s, seed);
+        struct partition_log *log;
+        log_offset former_end = -1;
+        assert_int_equal(take(&s, NEXT_PROCESS, &log, &former_end), 0);
+        if (former_end == 0 || seed == 0 || seed % 3 == 1) {
+            assert_int_equal(former_end, 0);
+            expect_whole(log);
+        }
+        assert_int_equal(log_dir_loss(s.dir, "u", 0) > 0, former_end > 0);
+        whole += former_end == 0;
+        short_ones += plog_end_offset(log) < END;
+        plog_drop(log);
+        store_fini(&s);
+    }
+    assert_true(whole > 0 && short_ones > 0);
+}
+
+// Whichever call fails before the power goes, the log is in one of its two places, with its start.
+static void a_crash_while_a_log_is_taken_loses_nothing(void **state)
+{
+    bool has_failed = true;
+    for (uint64_t call = 1; has_failed; call++) {
+        struct store s;
+        store_init(&s, 1);
+        keep(&s, EVENT, END, 0);
+        sync_kept(&s);
+        struct partition_log *log = NULL;
+        log_offset former_end = -1;
+        vfs_faulty_fail(s.disk, VFS_CALL_ANY, call, ERR_IO, true, false);
+        if (take(&s, PROCESS, &log, &former_end) == 0)
+            plog_drop(log);
+        has_failed = vfs_faulty_failed(s.disk) > 0;
+        vfs_faulty_heal(s.disk);
+        restart(&s, call);
+        if (take(&s, NEXT_PROCESS, &log, &former_end) == ERR_NOTFOUND) {
+            s.topic_id = NEW_ID;
+            log = store_reopen(&s, "u", false, NULL);
+        }
+        expect_whole(log);
+        plog_drop(log);
+        store_fini(&s);
+    }
+}
+
+static void an_empty_log_and_a_doubt_are_kept_too(void **state)
+{
+    for (log_offset doubt = 0; doubt < 2; doubt++) {
+        struct store s;
+        store_init(&s, 1);
+        keep(&s, EVENT, 0, doubt);
+        struct partition_log *log;
+        log_offset former_end = -1;
+        assert_int_equal(take(&s, PROCESS, &log, &former_end), 0);
+        assert_int_equal(former_end, doubt);
+        store_fill(&s, log, 2, 1);
+        assert_int_equal(store_verify(log), 2);
+        plog_drop(log);
+        store_fini(&s);
+    }
+}
+
+static void kept_logs_are_listed_oldest_first_and_a_discarded_one_cannot_be_taken(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    keep(&s, EVENT + 1000, END, 0);
+    keep(&s, EVENT, END, 0);
+    struct kept_logs list;
+    assert_int_equal(kept_logs_list(s.dir, &list), 0);
+    assert_int_equal(list.count, 2);
+    assert_true(kept_log_is_of(&list.items[0], EVENT, s.topic_id));
+    assert_false(kept_log_is_of(&list.items[0], EVENT, NEW_ID));
+    uint64_t used = vfs_faulty_used(s.disk);
+    kept_log_discard(s.dir, &list, &list.items[0]);
+    struct partition_log *log;
+    log_offset former_end;
+    assert_int_equal(take(&s, PROCESS, &log, &former_end), ERR_NOTFOUND);
+    kept_logs_remove_discarded(s.dir, &list);
+    assert_int_equal(used - vfs_faulty_used(s.disk), list.items[0].bytes);
+    kept_logs_fini(&list);
+    store_fini(&s);
+}
+
+static void kept_bytes_count_as_free_until_they_crowd_the_disk(void **state)
+{
+    const uint64_t capacity = 1ULL << 30, kept = 1000;
+    struct store s;
+    store_init(&s, 1);
+    keep(&s, EVENT, END, 0);
+    vfs_faulty_set_capacity(s.disk, capacity);
+    kept_logs_set_bytes(s.dir, kept);
+    uint64_t available, total;
+    assert_int_equal(log_dir_space(s.dir, &available, &total), 0);
+    assert_int_equal(available, capacity - vfs_faulty_used(s.disk) + kept);
+    assert_false(kept_logs_crowd(s.dir));
+    vfs_faulty_set_capacity(s.disk, 1 << 20);
+    assert_true(kept_logs_crowd(s.dir));
+    store_fini(&s);
+}
+
+TEST_GROUP("kept_log")
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_log_that_is_on_the_disk_comes_back_unread),
+        cmocka_unit_test(a_log_is_whole_or_says_that_it_is_not_after_a_power_failure),
+        cmocka_unit_test(a_crash_while_a_log_is_taken_loses_nothing),
+        cmocka_unit_test(an_empty_log_and_a_doubt_are_kept_too),
+        cmocka_unit_test(kept_logs_are_listed_oldest_first_and_a_discarded_one_cannot_be_taken),
+        cmocka_unit_test(kept_bytes_count_as_free_until_they_crowd_the_disk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
