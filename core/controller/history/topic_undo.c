@@ -2,6 +2,7 @@
 // Creates the topic of an undo, and follows the reports of its keepers.
 #include "core/controller/history/topic_undo.h"
 
+#include "core/controller/drain.h"
 #include "core/controller/loss/losses.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_history_request.h"
@@ -38,6 +39,43 @@ static struct refusal check_name(struct controller *c, struct slice name)
     return controller__check_topic_name(c, name);
 }
 
+// An open broker outside `taken`, if possible a running one of the drained broker's rack; LEADER_NONE none.
+// Partitions take turns among equal ones.
+static broker_id find_substitute(struct controller *c, broker_id drained, struct broker_list taken,
+                                 partition_id index)
+{
+    const struct image_broker *old = image_broker(c->image, drained);
+    struct broker_list best = broker_list_create(c->arena, image_broker_count(c->image));
+    int best_rank = -1;
+    for (const struct image_broker *b = NULL; old && (b = image_broker_next(c->image, b)) != NULL;) {
+        int rank = (2 * image_broker_active(b)) + slice_equal(b->rack, old->rack);
+        if (rank < best_rank || broker_list_has(taken, b->id) || drain__why_closed(c->image, b->id))
+            continue;
+        best.count = rank > best_rank ? 0 : best.count;
+        best.ids[best.count++] = b->id;
+        best_rank = rank;
+    }
+    return best.count > 0 ? best.ids[index % best.count] : LEADER_NONE;
+}
+
+// A broker that was drained meanwhile gives its kept log to the partition, which then moves away from it.
+static struct broker_list plan_drains(struct controller *c, struct broker_list replicas, partition_id index,
+                                      struct broker_list *adding, struct broker_list *removing)
+{
+    struct broker_list target = broker_list_copy(c->arena, replicas);
+    *adding = broker_list_create(c->arena, replicas.count);
+    *removing = broker_list_create(c->arena, replicas.count);
+    for (int32_t i = 0; i < target.count; i++) {
+        broker_id id = target.ids[i];
+        broker_id other = drain__marked(c->image, id) ? find_substitute(c, id, target, index) : LEADER_NONE;
+        if (other == LEADER_NONE)
+            continue;
+        removing->ids[removing->count++] = id;
+        target.ids[i] = adding->ids[adding->count++] = other;
+    }
+    return broker_list_union(c->arena, target, *removing);
+}
+
 static struct refusal add_partition(struct controller *c, struct uuid topic, partition_id index,
                                     const struct kept_partition *p, leader_epoch epoch,
                                     struct record_list *records)
@@ -46,14 +84,16 @@ static struct refusal add_partition(struct controller *c, struct uuid topic, par
     for (int32_t i = 0; i < p->holders.count; i++)
         if (image_broker_active(image_broker(c->image, p->holders.ids[i])))
             isr.ids[isr.count++] = p->holders.ids[i];
-    if (isr.count == 0 ||
-        !controller__add_partition(c, records, topic, index, p->replicas.ids, p->replicas.count))
+    struct broker_list adding, removing, replicas = plan_drains(c, p->replicas, index, &adding, &removing);
+    if (isr.count == 0 || !controller__add_partition(c, records, topic, index, replicas.ids, replicas.count))
         return controller__refuse(c, KE_BROKER_NOT_AVAILABLE,
                                   "No running broker has the records of partition %d. Start broker %d, and "
                                   "try again.",
                                   index, p->holders.count > 0 ? p->holders.ids[0] : LEADER_NONE);
     struct kp_partition_record *r = &records->items[records->count - 1].body.partition;
     BROKER_LIST_STORE(r, isr, isr);
+    BROKER_LIST_STORE(r, adding_replicas, adding);
+    BROKER_LIST_STORE(r, removing_replicas, removing);
     r->leader = isr.ids[0];
     r->leader_epoch = epoch;
     return NO_REFUSAL;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A full disk: produce is refused with a clear error, the rest works, and all heals without a restart. And a disk that turns read-only."""
+import json
 import os
 import shutil
 import subprocess
@@ -156,6 +157,20 @@ def test_a_full_disk_waits_for_no_timer_to_delete(cluster, disk, deletion):
         produce_until_full(c, 'filled')
         kraft.admin(node.address, 'topics', *deletion)
         kraft.wait_for('produce', lambda: c.produce('other', RECORDS)[0] == 0)
+
+
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+def test_deleted_topics_make_room_oldest_first_and_the_history_says_so(node, disk):
+    def states():
+        return {e['subject']: e['state'] for e in json.loads(kraft.admin(node.address, 'history', '-o', 'json').stdout)}
+    with wire.Client(node.port) as c:
+        c.create_topics(['older', 'newer', 'live'])
+        for topic, batches in ('older', 100), ('newer', 10):
+            assert all(c.produce(topic, RECORDS)[0] == 0 for _ in range(batches))
+            c.delete_topics([topic])
+        assert states() == {'older': 'kept', 'newer': 'kept'}
+        assert all(c.produce('live', RECORDS)[0] == 0 for _ in range((disk.free() - (30 << 20)) // len(RECORDS)))
+        kraft.wait_for('the eviction', lambda: states() == {'older': 'gone', 'newer': 'kept'}, step=0.1)
 
 
 def test_a_kill_on_a_full_disk_can_be_recovered(node, disk):

@@ -131,6 +131,18 @@ def test_a_holder_without_its_files_or_down_at_the_undo_gets_the_records_too(clu
     assert_healthy(brokers)
 
 
+def test_a_topic_moves_off_a_broker_that_was_drained_meanwhile(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[12]])
+    written = write(brokers)
+    entry = delete(brokers)
+    admin(brokers, 'brokers', 'drain', '--broker', '12', '--wait')
+    admin(brokers, 'undo', entry)
+    kraft.wait_for('the move', lambda: replicated.partitions(brokers[11], TOPIC) == [(11, [11], [11])])
+    assert replicated.log_bytes(brokers[11].data, TOPIC) == written
+    assert_healthy(brokers)
+
+
 @pytest.mark.parametrize('noticed', [True, False])
 def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
     brokers = start(cluster, 1)
