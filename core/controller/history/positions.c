@@ -228,6 +228,11 @@ void positions_mark_lost(struct record_list *records, log_offset id)
     event_set_detail(records, id, SLICE_LIT(PREFIX "lost"), SLICE_LIT("true"));
 }
 
+bool positions_are_lost(const struct image *image, log_offset id)
+{
+    return !slice_is_null(event_detail(image, id, SLICE_LIT(PREFIX "lost")));
+}
+
 // ---- the undo of a topic's event
 
 static struct slice restored_key(partition_id shard, struct key *key)

@@ -60,6 +60,7 @@ bool positions_have_group(const struct image *image, log_offset id, partition_id
                           struct arena *arena);
 size_t positions_stored_bytes(const struct image *image, log_offset id);
 void positions_mark_lost(struct record_list *records, log_offset id);
+bool positions_are_lost(const struct image *image, log_offset id); // some are
 
 // ---- the undo of a topic's event
 

@@ -151,8 +151,9 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     if (no.code == KE_NONE)
         undo->outcome = slice_str(arena_printf(
             c->arena,
-            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.",
-            SLICE_ARG(undo->name), SLICE_ARG(e->subject)));
+            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.%s",
+            SLICE_ARG(undo->name), SLICE_ARG(e->subject),
+            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : ""));
     return no;
 }
 

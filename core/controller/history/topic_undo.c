@@ -2,6 +2,7 @@
 // Creates the topic of an undo, and follows the reports of its keepers.
 #include "core/controller/history/topic_undo.h"
 
+#include "core/controller/history/positions.h"
 #include "core/controller/loss/losses.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_history_request.h"
@@ -170,6 +171,8 @@ struct slice topic_undo_describe(struct controller *c, const struct event *e, co
                             slice_is_null(name) ? "; it cannot be undone:" : ", but", SLICE_ARG(reason));
     else if (unheld >= 0)
         what = arena_printf(c->arena, "%s; no registered broker has partition %d", what, unheld);
+    if (positions_are_lost(c->image, e->id))
+        what = arena_printf(c->arena, "%s; the positions of some groups found no room", what);
     return slice_str(what);
 }
 

@@ -492,6 +492,17 @@ static void a_second_coordinator_keeps_the_commits_that_followed_the_undo(void *
     assert_null(stored(f, "t", 1));
 }
 
+static void positions_that_cannot_be_kept_are_marked_and_hold_nothing_up(void **state)
+{
+    struct fixture *f = *state;
+    const char *group = arena_printf(&f->metadata.arena, "%*d", POSITION_GROUP_BYTES_MAX + 1, 0);
+    set(f, (struct change){.by = LIBRARY, .group = group, .offset = 5});
+    delete_topic(f, "t");
+    exchange(f);
+    assert_true(positions_are_lost(f->metadata.img, event_at(f, 0)->id));
+    assert_false(offsets_exist(group_find(f->shard, slice_str(group))));
+}
+
 static void positions_go_with_their_event(void **state)
 {
     struct fixture *f = *state;
@@ -544,6 +555,7 @@ TEST_GROUP("history")
         HISTORY_TEST(positions_are_hidden_but_stay_until_the_event_has_them),
         HISTORY_TEST(a_coordinator_that_has_missed_the_deletion_and_the_undo_moves_its_own_offsets),
         HISTORY_TEST(a_second_coordinator_keeps_the_commits_that_followed_the_undo),
+        HISTORY_TEST(positions_that_cannot_be_kept_are_marked_and_hold_nothing_up),
         HISTORY_TEST(positions_go_with_their_event),
         HISTORY_TEST(an_image_that_lacks_the_topic_is_checked_with_the_controller),
     };
