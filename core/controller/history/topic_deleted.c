@@ -2,6 +2,7 @@
 // Stores the event of a deleted topic, and undoes it.
 #include "core/controller/history/topic_deleted.h"
 
+#include "core/controller/history/positions.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/metadata/mirrors.h"
@@ -150,14 +151,15 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     if (no.code == KE_NONE)
         undo->outcome = slice_str(arena_printf(
             c->arena,
-            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.",
-            SLICE_ARG(undo->name), SLICE_ARG(e->subject)));
+            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.%s",
+            SLICE_ARG(undo->name), SLICE_ARG(e->subject),
+            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : ""));
     return no;
 }
 
 static void go_on(struct controller *c, const struct event *e, struct record_list *records)
 {
-    if (topic_undo_is_through(c, e))
+    if (positions_are_restored(c->image, e) && topic_undo_is_through(c, e))
         topic_undo_end(c, e, records);
 }
 
