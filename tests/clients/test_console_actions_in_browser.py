@@ -297,3 +297,21 @@ def test_records_are_sent_and_edited_by_their_schema(cluster, background):
             send_and_run(None)
             _, original, _ = records(node, 'orders')[4]
             assert records(node, 'orders')[5] == [None, original.replace('paid', 'lost'), []]
+
+
+def test_the_history(cluster, background):
+    node = monitoring.single(cluster, viewing.ACTIONS_ON)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('orders', [[1]])
+    brokers.produce('orders', wire.batch())
+    kraft.admin(node.address, 'topics', 'delete', 'orders')
+    with Console(background, node) as page:
+        page.visit('history')
+        page.open('Undo', '#table-history tbody')
+        page.enter('[name=as]', 'back')
+        page.shell(page.submit('Undo', 'undo'))
+        assert len(records(node, 'back')) == 1
+        page.open('Accept', '#table-history tbody')
+        page.submit('Accept', 'accept')
+        until('the empty list', lambda: page.texts('#table-history .empty:not([hidden])') == ['Nothing was deleted or lost.'])
+        assert page.errors() == []

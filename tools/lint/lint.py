@@ -108,6 +108,7 @@ RAW_READS = {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
         'storage/log/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
         'storage/log/log_presence.c',  # the same
+        'storage/log/log_aside_fetch.c',  # hands out what is a log no more; kraft-admin checks each batch
         'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
         'storage/log/log_sync_point.c', 'storage/remote/directory_store.c'},

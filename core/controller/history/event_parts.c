@@ -5,6 +5,7 @@
 #include "core/base/strbuf.h"
 #include "core/controller/history/kept_topic.h"
 #include "core/controller/history/positions.h"
+#include "core/controller/history/removal.h"
 #include "core/security/authorize.h"
 
 struct lines {
@@ -36,6 +37,24 @@ static void list_holders(struct lines *l, const struct event *e)
     }
 }
 
+static void list_ranges(struct lines *l, const struct event *e)
+{
+    for (partition_id i = 0, count = removal_partition_count(l->c->image, e); i < count; i++) {
+        const struct removed_ranges ranges = removal_of_partition(l->c->image, e->id, i).ranges;
+        if (ranges.count == 0)
+            continue;
+        strbuf_printf(&l->text, SLICE_FMT "-%d had the offsets", SLICE_ARG(e->subject), i);
+        for (const struct removed_range *r = ranges.items; r < ranges.items + ranges.count; r++) {
+            strbuf_printf(&l->text, "%s %lld to ", r > ranges.items ? "," : "", (long long)r->from);
+            if (r->to == RANGE_OPEN)
+                strbuf_add_str(&l->text, "its present start");
+            else
+                strbuf_printf(&l->text, "%lld", (long long)r->to - 1);
+        }
+        end_line(l);
+    }
+}
+
 static void list_former_offsets(struct lines *l, const struct event *e)
 {
     struct controller *c = l->c;
@@ -60,6 +79,8 @@ struct slice *event_parts(struct controller *c, const struct event *e, int32_t *
     struct lines l = {.c = c, .items = arena_alloc(c->arena, (EVENT_PARTS_MAX + 1) * sizeof *l.items)};
     if (e->type == EVENT_TOPIC_DELETED && e->state == EVENT_KEPT)
         list_holders(&l, e);
+    else if (e->type == EVENT_RECORDS_REMOVED)
+        list_ranges(&l, e);
     else if (e->type == EVENT_OFFSETS_CHANGED)
         list_former_offsets(&l, e);
     strbuf_fini(&l.text);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The examples of the pages on faults print what the manual shows."""
+import re
 from pathlib import Path
 
 import disaster
@@ -39,25 +40,35 @@ def test_damage(site):
         page.run('give-up')
 
 
-def test_records_that_were_set_aside(site):
-    site.start()
+def lose_records_in_an_unclean_election(site):
     site.add_broker(4)
-    site.create_topic('orders', [[1, 4]], {'min.insync.replicas': 1})
-    site.write('orders', 1200)
+    site.create_topic('payments', [[1, 4]], {'min.insync.replicas': 1})
+    site.write('payments', 1200)
     site[4].stop()
-    site.write('orders', 40)
+    site.write('payments', 40)
     site[1].stop()
     site.start_nodes(site[4])
-    until('an unclean election', lambda: site.admin('topics elect orders --unclean', check=False).returncode == 0)
-    site.wait_leader('orders')
+    until('an unclean election', lambda: site.admin('topics elect payments --unclean', check=False).returncode == 0)
+    site.wait_leader('payments')
     site.start_nodes(site[1])
-    site.wait_isr('orders', [1, 4])
-    with site.page('data-loss') as losses, site.page('set-aside', {'/var/lib/kraft': site[1].data}) as page:
-        losses.until('losses', figures=['1200 to 1239'])
-        page.until('log-dirs')
-        page.run('replay', figures=['40 records'])
-        losses.run('losses confirm')
-        page.run('log-dirs remove')
+    site.wait_isr('payments', [1, 4])
+
+
+def test_undo(site):
+    site.start()
+    for topic in 'orders', 'audit':
+        site.fill(topic, 300)
+    site.admin('groups reset-offsets billing --topic orders --to-offset 100')
+    lose_records_in_an_unclean_election(site)
+    for mistake in 'groups reset-offsets billing --topic orders --to-latest', 'topics trim audit --all-partitions --before 250', 'topics delete orders':
+        site.admin(mistake)
+    with site.page('undo', {'/var/lib/kraft': site[1].data}) as page:
+        listed = page.until('history', figures=['about 40 records', '200 forward', '250 offsets'])
+        for name, words in ('412', 'was deleted'), ('405', 'was trimmed'), ('398', 'was reset'), ('371-kqzd', 'lost about'):
+            page.names[f' {name}'] = ' ' + re.search(rf'(?m)^(\S+) .* {words}', listed)[1]
+        page.run('undo 412', 'undo 405', 'history 398', 'undo 398', 'history 371')
+        page.run('undo 371', figures=['40 records'])
+        page.run('--dry-run', 'accept')
     site.wait_healthy()
 
 
