@@ -55,17 +55,34 @@ static void list_ranges(struct lines *l, const struct event *e)
     }
 }
 
+// Also of a deleted topic, while the history has it. Null if it is not known, or the caller may not see it.
+static struct slice name_of(struct controller *c, struct uuid topic, const struct event *events,
+                            int32_t count)
+{
+    const struct image_topic *t = image_topic(c->image, topic);
+    struct slice name = t ? topic_name(t) : SLICE_NULL;
+    for (int32_t i = 0; slice_is_null(name) && i < count; i++)
+        if (uuid_equal(events[i].topic_id, topic))
+            name = events[i].subject;
+    bool is_hidden = name.len > 0 && c->caller && !authorize_quiet(c->caller, ACL_DESCRIBE, ACL_TOPIC, name);
+    return is_hidden ? SLICE_NULL : name;
+}
+
 static void list_former_offsets(struct lines *l, const struct event *e)
 {
     struct controller *c = l->c;
     struct positions former = {.arena = c->arena};
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    struct slice name = SLICE_NULL;
     positions_read(&former, c->image, e->id, 0);
     for (int32_t i = 0; i < former.count; i++) {
         const struct position *p = &former.items[i];
-        const struct image_topic *t = image_topic(c->image, p->topic);
-        if (!t || (c->caller && !authorize_quiet(c->caller, ACL_DESCRIBE, ACL_TOPIC, topic_name(t))))
+        if (i == 0 || !uuid_equal(p->topic, former.items[i - 1].topic))
+            name = name_of(c, p->topic, events, count);
+        if (slice_is_null(name))
             continue;
-        strbuf_printf(&l->text, SLICE_FMT "-%d ", SLICE_ARG(topic_name(t)), p->partition);
+        strbuf_printf(&l->text, SLICE_FMT "-%d ", SLICE_ARG(name), p->partition);
         if (p->exists)
             strbuf_printf(&l->text, "was at offset %lld", (long long)p->offset);
         else
