@@ -196,7 +196,8 @@ class Node:
 
     def reboot(self):
         """Takes from a stopped node what a reboot of its machine takes: the notes with which it proves that a crash lost nothing."""
-        for directory in str(self.extra.get('log.dirs') or self.data).split(','):
+        overridden = [text.removeprefix('log.dirs=') for text in self.extra_arguments if text.startswith('log.dirs=')]
+        for directory in ','.join([str(self.extra.get('log.dirs') or self.data), *overridden]).split(','):
             with contextlib.suppress(OSError, IndexError), open(os.path.join(directory, 'meta.properties'), errors='replace') as f:
                 for path in glob.glob(f'/dev/shm/kraft-{glob.escape(f.read().split("directory.id=")[1].split()[0])}-*'):
                     os.unlink(path)
