@@ -309,23 +309,21 @@ broker_id best_log_elect(const struct partition_change *b, broker_id usual)
 }
 
 // ---- durability flags -----------------------------------------------------------------------------------
-bool best_log_check_flags(const struct partition_change *b)
+bool best_log_check_flags(const struct partition_change *b, struct record_list *records)
 {
     if (!may_compare(b))
         return false;
-    struct log_survey *survey = start_survey(b);
-    if (!survey->checks_flags)
-        survey->started = b->c->now;
-    survey->checks_flags = true;
+    if (!logs_are_uncompared(b->c->image, b->topic, b->index)) {
+        log_mark_uncompared(records, b->topic, b->index, survey_epoch(b));
+        start_survey(b)->started = b->c->now;
+    }
     return true;
 }
 
 // NULL if the election checks none.
 static const struct log_survey *survey_of_flags(const struct partition_change *b)
 {
-    const struct log_survey *survey =
-        log_survey_find(&b->c->sessions->surveys, topic_id(b->topic), b->index, b->p->epoch);
-    return survey && survey->checks_flags && b->p->leader == LEADER_NONE ? survey : NULL;
+    return may_compare(b) && logs_are_uncompared(b->c->image, b->topic, b->index) ? start_survey(b) : NULL;
 }
 
 // A second log is enough to show a snapshot up. One that was out of sync is not, while an eligible one is
@@ -489,7 +487,7 @@ const char *best_log_waits_for(const struct partition_change *b)
         return NULL;
     struct tally t = tally_of(b, survey);
     if (!compares_logs(b)) {
-        bool checks = survey->checks_flags && has_running_heir(b) && c->now < checks_until(&t);
+        bool checks = survey_of_flags(b) && has_running_heir(b) && c->now < checks_until(&t);
         return checks && t.silent.count > 0 ? name_wait(&t, checks_until(&t)) : NULL;
     }
     const char *silent = name_brokers(c->arena, t.silent);

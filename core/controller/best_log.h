@@ -12,9 +12,10 @@
 broker_id best_log_elect(const struct partition_change *b, broker_id usual);
 // Whether committed records may be lost if this replica becomes the leader, and why.
 bool best_log_may_lose(const struct partition_change *b, broker_id leader, struct record_loss *out);
-// A snapshot of a disk passes for a valid durability flag. So this makes the next election compare logs, and
-// the partition must be without a leader until then. False: its logs are never compared.
-bool best_log_check_flags(const struct partition_change *b);
+// A snapshot of a disk passes for a valid durability flag. So this appends the mark that makes the next
+// election compare logs, and the partition must be without a leader until then. False: its logs are never
+// compared.
+bool best_log_check_flags(const struct partition_change *b, struct record_list *records);
 // The leader in place of `eligible`: that one, or after best_log_check_flags a replica whose log continues
 // its log. LEADER_NONE while the election waits.
 broker_id best_log_confirm(const struct partition_change *b, broker_id eligible);

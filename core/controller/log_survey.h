@@ -39,7 +39,6 @@ struct log_survey {
     partition_id index;         // of the partition
     leader_epoch epoch;         // in which the partition has no leader
     mono_us started;            // the wait for absent replicas counts from here
-    bool checks_flags;          // see best_log_check_flags
     struct log_answer *answers; // the latest of each replica that has answered
     int32_t answers_count;      // of them
 };

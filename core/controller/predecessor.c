@@ -159,7 +159,7 @@ static void retire_replica(const struct crash *x, const struct image_walk *w, st
     } else {
         b.removed = x->broker;
         b.election = ELECTION_ONLINE;
-        b.deposes = best_log_check_flags(&b);
+        b.deposes = best_log_check_flags(&b, records);
     }
     (void)partition_change__finish(&b, records);
 }

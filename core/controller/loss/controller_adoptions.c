@@ -28,6 +28,8 @@ static void raise_epoch(struct controller *c, const struct image_topic *t, parti
     }
     if (logs_are_restored(c->image, t, index))
         log_mark_restored(records, t, index, epoch);
+    if (logs_are_uncompared(c->image, t, index))
+        log_mark_uncompared(records, t, index, epoch);
     struct metadata_record *m = record_list_add(records, METADATA_PARTITION, controller__mv(c)->partition);
     image_partition_record(t, index, m->version, records->arena, &m->body.partition);
     m->body.partition.leader_epoch = epoch;

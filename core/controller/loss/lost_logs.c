@@ -6,7 +6,9 @@
 
 #define NUMBER_BYTES 12
 #define VALUE_BYTES (NUMBER_BYTES + sizeof " unclean")
-#define RESTORED (-1) // in the place of a broker id
+// In the place of a broker id.
+#define RESTORED (-1)
+#define UNCOMPARED (-2)
 
 static struct slice decimal(int32_t number, char out[NUMBER_BYTES])
 {
@@ -62,7 +64,7 @@ bool log_marks_exist(const struct image *img, const struct image_topic *t, parti
     for (int32_t i = 0; i < p->replicas_count; i++)
         if (log_mark_of(img, t, index, partition_replicas(p)[i]) != LOG_MARK_NONE)
             return true;
-    return false;
+    return logs_are_uncompared(img, t, index);
 }
 
 void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
@@ -82,6 +84,17 @@ void log_mark_restored(struct record_list *records, const struct image_topic *t,
 bool logs_are_restored(const struct image *img, const struct image_topic *t, partition_id index)
 {
     return lost_log(img, t, index, RESTORED);
+}
+
+void log_mark_uncompared(struct record_list *records, const struct image_topic *t, partition_id index,
+                         leader_epoch epoch)
+{
+    log_mark_set(records, t, index, UNCOMPARED, LOG_MARK_UNCLEAN, epoch);
+}
+
+bool logs_are_uncompared(const struct image *img, const struct image_topic *t, partition_id index)
+{
+    return log_mark_of(img, t, index, UNCOMPARED) != LOG_MARK_NONE;
 }
 
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,

@@ -28,6 +28,10 @@ void log_mark_set(struct record_list *records, const struct image_topic *t, part
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
                        leader_epoch epoch);
 bool logs_are_restored(const struct image *img, const struct image_topic *t, partition_id index);
+// A replica has stayed eligible by its durability flag, so the next election compares logs (best_log.h).
+void log_mark_uncompared(struct record_list *records, const struct image_topic *t, partition_id index,
+                         leader_epoch epoch);
+bool logs_are_uncompared(const struct image *img, const struct image_topic *t, partition_id index);
 // Whether this record, which `img` has replayed, marks a log as lost, and of which partition.
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index);

@@ -67,6 +67,18 @@ static void a_snapshot_of_a_disk_loses_to_a_longer_log(void **state)
     assert_int_equal(losses(), 0);
 }
 
+static void also_under_the_next_controller(void **state)
+{
+    cut_all_power();
+    for (broker_id id = 1; id <= 3; id++)
+        return_synced(id);
+    cut_all_power();
+    for (broker_id id = 1; id <= 3; id++)
+        answer(id, (struct log){.end = id == 1 ? 10 : 90});
+    assert_int_equal(leader(), 2);
+    assert_int_equal(losses(), 0);
+}
+
 static void also_to_one_that_is_not_eligible(void **state)
 {
     all_die();
@@ -190,6 +202,7 @@ TEST_GROUP("promises")
     const struct CMUnitTest tests[] = {
         BOTH(two_of_three_lead_without_the_last_leader),
         BOTH(a_snapshot_of_a_disk_loses_to_a_longer_log),
+        BOTH(also_under_the_next_controller),
         BOTH(also_to_one_that_is_not_eligible),
         BOTH(but_not_to_what_a_deposed_leader_never_committed),
         BOTH(a_log_that_is_alone_waits_for_a_second_one_for_a_while),
