@@ -90,6 +90,12 @@ static bool may_be_copies(const struct replay_source *a, const struct replay_sou
            b->first_epoch < 0 || a->first_epoch == b->first_epoch;
 }
 
+// One leader wrote the last batches of both, so they agree at every offset that both have.
+static bool are_copies(const struct replay_source *a, const struct replay_source *b)
+{
+    return is_truncation(a) && is_truncation(b) && a->last_epoch >= 0 && a->last_epoch == b->last_epoch;
+}
+
 static bool is_before(const struct lack *a, const struct lack *b)
 {
     return a->from != b->from ? a->from < b->from : a->to > b->to;
@@ -115,7 +121,8 @@ void replay_offers_make(const struct record_loss *losses, size_t losses_count, l
         sources[next].from = offer.from;
         sources[next].to = offer.to;
         for (size_t i = 0; i < count; i++)
-            if (lacks[i].fork == offer.fork && may_be_copies(&sources[i], &sources[next]))
+            if (are_copies(&sources[i], &sources[next]) ||
+                (lacks[i].fork == offer.fork && may_be_copies(&sources[i], &sources[next])))
                 lacks[i].from = higher(lacks[i].from, offer.to);
     }
     mem_free(lacks);

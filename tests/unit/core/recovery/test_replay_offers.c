@@ -17,6 +17,10 @@
     {                                                                                                        \
         .reason = (why), .first = (begins), .end = (ends), .fork = (parts_at)                                \
     }
+#define CUT(begins, ends, epoch)                                                                             \
+    {                                                                                                        \
+        .reason = ASIDE_COMMITTED, .first = (begins), .end = (ends), .fork = (begins), .last_epoch = (epoch) \
+    }
 #define OFFERS(loss, log_start, ...)                                                                         \
     offers(loss, log_start, (struct replay_source[]){__VA_ARGS__},                                           \
            sizeof((struct replay_source[]){__VA_ARGS__}) / sizeof(struct replay_source))
@@ -51,9 +55,14 @@ static void copies_are_offered_once(void **state)
 
 static void other_records_at_the_same_offsets_are_no_copies(void **state)
 {
-    assert_string_equal(OFFERS(LOSS(LOSS_TRUNCATED, 100, 130), 0, SOURCE(ASIDE_COMMITTED, 100, 120, 100),
-                               SOURCE(ASIDE_COMMITTED, 110, 130, 110)),
+    assert_string_equal(OFFERS(LOSS(LOSS_TRUNCATED, 100, 130), 0, CUT(100, 120, 3), CUT(110, 130, 5)),
                         "100-120 110-130 ");
+}
+
+static void cuts_of_one_log_at_different_offsets_are_copies(void **state)
+{
+    assert_string_equal(OFFERS(LOSS(LOSS_TRUNCATED, 100, 130), 0, CUT(100, 120, 3), CUT(110, 130, 3)),
+                        "100-120 120-130 ");
 }
 
 static void the_files_of_an_earlier_loss_are_not_offered_again(void **state)
@@ -120,6 +129,7 @@ TEST_GROUP("replay_offers")
         cmocka_unit_test(what_the_leader_has_is_not_offered),
         cmocka_unit_test(copies_are_offered_once),
         cmocka_unit_test(other_records_at_the_same_offsets_are_no_copies),
+        cmocka_unit_test(cuts_of_one_log_at_different_offsets_are_copies),
         cmocka_unit_test(the_files_of_an_earlier_loss_are_not_offered_again),
         cmocka_unit_test(a_truncation_of_an_epoch_that_the_leader_never_had_is_offered_whole),
         cmocka_unit_test(records_that_were_not_acknowledged_are_not_offered),
