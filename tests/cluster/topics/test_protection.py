@@ -18,11 +18,11 @@ KEY = 'kraft.protected'
 
 @pytest.fixture(scope='module')
 def brokers():
-    """Only the broker's file has a retention, which the controller therefore cannot know by itself."""
+    """The broker's file has another retention than the controller's."""
     with kraft.Cluster() as cluster:
         started = replicated.start(cluster, brokers=1)
         started[11].stop()
-        monitoring.enable(started[11], viewing.ACTIONS_ON | {'log.retention.hours': 720}).start()
+        monitoring.enable(started[11], viewing.ACTIONS_ON | {'log.retention.ms': 30 * DAY}).start()
         yield started
 
 
