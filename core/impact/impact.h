@@ -73,11 +73,10 @@ struct impact_readers {
 
 // What decides whether `kraft-admin undo` could take a change back.
 struct impact_undo {
-    int64_t ms;     // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
-    bool tiered;    // the topic
-    bool copy;      // the topic belongs to a mirror
-    bool unchecked; // one of those two is not known
-    bool share;     // the group
+    int64_t ms;    // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
+    bool tiered;   // the topic
+    bool mirrored; // the topic is a copy, or was one
+    bool share;    // the group
 };
 
 struct impact_change {

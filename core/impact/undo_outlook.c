@@ -43,8 +43,8 @@ static const char *obstacle(const struct impact_change *c)
         return "the records of an internal topic are not kept";
     if (c->undo.tiered)
         return "the records of a tiered topic are not kept";
-    if (c->undo.copy)
-        return "the records of a mirror's copy are not kept";
+    if (c->undo.mirrored)
+        return "the records of a topic that a mirror has copied are not kept";
     return c->kind == IMPACT_CONFIGS && !c->cleanup.unknown ? obstacle_in_configs(&c->cleanup) : NULL;
 }
 
@@ -73,9 +73,8 @@ json_t *undo_outlook(const struct impact_change *change, bool only_stops)
     bool of_group = change->kind == IMPACT_OFFSETS || change->kind == IMPACT_DELETE_GROUP;
     bool as_new = change->kind == IMPACT_TRIM || change->kind == IMPACT_CONFIGS;
     return outlook(
-        undo->unchecked ? json_null() : json_integer(undo->ms),
-        json_sprintf("%s can be undone%s for %s%s: see 'kraft-admin history', then 'kraft-admin undo ID'.",
-                     undo->unchecked ? "Unless the topic is tiered or a mirror's copy, this" : "This",
+        json_integer(undo->ms),
+        json_sprintf("This can be undone%s for %s%s: see 'kraft-admin history', then 'kraft-admin undo ID'.",
                      as_new ? " into a new topic" : "", units_period(undo->ms).text,
                      of_group ? "" : ", or until a disk needs the room"));
 }

@@ -36,9 +36,9 @@ struct action {
     json_t *input;       // the request's object
     const char *subject; // the topic, the group or the principal in it
     bool dry_run;
-    bool ignores_failures; // the next step follows anyway, with the responses that came
-    int64_t undo_ms;       // see action_read_undo_time
-    action_step *after_undo_time;
+    bool ignores_failures;   // the next step follows anyway, with the responses that came
+    struct impact_undo undo; // see action_read_undo
+    action_step *after_undo;
     void *state;       // the type's own, in the arena
     json_t *responses; // to the requests of the previous step, in the protocol's JSON form
 
@@ -71,8 +71,9 @@ const char *action_denial(struct action *a); // the sentence for a viewer withou
 // refused.
 bool action_check_right(struct action *a, enum acl_operation operation, enum acl_resource type,
                         struct slice name);
-// Stores in `undo_ms` for how long the cluster keeps what is removed, and goes on with `next`.
-void action_read_undo_time(struct action *a, action_step *next);
+// Stores in `undo` what decides whether a change of the topic can be undone, and goes on with `next`. `topic`
+// is empty for a group.
+void action_read_undo(struct action *a, const char *topic, action_step *next);
 // These finish the action with what it would destroy.
 void action_show_impact(struct action *a, const struct impact_change *change);
 void action_preview_removal(struct action *a,

@@ -70,7 +70,7 @@ static void show_deletion(struct action *a)
 {
     struct impact_change change = {
         IMPACT_DELETE_GROUP, slice_str(a->subject),
-        .undo = {.ms = a->undo_ms, .share = json_is_true(json_object_get(a->input, "share"))}};
+        .undo = {.ms = a->undo.ms, .share = json_is_true(json_object_get(a->input, "share"))}};
     const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0);
     for (size_t i = 0; json_item(group, "topics", i); i++)
         change.amount +=
@@ -97,7 +97,7 @@ void action_delete_group(struct action *a)
     if (!a->dry_run)
         find_coordinator(a, send_deletion);
     else if (action_check_right(a, ACL_DELETE, ACL_GROUP, slice_str(a->subject)))
-        action_read_undo_time(a, begin_preview);
+        action_read_undo(a, "", begin_preview);
 }
 
 // ---- the steps of a reset, from the last to the first

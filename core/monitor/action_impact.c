@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The dry run of an action that can destroy something: it fetches the facts and answers with impact_assess.
 //
-//   configs, from each broker with a replica --> undo time --> sizes --> offsets, place by place --> readers
+//   configs, from each broker with a replica --> undo --> sizes --> offsets, place by place --> readers
 //
 // The requests are made in the viewer's name. One that fails or is denied leaves its facts unknown.
-#include "core/config/tier_config.h"
 #include "core/metadata/min_isr.h"
-#include "core/metadata/mirrors.h"
 #include "core/metadata/release.h"
 #include "core/monitor/action.h"
 #include "core/security/authorize.h"
-#include "core/server/partition/image_configs.h"
 
 #define LIST_OFFSETS_VERSION 8 // the first with the local start
 
@@ -37,28 +34,30 @@ void action_show_impact(struct action *a, const struct impact_change *change)
     action_finish(a, json_pack("{s:[o*]}", "destroys", impact_assess(change)));
 }
 
-static void take_undo_time(struct action *a)
+static void take_undo(struct action *a)
 {
     const json_t *response = json_array_get(a->responses, 0);
     bool told = response && json_number_of(response, "errorCode") == KE_NONE;
-    a->undo_ms = told ? json_number_of(response, "undoMs") : IMPACT_UNKNOWN;
+    a->undo = (struct impact_undo){.ms = told ? json_number_of(response, "undoMs") : IMPACT_UNKNOWN,
+                                   .tiered = json_is_true(json_object_get(response, "isTiered")),
+                                   .mirrored = json_is_true(json_object_get(response, "wasMirrored"))};
     a->ignores_failures = false;
     a->failure.status = 0;
-    a->after_undo_time(a);
+    a->after_undo(a);
 }
 
-void action_read_undo_time(struct action *a, action_step *next)
+void action_read_undo(struct action *a, const char *topic, action_step *next)
 {
     if (!release_cluster_can(a->image, CAPABILITY_HISTORY, NULL)) {
-        a->undo_ms = 0;
+        a->undo = (struct impact_undo){.ms = 0};
         next(a);
         return;
     }
-    a->after_undo_time = next;
+    a->after_undo = next;
     a->ignores_failures = true;
     action_send_json(a, ANY_BROKER, KP_API_DESCRIBE_HISTORY, 0,
-                     json_pack("{s:I}", "id", (json_int_t)INT64_MAX)); // of no entry
-    action_then(a, take_undo_time);
+                     json_pack("{s:b, s:s}", "forPreview", true, "topic", topic));
+    action_then(a, take_undo);
 }
 
 static bool has_replica_on(const struct image_topic *t, const struct image_broker *b)
@@ -188,22 +187,10 @@ static void take_sizes(struct action *a)
     ask_for_offsets(a);
 }
 
-static struct impact_undo undo_of(const struct action *a, const struct image_topic *t)
-{
-    struct mirrored_topic origin;
-    const struct config_chain configs =
-        image_configs(a->image, NULL, -1, CONFIG_RESOURCE_TOPIC, topic_name(t));
-    return (struct impact_undo){
-        .ms = a->undo_ms,
-        .tiered = config_resolve_bool(&configs, CONFIG_KIND_TOPIC, TIER_ENABLE_KEY),
-        .copy = mirrored_topic_of(a->image, topic_id(t), &origin) && origin.mirror.len > 0 &&
-                (origin.promotion == PROMOTION_NONE || origin.promotion == PROMOTION_DRILL)};
-}
-
 static void ask_for_sizes(struct action *a)
 {
     struct assessment *s = a->state;
-    s->change.undo = undo_of(a, s->topic);
+    s->change.undo = a->undo;
     a->ignores_failures = true;
     s->places = impact_questions(&s->change, node_wall(a->monitor->opts.node), s->timestamps);
     if (s->places == 0) {
@@ -218,11 +205,11 @@ static void ask_for_sizes(struct action *a)
     action_then(a, take_sizes);
 }
 
-static void ask_for_undo_time(struct action *a)
+static void ask_for_undo(struct action *a)
 {
     const struct assessment *s = a->state;
     if (impact_wants_undo(&s->change))
-        action_read_undo_time(a, ask_for_sizes);
+        action_read_undo(a, a->subject, ask_for_sizes);
     else
         ask_for_sizes(a);
 }
@@ -256,7 +243,7 @@ static void take_configs(struct action *a)
             compare_configs(s, result);
         }
     }
-    ask_for_undo_time(a);
+    ask_for_undo(a);
 }
 
 // NULL: refused.
@@ -286,7 +273,7 @@ static struct assessment *begin(struct action *a, enum impact_kind kind)
 void action_preview_removal(struct action *a, enum impact_kind kind)
 {
     if (action_check_right(a, ACL_DELETE, ACL_TOPIC, slice_str(a->subject)) && begin(a, kind))
-        ask_for_undo_time(a);
+        ask_for_undo(a);
 }
 
 void action_preview_configs(struct action *a)

@@ -3,6 +3,7 @@
 #include "core/controller/history/controller_history.h"
 
 #include "core/controller/history/event_kind.h"
+#include "core/controller/history/history_preview.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/gen/describe_history_request.h"
@@ -79,6 +80,10 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
     int64_t undo_ms = configured_undo_ms(c);
     kp_describe_history_response_init(out);
     out->undo_ms = controller__undo_ms(c);
+    if (in->for_preview) {
+        history_preview_topic(c, in->topic, out);
+        return;
+    }
     out->entries = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *out->entries);
     for (const struct event *e = events; e < events + count; e++) { // the response outlives the image
         if ((in->id >= 0 && in->id != e->id) || !may_see(c, e))

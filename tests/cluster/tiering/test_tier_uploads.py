@@ -390,3 +390,4 @@ def test_a_dry_run_counts_the_records_that_only_the_store_holds(cluster, tmp_pat
         return [row['records'] for row in json.loads(done.stdout)['destroys']]
     assert lost('remote.storage.enable=false', 'remote.log.delete.on.disable=true') == [listed(node, 't', remote_wire.LOCAL_START)] == [4]
     assert lost('local.retention.bytes=1') == [0] and lost('local.retention.bytes=1GB') == []
+    assert 'cannot be undone: the records of a tiered topic' in kraft.admin(node.address, 'topics', 'delete', 't', '--dry-run').stderr

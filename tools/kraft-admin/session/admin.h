@@ -40,7 +40,6 @@ struct admin {
     int64_t voters_seen_ms;         // private to no_quorum.c
     bool majority_lost;             // the same
     json_t *destroys;               // private to impact_report.c
-    json_t *undo_facts;             // private to undo_facts.c
     const struct trial_step *trial; // private to trial.c
     json_t *names;                  // private to names.c
     const struct kp_describe_voters_response

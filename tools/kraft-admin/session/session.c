@@ -116,7 +116,6 @@ int admin_run(const struct args *args)
     if (!a.json && (args_flag(args, "dry-run") || args_flag(args, "plan")))
         impact_report_print(&a, stdout);
     json_decref(a.destroys);
-    json_decref(a.undo_facts);
     json_decref(a.names);
     admin_disconnect(&a);
     kclient_security_fini(&s.security);

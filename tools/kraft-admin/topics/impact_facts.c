@@ -10,6 +10,8 @@
 #include "core/protocol/gen/describe_clients_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/gen/describe_history_request.h"
+#include "core/protocol/gen/describe_history_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
@@ -18,7 +20,6 @@
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"
-#include "tools/kraft-admin/topics/undo_facts.h"
 
 #define FACT_TIMEOUT_MS 5000
 
@@ -159,6 +160,22 @@ static struct impact_readers fetch_readers(struct survey *s, const listed_topic 
     return found;
 }
 
+// `topic` is empty for a group. The config kraft.undo.ms would tell neither a new cluster's default, nor that
+// an older node keeps the history off.
+static struct impact_undo fetch_undo(struct admin *a, struct slice topic)
+{
+    const struct kp_describe_history_request q = {.id = -1, .for_preview = true, .topic = topic};
+    struct kp_describe_history_response r;
+    struct kclient_conn *conn = NULL;
+    int rc = kclient_any(a->client, &conn, &a->err);
+    if (rc == 0) // unlike admin_call, it does not wait for a quorum
+        rc = kclient_call(conn, KP_API_DESCRIBE_HISTORY, -1, &q, &r, &a->arena, &a->err);
+    if (rc == 0 && r.error_code == KE_NONE)
+        return (struct impact_undo){.ms = r.undo_ms, .tiered = r.is_tiered, .mirrored = r.was_mirrored};
+    bool lacks = rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION);
+    return (struct impact_undo){.ms = lacks ? 0 : IMPACT_UNKNOWN};
+}
+
 // The change has the partitions of `t`, in the same order.
 static void fetch_and_report(struct survey *s, const listed_topic *t, struct impact_change *c, json_t *row)
 {
@@ -176,7 +193,7 @@ static void fetch_and_report(struct survey *s, const listed_topic *t, struct imp
         }
     }
     if (impact_wants_undo(c))
-        c->undo = undo_facts_of_topic(s->a, t->name);
+        c->undo = fetch_undo(s->a, t->name);
     if (impact_wants_readers(c))
         c->readers = fetch_readers(s, t);
     impact_report_add(s->a, c, row);
@@ -478,7 +495,7 @@ void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row
     struct survey s;
     survey_mute(&s, a);
     if (impact_wants_undo(&change))
-        change.undo.ms = undo_facts_time(a);
+        change.undo = fetch_undo(a, SLICE_LIT(""));
     survey_end(&s);
     impact_report_add(a, &change, row);
 }

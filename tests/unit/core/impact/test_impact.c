@@ -295,8 +295,7 @@ static void a_preview_says_what_can_be_undone(void **state)
     expect_undo(deletion, on, HOUR, "This can be undone for 1 h, or until a disk");
     expect_undo(deletion, (struct impact_undo){.ms = 0}, 0, "kraft.undo.ms is 0");
     expect_undo(deletion, (struct impact_undo){.ms = HOUR, .tiered = true}, 0, "tiered");
-    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .copy = true}, 0, "a mirror's copy");
-    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .unchecked = true}, -1, "Unless the topic is");
+    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .mirrored = true}, 0, "a mirror");
     expect_undo(deletion, (struct impact_undo){.ms = IMPACT_UNKNOWN}, -1, "not known");
     const struct impact_change offsets = {.kind = IMPACT_OFFSETS, .amount = 1};
     expect_undo(offsets, on, HOUR, "This can be undone for 1 h:");
