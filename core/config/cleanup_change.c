@@ -157,8 +157,7 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
     add_limit(&change->size, before.size_bytes, after.size_bytes, resumes);
     add_min_isr(&change->min_isr, before.topic.min_insync_replicas, after.topic.min_insync_replicas);
     change->by_default = edits->layer != CONFIG_SOURCE_TOPIC;
-    change->tiered |= before.tier.enabled;
-    change->starts_deletion |= after.topic.cleanup_delete && !before.topic.cleanup_delete;
+    change->tiered |= before.tier.enabled || after.tier.enabled;
     if (after.topic.cleanup_compact) {
         change->starts_compaction |= !before.topic.cleanup_compact;
         change->hastens_compaction |=

@@ -29,7 +29,6 @@ struct min_isr_change {
 // All zero: nothing changes.
 struct cleanup_change {
     struct cleanup_limit age, size; // retention.ms and retention.bytes
-    bool starts_deletion;           // cleanup.policy gets delete, so those limits begin to apply
     bool starts_compaction;
     bool hastens_compaction;  // replaced records or tombstones stay for a shorter time
     bool drops_remote_tier;   // tiering is turned off
@@ -37,7 +36,7 @@ struct cleanup_change {
     bool elects_unclean;      // unclean.leader.election.enable is turned on
     struct min_isr_change min_isr;
     bool by_default; // the edits are those of a broker or the cluster
-    bool tiered;     // before the edits
+    bool tiered;     // before or after the edits
     bool unknown;    // set by the caller if no broker has told the topic's configs
 };
 

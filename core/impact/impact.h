@@ -75,7 +75,8 @@ struct impact_readers {
 struct impact_undo {
     int64_t ms;    // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
     bool tiered;   // the topic
-    bool mirrored; // the topic is a copy, or was one
+    bool copy;     // the topic follows a mirror
+    bool mirrored; // it does, or it did
     bool share;    // the group
 };
 

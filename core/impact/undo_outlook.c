@@ -5,6 +5,8 @@
 #include "core/base/unit_text.h"
 #include "core/metadata/topic_name.h"
 
+#define UNDO_PARTITIONS_MAX 9000 // the controller creates them in one batch
+
 // Whether a topic loses records, or a group its offsets. No other change is ever kept.
 static bool is_removal(const struct impact_change *c)
 {
@@ -29,9 +31,7 @@ static const char *obstacle_in_configs(const struct cleanup_change *c)
         return "an election is final";
     if (!c->age.lowered && !c->size.lowered)
         return "what ordinary retention removes is not kept";
-    if (c->by_default)
-        return "what a lower default removes is not kept";
-    return c->starts_deletion ? "what another cleanup.policy removes is not kept" : NULL;
+    return c->by_default ? "what a lower default removes is not kept" : NULL;
 }
 
 // The same for any removal.
@@ -43,7 +43,9 @@ static const char *obstacle(const struct impact_change *c)
         return "the records of an internal topic are not kept";
     if (c->undo.tiered)
         return "the records of a tiered topic are not kept";
-    if (c->undo.mirrored)
+    if (c->partitions_count > UNDO_PARTITIONS_MAX)
+        return "the topic has too many partitions";
+    if (c->kind == IMPACT_DELETE_TOPIC ? c->undo.mirrored : c->undo.copy)
         return "the records of a topic that a mirror has copied are not kept";
     return c->kind == IMPACT_CONFIGS && !c->cleanup.unknown ? obstacle_in_configs(&c->cleanup) : NULL;
 }

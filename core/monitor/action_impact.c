@@ -40,6 +40,7 @@ static void take_undo(struct action *a)
     bool told = response && json_number_of(response, "errorCode") == KE_NONE;
     a->undo = (struct impact_undo){.ms = told ? json_number_of(response, "undoMs") : IMPACT_UNKNOWN,
                                    .tiered = json_is_true(json_object_get(response, "isTiered")),
+                                   .copy = json_is_true(json_object_get(response, "isCopy")),
                                    .mirrored = json_is_true(json_object_get(response, "wasMirrored"))};
     a->ignores_failures = false;
     a->failure.status = 0;

@@ -2,8 +2,8 @@
 // DescribeHistory, AlterHistory and ReportHistory, and the sweep of old events.
 #include "core/controller/history/controller_history.h"
 
+#include "core/controller/history/change_preview.h"
 #include "core/controller/history/event_kind.h"
-#include "core/controller/history/history_preview.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/gen/describe_history_request.h"
@@ -81,7 +81,7 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
     kp_describe_history_response_init(out);
     out->undo_ms = controller__undo_ms(c);
     if (in->for_preview) {
-        history_preview_topic(c, in->topic, out);
+        change_preview_topic(c, in->topic, out);
         return;
     }
     out->entries = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *out->entries);

@@ -171,7 +171,8 @@ static struct impact_undo fetch_undo(struct admin *a, struct slice topic)
     if (rc == 0) // unlike admin_call, it does not wait for a quorum
         rc = kclient_call(conn, KP_API_DESCRIBE_HISTORY, -1, &q, &r, &a->arena, &a->err);
     if (rc == 0 && r.error_code == KE_NONE)
-        return (struct impact_undo){.ms = r.undo_ms, .tiered = r.is_tiered, .mirrored = r.was_mirrored};
+        return (struct impact_undo){
+            .ms = r.undo_ms, .tiered = r.is_tiered, .copy = r.is_copy, .mirrored = r.was_mirrored};
     bool lacks = rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION);
     return (struct impact_undo){.ms = lacks ? 0 : IMPACT_UNKNOWN};
 }

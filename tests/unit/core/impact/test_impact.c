@@ -279,7 +279,7 @@ static void a_preview_says_what_can_be_undone(void **state)
         {{0}, TOPIC, "retention.ms=30 cleanup.policy=compact,delete", "compaction"},
         {{[TOPIC] = TIERED}, TOPIC, "retention.ms=30", "tiered"},
         {{0}, CLUSTER, "log.retention.ms=30", "a lower default"},
-        {{[TOPIC] = "cleanup.policy=compact"}, TOPIC, "cleanup.policy=compact,delete", "cleanup.policy"},
+        {{0}, TOPIC, "retention.ms=30 " TIERED, "tiered"},
         {{[CLUSTER] = "kraft.log.cleanup.paused=true"},
          CLUSTER,
          "kraft.log.cleanup.paused",
@@ -297,6 +297,9 @@ static void a_preview_says_what_can_be_undone(void **state)
     expect_undo(deletion, (struct impact_undo){.ms = HOUR, .tiered = true}, 0, "tiered");
     expect_undo(deletion, (struct impact_undo){.ms = HOUR, .mirrored = true}, 0, "a mirror");
     expect_undo(deletion, (struct impact_undo){.ms = IMPACT_UNKNOWN}, -1, "not known");
+    const struct impact_change trim = {.kind = IMPACT_TRIM};
+    expect_undo(trim, (struct impact_undo){.ms = HOUR, .mirrored = true}, HOUR, "into a new topic");
+    expect_undo(trim, (struct impact_undo){.ms = HOUR, .copy = true, .mirrored = true}, 0, "a mirror");
     const struct impact_change offsets = {.kind = IMPACT_OFFSETS, .amount = 1};
     expect_undo(offsets, on, HOUR, "This can be undone for 1 h:");
     expect_undo(offsets, (struct impact_undo){.ms = HOUR, .share = true}, 0, "share group");

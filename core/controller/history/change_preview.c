@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells whether a topic is tiered or was mirrored, to a caller who may describe it.
-#include "core/controller/history/history_preview.h"
+#include "core/controller/history/change_preview.h"
 
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
@@ -10,7 +10,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/security/authorize.h"
 
-void history_preview_topic(struct controller *c, struct slice topic, struct kp_describe_history_response *out)
+void change_preview_topic(struct controller *c, struct slice topic, struct kp_describe_history_response *out)
 {
     const struct image_topic *t = image_topic_named(c->image, topic);
     if (topic.len == 0)
@@ -23,6 +23,8 @@ void history_preview_topic(struct controller *c, struct slice topic, struct kp_d
         struct slice tiering =
             image_config_value(c->image, CONFIG_RESOURCE_TOPIC, topic, SLICE_LIT(TIER_ENABLE_KEY));
         out->is_tiered = text_equal_fold(tiering, "true") || tier_topic_has_head(c->image, t);
-        out->was_mirrored = mirrored_topic_of(c->image, topic_id(t), &(struct mirrored_topic){0});
+        struct mirrored_topic origin;
+        out->was_mirrored = mirrored_topic_of(c->image, topic_id(t), &origin);
+        out->is_copy = out->was_mirrored && (!origin.promoted || origin.promotion == PROMOTION_DRILL);
     }
 }
