@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The dry run of an action that can destroy something: it fetches the facts and answers with impact_assess.
 //
-//   configs, from each broker with a replica --> sizes --> offsets, one place after the other --> readers
+//   configs, from each broker with a replica --> undo --> sizes --> offsets, place by place --> readers
 //
 // The requests are made in the viewer's name. One that fails or is denied leaves its facts unknown.
 #include "core/metadata/min_isr.h"
+#include "core/metadata/release.h"
 #include "core/monitor/action.h"
 #include "core/security/authorize.h"
 
@@ -31,6 +32,33 @@ bool action_check_right(struct action *a, enum acl_operation operation, enum acl
 void action_show_impact(struct action *a, const struct impact_change *change)
 {
     action_finish(a, json_pack("{s:[o*]}", "destroys", impact_assess(change)));
+}
+
+static void take_undo(struct action *a)
+{
+    const json_t *response = json_array_get(a->responses, 0);
+    bool told = response && json_number_of(response, "errorCode") == KE_NONE;
+    a->undo = (struct impact_undo){.ms = told ? json_number_of(response, "undoMs") : IMPACT_UNKNOWN,
+                                   .tiered = json_is_true(json_object_get(response, "isTiered")),
+                                   .copy = json_is_true(json_object_get(response, "isCopy")),
+                                   .mirrored = json_is_true(json_object_get(response, "wasMirrored"))};
+    a->ignores_failures = false;
+    a->failure.status = 0;
+    a->after_undo(a);
+}
+
+void action_read_undo(struct action *a, const char *topic, action_step *next)
+{
+    if (!release_cluster_can(a->image, CAPABILITY_HISTORY, NULL)) {
+        a->undo = (struct impact_undo){.ms = 0};
+        next(a);
+        return;
+    }
+    a->after_undo = next;
+    a->ignores_failures = true;
+    action_send_json(a, ANY_BROKER, KP_API_DESCRIBE_HISTORY, 0,
+                     json_pack("{s:b, s:s}", "forPreview", true, "topic", topic));
+    action_then(a, take_undo);
 }
 
 static bool has_replica_on(const struct image_topic *t, const struct image_broker *b)
@@ -163,6 +191,8 @@ static void take_sizes(struct action *a)
 static void ask_for_sizes(struct action *a)
 {
     struct assessment *s = a->state;
+    s->change.undo = a->undo;
+    a->ignores_failures = true;
     s->places = impact_questions(&s->change, node_wall(a->monitor->opts.node), s->timestamps);
     if (s->places == 0) {
         action_show_impact(a, &s->change);
@@ -174,6 +204,15 @@ static void ask_for_sizes(struct action *a)
     ask_replicas(a, KP_API_DESCRIBE_LOG_DIRS, 2,
                  json_pack("{s:[{s:s, s:o}]}", "topics", "topic", a->subject, "partitions", indexes));
     action_then(a, take_sizes);
+}
+
+static void ask_for_undo(struct action *a)
+{
+    const struct assessment *s = a->state;
+    if (impact_wants_undo(&s->change))
+        action_read_undo(a, a->subject, ask_for_sizes);
+    else
+        ask_for_sizes(a);
 }
 
 static void compare_configs(struct assessment *s, const json_t *result)
@@ -205,7 +244,7 @@ static void take_configs(struct action *a)
             compare_configs(s, result);
         }
     }
-    ask_for_sizes(a);
+    ask_for_undo(a);
 }
 
 // NULL: refused.
@@ -235,7 +274,7 @@ static struct assessment *begin(struct action *a, enum impact_kind kind)
 void action_preview_removal(struct action *a, enum impact_kind kind)
 {
     if (action_check_right(a, ACL_DELETE, ACL_TOPIC, slice_str(a->subject)) && begin(a, kind))
-        ask_for_sizes(a);
+        ask_for_undo(a);
 }
 
 void action_preview_configs(struct action *a)

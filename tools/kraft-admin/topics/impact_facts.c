@@ -10,6 +10,8 @@
 #include "core/protocol/gen/describe_clients_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/gen/describe_history_request.h"
+#include "core/protocol/gen/describe_history_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
@@ -32,12 +34,18 @@ struct survey {
     bool lacks_inventory;                 // the same for the controller
 };
 
-// `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
-static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
+// Begins a survey that needs no metadata.
+static void survey_mute(struct survey *s, struct admin *a)
 {
     *s = (struct survey){.a = a, .was_muted = a->muted};
     a->muted = true;
     kclient_set_timeout(a->client, FACT_TIMEOUT_MS < a->timeout_ms ? FACT_TIMEOUT_MS : a->timeout_ms);
+}
+
+// `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
+static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
+{
+    survey_mute(s, a);
     bool listed = admin_metadata(a, topic, &s->metadata) == ADMIN_OK;
     if (!listed)
         s->metadata = (struct kp_metadata_response){0};
@@ -152,6 +160,23 @@ static struct impact_readers fetch_readers(struct survey *s, const listed_topic 
     return found;
 }
 
+// `topic` is empty for a group. The config kraft.undo.ms would tell neither a new cluster's default, nor that
+// an older node keeps the history off.
+static struct impact_undo fetch_undo(struct admin *a, struct slice topic)
+{
+    const struct kp_describe_history_request q = {.id = -1, .for_preview = true, .topic = topic};
+    struct kp_describe_history_response r;
+    struct kclient_conn *conn = NULL;
+    int rc = kclient_any(a->client, &conn, &a->err);
+    if (rc == 0) // unlike admin_call, it does not wait for a quorum
+        rc = kclient_call(conn, KP_API_DESCRIBE_HISTORY, -1, &q, &r, &a->arena, &a->err);
+    if (rc == 0 && r.error_code == KE_NONE)
+        return (struct impact_undo){
+            .ms = r.undo_ms, .tiered = r.is_tiered, .copy = r.is_copy, .mirrored = r.was_mirrored};
+    bool lacks = rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION);
+    return (struct impact_undo){.ms = lacks ? 0 : IMPACT_UNKNOWN};
+}
+
 // The change has the partitions of `t`, in the same order.
 static void fetch_and_report(struct survey *s, const listed_topic *t, struct impact_change *c, json_t *row)
 {
@@ -168,6 +193,8 @@ static void fetch_and_report(struct survey *s, const listed_topic *t, struct imp
                     c->partitions[i].offsets[place] = found[i].offset;
         }
     }
+    if (impact_wants_undo(c))
+        c->undo = fetch_undo(s->a, t->name);
     if (impact_wants_readers(c))
         c->readers = fetch_readers(s, t);
     impact_report_add(s->a, c, row);
@@ -451,11 +478,34 @@ void impact_of_election(struct admin *a, const listed_topic *topic, int32_t inde
                       row);
 }
 
+int impact_check_protection(struct admin *a, const char *topic, enum protected_from change)
+{
+    struct survey s;
+    struct slice value = SLICE_NULL;
+    survey_mute(&s, a);
+    (void)configs_value(a, CONFIG_RESOURCE_TOPIC, topic, PROTECTED_KEY, &value);
+    survey_end(&s);
+    if (!protection_is_on(value))
+        return ADMIN_OK;
+    return admin_refusal(a, slice_str(topic), KE_POLICY_VIOLATION,
+                         slice_str(protection_refusal(&a->arena, slice_str(topic), change)));
+}
+
+void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row)
+{
+    struct survey s;
+    survey_mute(&s, a);
+    if (impact_wants_undo(&change))
+        change.undo = fetch_undo(a, SLICE_LIT(""));
+    survey_end(&s);
+    impact_report_add(a, &change, row);
+}
+
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row)
 {
     struct impact_partition unknown = impact_partition(0, 0);
     struct impact_change c = {IMPACT_DELETE_TOPIC, slice_str(topic), .partitions = &unknown,
-                              .partitions_count = 1};
+                              .partitions_count = 1, .undo.ms = IMPACT_UNKNOWN};
     struct survey s;
     if (survey_begin(&s, a, topic)) {
         list_partitions(&s, s.metadata.topics, &c);
