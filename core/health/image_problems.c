@@ -10,6 +10,7 @@
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/health/layout_problems.h"
+#include "core/metadata/backup_restores.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
@@ -37,6 +38,10 @@ static bool lacks_an_original_replica(const struct image_partition *p)
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
                           int32_t min_isr, int32_t brokers_up, struct rack_risk *racks)
 {
+    if (backup_restore_is_unfinished(backup_restore_of(image, topic_id(t))))
+        problems_add(list, PROBLEM_RESTORE_UNFINISHED,
+                     (struct problem_subject){.node = -1, .topic = topic_name(t)}, SLICE_FMT,
+                     SLICE_ARG(topic_name(t)));
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
         if (!p)

@@ -232,6 +232,11 @@ PROBLEM(COMMIT_BEYOND_END, "commit_beyond_end", WARNING, "groups",
     "groups have committed {count} offsets beyond the ends of logs, and can skip new records",
     "before producers write there, stop that group and reset its offset to the end, which "
     "'kraft-admin topics offsets {topic}' shows; kraft-admin groups describe prints the options for that")
+PROBLEM(RESTORE_UNFINISHED, "restore_unfinished", WARNING, "partitions",
+    "1 topic is read-only and incomplete, because its restore from a backup has not finished",
+    "{count} topics are read-only and incomplete, because their restores from backups have not finished",
+    "unless kraft-admin backup restore is still running, run it again, and it goes on where it has stopped; "
+    "'kraft-admin topics offsets {topic}' shows how far it is. To abandon the restore, delete the topic")
 PROBLEM(GIVE_UP_UNFINISHED, "give_up_unfinished", WARNING, "partitions",
     "1 partition has given-up records that a replica may still hold",
     "{count} partitions have given-up records that a replica may still hold",

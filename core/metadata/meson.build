@@ -4,6 +4,7 @@ metadata_lib = static_library('metadata',
   files(
     'acl_index.c',
     'acl_text.c',
+    'backup_restores.c',
     'copied.c',
     'delta.c',
     'fence_reason.c',

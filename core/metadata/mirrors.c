@@ -17,6 +17,7 @@
 
 #include "core/config/check.h"
 #include "core/config/endpoint.h"
+#include "core/metadata/backup_restores.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/mirror_configs.h"
 #include "core/metadata/mirror_switches.h"
@@ -346,6 +347,11 @@ bool mirror_explain_read_only(const struct image *image, const struct image_topi
     struct mirror m = {.state = MIRROR_MIRRORING};
     if (!t || !mirrored_topic_of(image, topic_id(t), &origin) || origin.promoted)
         return false;
+    if (backup_restore_is_unfinished(backup_restore_of(image, topic_id(t)))) {
+        (void)err_set(why, ERR_STATE,
+                      "The topic is read-only until 'kraft-admin backup restore' has finished.");
+        return true;
+    }
     (void)mirror_find(image, origin.mirror, &m);
     struct mirrored_partition p = mirrored_partition_of(image, topic_id(t), &origin, index);
     const char *step = "To write here, stop the source's producers and run 'kraft-admin mirror promote";

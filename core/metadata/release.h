@@ -59,6 +59,7 @@ enum capability {
     CAPABILITY_STEADY_MIN_ISR,  // a leader keeps its minimum ISR during a move; stock nodes lack it too
     CAPABILITY_LOGIN_REPORTS,   // a node tells the controller how it logs in; stock nodes lack it too
     CAPABILITY_GIVE_UP,         // a damaged range becomes a gap on every replica; stock nodes lack it too
+    CAPABILITY_BACKUP_RESTORES, // a leader appends the batches of a backup; stock nodes lack it too
     CAPABILITY_RESTORES, // a replica sets aside a log that a copy has replaced; stock nodes lack it too
     CAPABILITY_AUTOPILOT_NOTES, // stored absences, healing in any plan or broker; stock nodes lack it too
     CAPABILITY_COUNT

@@ -123,6 +123,8 @@ schema_files = files(
   'kraft/report_logins.schema',
   'kraft/report_logs.schema',
   'kraft/report_problems.schema',
+  'kraft/restore_backup.schema',
+  'kraft/restore_batches.schema',
   'kraft/restore_topic.schema',
   'kraft/retry_log_dirs.schema',
   'kraft/roll_call.schema',

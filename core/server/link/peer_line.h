@@ -13,7 +13,7 @@
 
 #include "core/base/node.h"
 
-#define PEER_LINE_APIS_MAX 160 // API keys whose versions are remembered
+#define PEER_LINE_APIS_MAX 200 // API keys whose versions are remembered
 
 struct peer_line;
 

@@ -82,7 +82,7 @@ struct request_api {
     uint8_t flags; // enum request_flags
 };
 
-#define REQUEST_APIS_MAX 160                                     // slots of the table
+#define REQUEST_APIS_MAX 200                                     // slots of the table
 extern const struct request_api request_table[REQUEST_APIS_MAX]; // by KP_API_SLOT
 
 // A Kafka listener: what its connections may ask for. Made once, before node_listen; constant afterwards.

@@ -6,6 +6,7 @@ server_sources += files(
   'api_list_offsets.c',
   'api_offset_for_leader_epoch.c',
   'api_produce.c',
+  'api_restore_batches.c',
   'fetch_metadata.c',
   'fetch_reply.c',
   'fetch_slots.c',

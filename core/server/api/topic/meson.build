@@ -5,5 +5,6 @@ server_sources += files(
   'api_delete_topics.c',
   'api_describe_topic_partitions.c',
   'api_metadata.c',
+  'api_restore_backup.c',
   'loopback_warning.c',
 )
