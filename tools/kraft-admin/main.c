@@ -9,7 +9,7 @@ extern const struct admin_verb profiles_verbs[];
 extern const struct admin_verb health_verbs[], cluster_verbs[], diagnostics_verbs[];
 extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[];
 extern const struct admin_verb produce_verbs[], consume_verbs[];
-extern const struct admin_verb apply_verbs[];
+extern const struct admin_verb apply_verbs[], backup_verbs[];
 extern const struct admin_verb groups_verbs[], txn_verbs[], clients_verbs[];
 extern const struct admin_verb users_verbs[], tokens_verbs[], acls_verbs[], quotas_verbs[];
 extern const struct admin_verb brokers_verbs[], roll_verbs[], rebalance_verbs[], explain_verbs[],
@@ -41,6 +41,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   tier_check_verbs,
                                                   tier_restore_verbs,
                                                   tier_adopt_verbs,
+                                                  backup_verbs,
                                                   cleanup_verbs,
                                                   groups_verbs,
                                                   txn_verbs,
@@ -114,7 +115,7 @@ static const char *const decisive[] = {"broker",    "by-duration", "credentials"
 static const struct args_section sections[] = {
     {"Cluster", "health,cluster,diagnostics,profiles"},
     {"Topics and records", "topics list,topics describe,topics create,topics alter,topics "
-                           "delete,topics,produce,consume,configs,apply,export"},
+                           "delete,topics,produce,consume,configs,apply,export,backup"},
     {"Groups and transactions", "groups,txn,clients"},
     {"Access", "users,tokens,acls,quotas"},
     {"Brokers and replicas",

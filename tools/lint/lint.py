@@ -65,7 +65,7 @@ ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'impact',
 # The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
 ADMIN = 'tools/kraft-admin/'
 ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'access', 'brokers', 'storage', 'mirror', 'controllers'],
-                ['apply', 'bench']]
+                ['apply', 'backup', 'bench']]
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
 PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/partition_tier.h', 'server/replicas/replica_internal.h',

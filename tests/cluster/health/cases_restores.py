@@ -2,9 +2,11 @@
 """Problems of partitions that were restored from a copy."""
 import json
 import re
+from pathlib import Path
 
 import kraft
 import monitoring
+import sites
 import test_topic_backup
 from problem_cases import case
 
@@ -15,6 +17,23 @@ def restored_only_replica(cluster, operator):
     assert operator.sees(site.nodes[0]).endswith(': orders-0')
     assert 'loses 300 records' in operator.follows()
     site.admin('restores', 'confirm', 'orders')
+
+
+@case('restore_unfinished', slow=False)
+def restore_that_has_met_a_damaged_file(cluster, operator):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    location = Path(cluster.root, 'backup')
+    site.create_topic('orders', [[1]])
+    site.write('orders', b'v')
+    site.admin('backup', 'create', location)
+    file, = location.glob('orders/1/0/*.log')
+    intact = file.read_bytes()
+    file.write_bytes(bytes(len(intact)))
+    assert site.admin('backup', 'restore', location, 'orders', '--as', 'again', check=False).returncode == 1
+    assert operator.sees(site[1]).endswith(': again')
+    operator.follows()
+    file.write_bytes(intact)
+    site.admin('backup', 'restore', location, 'orders', '--as', 'again')
 
 
 @case('restore_set_aside')

@@ -61,12 +61,26 @@ def test_records_that_were_set_aside(site):
     site.wait_healthy()
 
 
-def test_a_backup_after_a_wrong_retention(site):
+def test_backup(site):
+    site.start(1)
+    site.fill('orders', 300, '-p 3')
+    site.admin('groups reset-offsets billing --topic orders --to-earliest')
+    with site.page('backup', {'/backup': Path(site.cluster.root, 'saved')}) as page:
+        page.run('backup create', figures=['1 +300 +300 '])
+        site.write('orders', 20)
+        page.run('backup create', figures=['1 +20 +320 '])
+        site.admin('topics delete orders')
+        page.run('--dry-run', 'backup restore', figures=[' 320 '])
+        page.run('backup create', figures=['Series 2 begins'])
+        page.run('--series 1', figures=[' 320 '])
+
+
+def test_a_copied_directory_after_a_wrong_retention(site):
     site.start(3, {'log.retention.check.interval.ms': 100, 'kraft.log.retention.clock.wait.ms': 0, 'log.segment.delete.delay.ms': 3600000})
     site.fill('orders', 300)
     backup = Path(site.cluster.root, 'backup')
     backup.mkdir()
-    with site.page('backup', {'/backup': backup, '/var/lib/kraft': site[3].data}) as page:
+    with site.page('recovery-reference', {'/backup': backup, '/var/lib/kraft': site[3].data}) as page:
         site[3].stop()
         page.script('cp -a /var/lib/kraft/orders-0 /backup/')
         site.start_nodes(site[3])
@@ -75,9 +89,7 @@ def test_a_backup_after_a_wrong_retention(site):
         site.admin('groups reset-offsets billing --topic orders --to-latest')
         site.admin('topics alter orders -c retention.ms=30')
         until('expiry on every replica', lambda: not any(replicated.log_bytes(node.data, 'orders') for node in site.nodes))
-        page.until('topics offsets', figures=['320 +320 +0 '])
-        page.until('configs describe', figures=[r'retention.ms +30\b'])
-        page.run('topics alter')
+        site.admin('topics alter orders -c retention.ms=30d')
         deleted = ' '.join(map(str, Path(site.wait_leader('orders').data, 'orders-0').glob('*.log.deleted')))
         assert 'Would produce 20 records' in site.admin(f'replay --topic orders --from 300 --dry-run {deleted}').stdout
         page.script('.topic_id')

@@ -1,0 +1,434 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kraft-admin backup create and backup restore."""
+import base64
+import json
+import os
+import resource
+import shutil
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+import group_wire
+import guarded
+import kraft
+import monitoring
+import pytest
+import replicated
+import s3_mock
+import sasl
+import sites
+import txn_wire
+import wire
+
+POLICY_VIOLATION, INVALID_RECORD, OFFSET_OUT_OF_RANGE = 44, 87, 1
+
+
+@pytest.fixture(scope='module')
+def shared():
+    with kraft.Cluster() as cluster:
+        yield sites.Site([cluster.single(extra=sites.SINGLE | {'kraft.log.retention.clock.wait.ms': 0})])
+
+
+class Backup:
+    """A location, and the commands that use it on a cluster."""
+
+    def __init__(self, site, location, *options):
+        self.site, self.location, self.options = site, location, options
+
+    def command(self, verb, *args):
+        return 'backup', verb, self.location, *self.options, *args
+
+    def run(self, verb, *args, status=0, **options):
+        done = self.site.admin(*self.command(verb, *args), '-o', 'json', check=False, **options)
+        assert done.returncode == status, done.stderr
+        self.said = done.stderr
+        return json.loads(done.stdout or '[]')
+
+    def start(self, verb, *args):
+        return subprocess.Popen([kraft.tool('kraft-admin'), *self.command(verb, *args), '-b', self.site.bootstrap],
+                                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+
+    def create(self, topic, **wanted):
+        row, = self.run('create', topic)
+        assert row.items() >= wanted.items()
+        return row
+
+    def restore(self, topic, *args):
+        """Under a new name, which it returns."""
+        name = f'{topic}-{time.monotonic_ns()}'
+        assert [row['result'] for row in self.run('restore', topic, '--as', name, *args)] == ['restored']
+        return name
+
+    def files(self):
+        return {path: path.read_bytes() for path in Path(self.location).rglob('*') if path.is_file()}
+
+
+@pytest.fixture
+def backup(shared, tmp_path):
+    return Backup(shared, tmp_path / 'backup')
+
+
+@pytest.fixture
+def s3(tmp_path):
+    with s3_mock.S3Mock() as mock:
+        settings = tmp_path / 's3.properties'
+        settings.write_text(''.join(f'{key}={value}\n' for key, value in mock.settings().items()))
+        mock.location = f's3://{mock.bucket}/nightly', '--store-config', settings
+        yield mock
+
+
+def filled(site, topic, *values, configs=None):
+    site.create_topic(topic, [[site.nodes[0].id]], configs)
+    site.write(topic, *values)
+
+
+def trim(site, topic, before):
+    site.admin('topics', 'trim', topic, '-p', '0', '--before', str(before))
+
+
+def records(site, topic):
+    """(offset, value) of what a consumer of committed records gets."""
+    lines = site.admin('consume', topic, '--from-beginning', '--exit-eof', '--committed', '-f', 'json').stdout.splitlines()
+    return [(row['offset'], row['value']) for row in map(json.loads, lines)]
+
+
+def assert_restored(source, topic, target, name, partitions=1):
+    """The same batches from the same start, and then only the marker of the promotion."""
+    for index in range(partitions):
+        assert target.offset(name, sites.EARLIEST, index) == source.offset(topic, sites.EARLIEST, index)
+        restored = target.batches(name, index)
+        assert restored[:-1] == source.batches(topic, index)
+        assert len(restored) > 0 or source.offset(topic, partition=index) == 0
+
+
+def test_another_cluster_gets_records_offsets_configs_and_positions(backup, shared, cluster):
+    shared.create_topic('.whole', [[1]] * 4, {'max.message.bytes': 4444, 'leader.replication.throttled.replicas': '0:1'})
+    shared.produce('.whole', wire.batch([b'trimmed', b'a', b'b']))
+    trim(shared, '.whole', 1)
+    shared.write('.whole', b'c', b'd', partition=1)
+    shared.write('.whole', b'gone', partition=2)
+    shared.admin('topics', 'trim', '.whole', '-p', '2', '--before', '1')
+    monitoring.commit(shared.nodes, 'whole', '.whole', 2, partitions=4)
+    backup.create('.whole', series=1, groups=['whole'])
+    backup.site = other = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    assert [row['result'] for row in backup.run('restore', '--dry-run')] == ['would restore']
+    assert replicated.partitions(other[1], '.whole') == []
+    assert [row['result'] for row in backup.run('restore')] == ['restored']
+    other[1].kill()
+    other[1].start()
+    assert sorted(other.values('.whole')) == ['a', 'b', 'c', 'd']
+    assert_restored(shared, '.whole', other, '.whole', 4)
+    described = json.loads(other.admin('groups', 'describe', 'whole', '-o', 'json').stdout)
+    assert [row['committed_offset'] for row in described['partitions']] == [2, 2, 1, 0]
+    configs = other.admin('configs', 'describe', '.whole').stdout
+    assert '4444' in configs and 'throttled' not in configs
+    assert other.write('.whole', b'new') == [4]
+    assert other.admin('mirror', 'status').stdout == 'This cluster has no mirrors.\n'
+    assert 'warning' not in other.admin('health').stdout
+
+
+def test_a_second_backup_adds_only_what_is_new(backup, shared):
+    filled(shared, 'grows', b'a', b'b')
+    backup.create('grows', new_records=2)
+    before = {path: data for path, data in backup.files().items() if path.suffix == '.log'}
+    backup.create('grows', new_records=0)
+    shared.write('grows', b'c')
+    shared.admin('topics', 'alter', 'grows', '--partitions', '2')
+    shared.write('grows', b'd', partition=1)
+    backup.create('grows', series=1, new_records=2, records=4, partitions=2)
+    assert backup.files().items() >= before.items() and len(backup.files()) == 4
+    assert_restored(shared, 'grows', shared, backup.restore('grows'), 2)
+    files = sorted(backup.location.glob('grows/1/0/*.log'))
+    assert 'Would produce 3 records' in shared.admin('replay', '--topic', 'grows', '--dry-run', *files).stdout
+    assert subprocess.check_output([kraft.tool('kraft-dump'), 'log', *files], text=True).count('valid: true') == 3
+
+
+def test_a_topic_that_was_emptied_leaves_its_backup_whole_and_the_gap_is_told_once(backup, shared):
+    filled(shared, 'emptied', b'a', b'b')
+    backup.create('emptied')
+    trim(shared, 'emptied', 2)
+    backup.create('emptied', series=1, records=2, missed=[])
+    shared.write('emptied', b'missed', b'missed')
+    trim(shared, 'emptied', 4)
+    monitoring.commit(shared.nodes, 'emptied', 'emptied', 4)
+    backup.create('emptied', series=1, records=2, missed=[{'partition': 0, 'from': 2, 'to': 3}])
+    assert 'emptied-0: offsets 2 to 3 were deleted before a backup had them' in backup.said
+    assert shared.committed('emptied', backup.restore('emptied')) == 2
+    shared.write('emptied', b'c')
+    backup.create('emptied', series=1, records=3, missed=[])
+    name = backup.restore('emptied')
+    assert records(shared, name) == [(0, 'a'), (1, 'b'), (4, 'c')]
+    shared.admin('partitions', 'verify', name)
+
+
+def test_a_topic_that_was_created_again_begins_a_series_and_the_restore_asks_which(backup, shared):
+    filled(shared, 'again', b'old')
+    backup.create('again')
+    before = backup.files()
+    shared.admin('topics', 'delete', 'again')
+    assert backup.run('create', 'again', status=1) == []
+    filled(shared, 'again', b'new', b'newer')
+    backup.create('again', series=2, records=2)
+    backup.create('again', series=2, new_records=0)
+    assert backup.files().items() >= before.items()
+    assert [row['series'] for row in backup.run('restore', 'again', '--as', 'x', status=1)] == [2, 1]
+    assert shared.values(backup.restore('again', '--series', '1')) == ['old']
+    backup.run('restore', 'again', '--series', '1', status=1)
+    assert '--as' in backup.said and shared.values('again') == ['new', 'newer']
+
+
+@pytest.mark.parametrize('since', [[b'other', b'more'], pytest.param([], marks=pytest.mark.slow)])
+def test_a_log_that_was_truncated_begins_a_series(cluster, tmp_path, since):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, tmp_path / 'backup')
+    filled(site, 't', b'kept', b'lost')
+    backup.create('t')
+    site[1].kill()
+    os.truncate(next(Path(site[1].data, 't-0').glob('*.log')), len(wire.batch([b'kept'])))
+    site[1].start()
+    site.write('t', *since)
+    backup.create('t', series=2, records=1 + len(since))
+    assert site.values(backup.restore('t', '--series', '1')) == ['kept', 'lost']
+    assert site.values(backup.restore('t', '--series', '2')) == site.values('t')
+
+
+def test_a_tombstone_that_was_purged_between_two_backups_begins_a_series(backup, shared):
+    shared.create_topic('keyed', [[1]], sites.COMPACTED | {'delete.retention.ms': 1})
+    for key in b'deleted', b'kept':
+        shared.produce('keyed', sites.keyed(key, key))
+    backup.create('keyed', records=2)
+    shared.produce('keyed', sites.keyed(b'deleted', None))
+
+    def is_purged():
+        shared.produce('keyed', sites.keyed(b'filler', b'filler'))
+        return not {0, 2} & {offset for offset, _ in records(shared, 'keyed')}
+    sites.until('the purge', is_purged)
+    shared.admin('topics', 'alter', 'keyed', '-c', 'delete.retention.ms=1d')
+    backup.create('keyed', series=2)
+    assert 'tombstones' in backup.said and 'mirror' not in backup.said
+    backup.create('keyed', series=2, new_records=0)
+    assert set(shared.values(backup.restore('keyed', '--series', '2'))) == {'kept', 'filler'}
+
+
+def test_transactions_keep_their_outcomes_and_an_open_one_is_aborted(backup, shared):
+    filled(shared, 'txn')
+    producer = txn_wire.Producer(shared.nodes)
+    for value, commits in ('committed', True), ('aborted', False):
+        assert producer.send('txn', value) == producer.end(commits) == 0
+    assert producer.send('txn', 'late') == 0
+    backup.create('txn', records=3)
+    name = backup.restore('txn')
+    assert producer.end() == 0
+    assert producer.send(name, 'same-producer') == producer.end() == 0
+    sites.until('the commit', lambda: shared.values(name) == ['committed', 'same-producer'])
+    sites.until('the marker', lambda: shared.offset('txn') == 6)
+    backup.create('txn', series=1, new_records=0)
+    assert shared.values(backup.restore('txn')) == ['committed', 'late']
+
+
+def test_a_gap_that_may_hide_the_end_of_a_transaction_begins_a_series(backup, shared):
+    filled(shared, 'hidden')
+    producer = txn_wire.Producer(shared.nodes, 'hidden')
+    assert producer.send('hidden', 'aborted') == 0
+    backup.create('hidden')
+    assert producer.end(False) == producer.send('hidden', 'committed') == producer.end() == 0
+    sites.until('the markers', lambda: shared.offset('hidden') == 4)
+    trim(shared, 'hidden', 2)
+    backup.create('hidden', series=2)
+    assert shared.values(backup.restore('hidden', '--series', '2')) == ['committed']
+
+
+def test_a_new_producer_with_the_id_of_a_restored_one_is_no_duplicate(backup, shared):
+    filled(shared, 'ids')
+    shared.produce('ids', wire.batch([b'old'], producer=(7, 0, 0)))
+    backup.create('ids')
+    name = backup.restore('ids')
+    shared.produce(name, wire.batch([b'new'], producer=(7, 0, 0)))
+    assert shared.values(name) == ['old', 'new']
+
+
+@pytest.mark.parametrize(('key', 'limit'), [('retention.ms', 60000), ('retention.bytes', 10)])
+def test_records_that_retention_would_delete_at_once_are_refused(backup, shared, key, limit):
+    filled(shared, key)
+    shared.produce(key, wire.batch([b'old']))
+    backup.create(key)
+    shared.admin('topics', 'alter', key, '-c', f'{key}={limit}')
+    backup.create(key, records=1)
+    backup.run('restore', key, '--as', 'expired', status=1)
+    assert f'-c {key}=-1' in backup.said and replicated.partitions(shared[1], 'expired') == []
+    assert shared.values(backup.restore(key, '-c', f'{key}=-1')) == ['old']
+    backup.run('restore', key, '--as', 'expired', '-c', f'{key}={limit}', '--dry-run')
+    assert 'deletes records at once' in backup.said
+
+
+def test_a_group_with_members_is_refused_or_left_out(backup, shared):
+    filled(shared, 'busy', b'a')
+    monitoring.commit(shared.nodes, 'busy', 'busy', 1)
+    backup.create('busy')
+    with group_wire.Member(shared[1].port, 'busy') as member:
+        member.join_alone()
+        backup.run('restore', 'busy', '--as', 'busy-again', status=1)
+        assert 'group busy has members' in backup.said and replicated.partitions(shared[1], 'busy-again') == []
+        assert shared.committed('busy', backup.restore('busy', '--skip-group', 'b*')) == -1
+
+
+def test_a_repeated_restore_changes_nothing_and_does_not_pass_for_a_newer_backup(backup, shared):
+    filled(shared, 'twice', b'a')
+    monitoring.commit(shared.nodes, 'twice', 'twice', 0)
+    backup.create('twice')
+    name = backup.restore('twice')
+    shared.write(name, b'own', b'own')
+    monitoring.commit(shared.nodes, 'twice', name, 3)
+    sites.until('the stored fork', lambda: 'restored before' in shared.admin(*backup.command('restore', 'twice', '--as', name), check=False).stdout)
+    assert shared.committed('twice', name) == 3
+    shared.write('twice', b'b')
+    backup.create('twice')
+    backup.run('restore', 'twice', '--as', name, status=1)
+
+
+def test_damage_in_the_backup_is_found(backup, shared):
+    filled(shared, 'flaws', b'a')
+    backup.create('flaws')
+    file, = backup.location.glob('flaws/1/0/*.log')
+    intact = file.read_bytes()
+    file.write_bytes(intact[:7] + b'\1' + intact[8:])  # the offset, which the batch's own checksum leaves out
+    assert [row['result'] for row in backup.run('restore', 'flaws', '--as', 'flawed', status=1)] == ['unfinished']
+    assert f'{file} is damaged' in backup.said and shared.offset('flawed') == 0
+    file.unlink()
+    backup.run('restore', 'flaws', '--as', 'lacking', status=1)
+    assert 'missing' in backup.said and replicated.partitions(shared[1], 'lacking') == []
+    backup.create('flaws', series=2, records=1)
+    manifest = backup.location / 'flaws/2/manifest.json'
+    manifest.write_text(manifest.read_text().replace('"records":1', '"records":0'))
+    backup.run('restore', 'flaws', '--series', '2', '--as', 'lacking', status=1)
+    assert 'manifest is damaged' in backup.said
+    backup.create('flaws', series=3, records=1)
+
+
+def test_a_full_location_leaves_the_earlier_backup_as_it_was(backup, shared):
+    def limit_files():
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (2000, 2000))
+    shared.create_topic('full', [[1], [1]])
+    backup.create('full')
+    before = backup.files()
+    shared.write('full', b'fits')
+    shared.write('full', bytes(3000), partition=1)
+    backup.run('create', 'full', status=1, preexec_fn=limit_files)
+    assert '1 of 1 topic was not backed up' in backup.said and backup.files() == before
+    backup.create('full', series=1, new_records=2)
+
+
+def test_the_files_of_a_killed_backup_are_ignored_and_go_a_day_later(backup, shared):
+    filled(shared, 'killed', b'a')
+    backup.create('killed')
+    folder = backup.location / 'killed/1'
+    left = [shutil.copy(next(folder.glob('0/*.log')), folder / f'0/{1:020}.5.log'), folder / '5.unfinished']
+    left[1].write_text('\n')
+    backup.create('killed')
+    assert all(path.exists() for path in left) and shared.values(backup.restore('killed')) == ['a']
+    os.utime(left[1], (0, time.time() - 90000))
+    backup.create('killed', series=1)
+    assert len(backup.files()) == 2 and not any(path.exists() for path in left)
+
+
+def test_of_two_backups_at_once_the_second_gives_up(shared, s3):
+    backup = Backup(shared, *s3.location)
+    filled(shared, 'race', b'a')
+    held = s3.hold(method='PUT', pattern=r'\.log', times=1)
+    with backup.start('create', 'race') as slow:
+        sites.until('the upload', lambda: held.hits)
+        shared.write('race', b'b')
+        backup.create('race', records=2)
+        held.release()
+        assert 'another backup' in slow.communicate(timeout=60)[1] and slow.returncode == 1
+    assert len(s3.keys()) == 2 and all(key.startswith('nightly/race/1/') for key in s3.keys())
+    assert shared.values(backup.restore('race')) == ['a', 'b']
+
+
+def test_an_interrupted_restore_is_read_only_and_goes_on(shared, s3):
+    backup = Backup(shared, *s3.location)
+    filled(shared, 'cut', b'a')
+    backup.create('cut')
+    shared.write('cut', b'b')
+    backup.create('cut')
+    held = s3.hold(method='GET', pattern=rf'{1:020}\.', times=1)
+    with backup.start('restore', 'cut', '--as', 'cut-again') as restore:
+        sites.until('the first file', lambda: replicated.log_bytes(shared[1].data, 'cut-again'))
+        restore.kill()
+    held.release()
+    assert shared.try_to_write('cut-again') == POLICY_VIOLATION
+    assert 'backup restore' in shared.admin('produce', 'cut-again', input='x\n', check=False).stderr
+    shared.admin('topics', 'alter', 'cut', '--partitions', '2')
+    shared.write('cut', b'c', partition=1)
+    backup.create('cut')
+    s3.requests.clear()
+    backup.run('restore', 'cut', '--as', 'cut-again')
+    assert not any(f'/0/{0:020}.' in url for _, url, _ in s3.requests)
+    assert_restored(shared, 'cut', shared, 'cut-again', 2)
+
+
+@pytest.mark.slow
+def test_both_commands_outlast_the_loss_of_a_leader(cluster, s3):
+    brokers = replicated.start(cluster, extra=sites.SETTINGS | {'min.insync.replicas': 2})
+    site, ids = sites.Site(brokers.nodes), [node.id for node in brokers.nodes]
+    backup = Backup(site, *s3.location)
+    site.create_topic('t', [ids])
+    site.admin('produce', 't', input=''.join(f'{i:01000}\n' for i in range(80000)))
+    trim(site, 't', 1500)
+
+    def despite_a_kill(topic, method, *command):
+        held = s3.hold(method=method, pattern=r'/0/0*[1-9]\d{4}\.\d+\.log' if method == 'GET' else r'\.log')
+        with backup.start(*command) as process:
+            sites.until('the transfers', lambda: held.hits >= 3)
+            victim = site.wait_leader(topic)
+            victim.kill()
+            held.release()
+            _, said = process.communicate(timeout=100)
+            assert process.returncode == 0, said
+        victim.start()
+        site.wait_isr(topic, ids)
+    despite_a_kill('t', 'PUT', 'create', 't')
+    despite_a_kill('again', 'GET', 'restore', 't', '--as', 'again')
+    site.wait_equal('again', ids)
+    assert_restored(site, 't', site, 'again')
+    site.admin('health', '--wait', '30')
+
+
+def test_rights_and_batches_that_a_leader_refuses(cluster, tmp_path):
+    node = guarded.Node(cluster, ['reader', 'operator'])
+    plain = node.create_topic('plain')
+    node.allow('operator', 'alter', '--cluster')
+    node.allow('reader', 'read', '--topic', 'plain')
+    login = tmp_path / 'reader.properties'
+    login.write_text(f'security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={sasl.login_entry("PLAIN", "reader", "password")}\n')
+    denied = kraft.admin(f'{kraft.HOST}:{node.ports["broker"]}', 'backup', 'create', tmp_path / 'backup', '-F', login, check=False)
+    assert denied.returncode == 1 and 'needs read and describe-configs' in denied.stderr
+    begin = {'name': 't', 'seriesId': plain, 'partitions': 1, 'replicationFactor': 1}
+    with node.connect('operator') as operator, guarded.Connection(node.server.port) as admin:
+        assert operator.ask('RestoreBackup', 0, begin)['errorCode'] in guarded.DENIALS
+        topic = node.succeed('RestoreBackup', 0, begin)['topicId']
+        node.succeed('RestoreBatches', 0, {'topicId': topic, 'timeoutMs': 30000})
+
+        def send(batches, by=admin, **fields):
+            request = {'topicId': topic, 'timeoutMs': 30000, 'batches': base64.b64encode(batches).decode()}
+            return by.ask('RestoreBatches', 0, request | fields)['errorCode']
+        good = wire.batch()
+        assert send(good, operator) in guarded.DENIALS
+        assert send(good, topicId=plain) == POLICY_VIOLATION
+        assert send(good, logEnd=1) == OFFSET_OUT_OF_RANGE
+        for bad in good[:-1], good + good, wire.batch(crc=1), wire.batch(magic=1), wire.batch(base=-5), wire.batch(base=2**63 - 1):
+            assert send(bad) == INVALID_RECORD
+        assert (send(good), send(good)) == (wire.NONE, OFFSET_OUT_OF_RANGE)
+
+
+@pytest.mark.parametrize(('args', 'status', 'message'), [
+    (('create', 'ftp://host/path'), 2, 'a directory or s3://'), (('create', 's3://'), 2, 'a directory or s3://'),
+    (('create', 'b', '__consumer_offsets'), 2, 'is internal'), (('restore', 'b', 'x', 'y', '--as', 'z'), 2, 'exactly one topic'),
+    (('restore', 'b', '../x'), 2, 'not valid'), (('restore', 'b'), 1, 'has no backup'), (('restore', 'b', 'x'), 1, 'no backup of x')])
+def test_bad_input(shared, tmp_path, args, status, message):
+    done = shared.admin('backup', *args, check=False, cwd=tmp_path)
+    assert done.returncode == status and message in done.stderr
+    assert list(tmp_path.iterdir()) == []

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// The id, the leaders and the configs of a topic that is backed up or restored.
+#include "core/base/mem.h"
+#include "core/config/check.h"
+#include "core/metadata/image.h"
+#include "core/protocol/gen/describe_configs_request.h"
+#include "core/protocol/gen/describe_configs_response.h"
+#include "tools/kraft-admin/backup/backup.h"
+
+#define SOURCE_TOPIC 1 // of a config in DescribeConfigs
+
+// Partitions that were added since the first call are left out.
+int live_topic_find(struct admin *a, struct live_topic *t)
+{
+    struct kp_metadata_response m;
+    int err = admin_find_leaders(a, t->name, &m);
+    if (err != 0)
+        return err;
+    const struct kp_metadata_response_metadata_response_topic *found = &m.topics[0];
+    if (!uuid_is_zero(t->id) && !uuid_equal(t->id, found->topic_id))
+        return err_set(&a->err, ERR_STATE, "%s was deleted and created again", t->name);
+    if (found->partitions_count == 0 || found->partitions_count < t->partitions_count)
+        return err_set(&a->err, ERR_AGAIN, "the broker does not know all partitions of %s", t->name);
+    t->id = found->topic_id;
+    if (!t->partitions) {
+        t->partitions_count = t->partitions_count > 0 ? t->partitions_count : found->partitions_count;
+        t->partitions = mem_calloc((size_t)t->partitions_count, sizeof *t->partitions);
+        for (int32_t i = 0; i < t->partitions_count; i++)
+            t->partitions[i] = (struct live_partition){.leader = -1, .epoch = -1, .goal = -1};
+    }
+    t->replication_factor = INT16_MAX; // the lowest count, since a partition has more during a move
+    for (int32_t i = 0; i < found->partitions_count; i++) {
+        const struct kp_metadata_response_metadata_response_partition *p = &found->partitions[i];
+        if (p->replica_nodes_count > 0 && p->replica_nodes_count < t->replication_factor)
+            t->replication_factor = (int16_t)p->replica_nodes_count;
+        if (p->partition_index >= 0 && p->partition_index < t->partitions_count) {
+            t->partitions[p->partition_index].leader = p->leader_id;
+            t->partitions[p->partition_index].epoch = p->leader_epoch;
+        }
+    }
+    return 0;
+}
+
+void live_topic_fini(struct live_topic *t)
+{
+    mem_free(t->partitions);
+}
+
+int live_topic_configs(struct admin *a, const struct live_topic *t, json_t *own, json_t *all)
+{
+    struct kp_describe_configs_request_describe_configs_resource topic = {.resource_type =
+                                                                              CONFIG_RESOURCE_TOPIC,
+                                                                          .resource_name = slice_str(t->name),
+                                                                          .configuration_keys_count = -1};
+    struct kp_describe_configs_request q = {.resources = &topic, .resources_count = 1};
+    struct kp_describe_configs_response r;
+    int64_t since_ms = 0;
+    int err;
+    do
+        err = admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, &r);
+    while (backup_may_pass(err) && admin_retry(a, &since_ms));
+    if (err != 0)
+        return admin_failed(a, err);
+    if (r.results_count != 1)
+        return admin_refused(a, "%s: missing from the response", t->name);
+    if (r.results[0].error_code != KE_NONE)
+        return backup_refusal(a, t->name, r.results[0].error_code, r.results[0].error_message);
+    for (int32_t i = 0; i < r.results[0].configs_count; i++) {
+        const struct kp_describe_configs_response_describe_configs_resource_result *c =
+            &r.results[0].configs[i];
+        const char *key = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(c->name));
+        if (slice_is_null(c->value))
+            continue;
+        json_object_set_new(all, key, admin_text(c->value));
+        if (own && c->config_source == SOURCE_TOPIC)
+            json_object_set_new(own, key, admin_text(c->value));
+    }
+    return ADMIN_OK;
+}
+
+bool live_topic_has_policy(const json_t *configs, const char *policy)
+{
+    const char *text = json_string_value(json_object_get(configs, "cleanup.policy"));
+    return text && strstr(text, policy);
+}
+
+int64_t live_topic_limit(const json_t *configs, const char *key)
+{
+    const char *text = json_string_value(json_object_get(configs, key));
+    int64_t number;
+    return text && config_read_long(slice_str(text), &number) ? number : -1;
+}

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sends the batches of one partition of a series to its leader.
+//
+// Each attempt asks where the leader's log ends and goes on from there. That one rule covers an interrupted
+// restore, a lost response and a new leader.
+#include "core/protocol/gen/restore_batches_request.h"
+#include "core/protocol/gen/restore_batches_response.h"
+#include "tools/kraft-admin/backup/backup.h"
+
+#define REQUEST_BYTES (1 << 20) // unless one batch is larger
+#define IN_FLIGHT_MAX 2
+#define WAIT_MS_MAX 5000 // of a leader for its followers
+
+// One attempt. Its functions return 0 or an ERR_ code with a->err, and ERR_INVALID if no other can succeed.
+struct sender {
+    struct restore_run *run;
+    struct admin *a;
+    partition_id index;
+    const struct series_partition *stored;
+    struct kclient_conn *conn;
+    unsigned in_flight;
+    log_offset sent;                             // where the log ends once the requests in flight are done
+    struct kp_restore_batches_response response; // the last one
+};
+
+static int send_request(struct sender *s, struct slice batches)
+{
+    struct kp_restore_batches_request q = {
+        .topic_id = s->run->topic.id,
+        .partition_index = s->index,
+        .log_end = s->sent,
+        .log_start = s->stored->start,
+        .timeout_ms = s->a->timeout_ms / 2 < WAIT_MS_MAX ? s->a->timeout_ms / 2 : WAIT_MS_MAX,
+        .batches = batches};
+    int err = kclient_send(s->conn, KP_API_RESTORE_BATCHES, 0, &q, &s->a->err);
+    s->in_flight += err == 0;
+    return err;
+}
+
+static int receive(struct sender *s, struct errmsg *why)
+{
+    struct kp_restore_batches_response *r = &s->response;
+    arena_reset(&s->a->arena);
+    s->in_flight--;
+    int err = kclient_receive(s->conn, KP_API_RESTORE_BATCHES, 0, r, &s->a->arena, why);
+    if (err != 0 || r->error_code == KE_NONE)
+        return err;
+    struct slice text =
+        r->error_message.len > 0 ? r->error_message : slice_str(kafka_error_text(r->error_code));
+    if (r->error_code == KE_OFFSET_OUT_OF_RANGE)
+        err = ERR_RANGE;
+    else
+        err = kafka_error_is_retriable(r->error_code) ? ERR_AGAIN : ERR_INVALID;
+    return err_set(why, err, "%s: " SLICE_FMT, kafka_error_name(r->error_code), SLICE_ARG(text));
+}
+
+static int receive_until(struct sender *s, unsigned in_flight)
+{
+    int err = 0;
+    while (err == 0 && s->in_flight > in_flight)
+        err = receive(s, &s->a->err);
+    return err;
+}
+
+static int call(struct sender *s)
+{
+    int err = send_request(s, SLICE_LIT(""));
+    return err != 0 ? err : receive_until(s, 0);
+}
+
+static int find_log_end(struct sender *s)
+{
+    s->sent = -1;
+    int err = call(s);
+    if (err != ERR_RANGE)
+        return err != 0 ? err
+                        : err_set(&s->a->err, ERR_INVALID, "the leader does not tell where its log ends");
+    s->sent = s->response.log_end;
+    if (s->sent < 0 || s->sent > s->stored->end)
+        return err_set(
+            &s->a->err, ERR_INVALID,
+            "its log ends at offset %lld, beyond this backup. Delete the topic, and restore it anew",
+            (long long)s->sent);
+    return 0;
+}
+
+// ---- files
+
+static int send_file(struct sender *s, struct slice bytes)
+{
+    struct batch_iter it = batch_iter_of(bytes);
+    int err = 0;
+    while (err == 0 && it.rest.len > 0) {
+        struct slice batches = slice_of(it.rest.data, 0);
+        log_offset end = s->sent;
+        while (batches.len < REQUEST_BYTES && batch_iter_next(&it)) {
+            if (batches.len == 0 && batch_next_offset(it.batch) <= s->sent) {
+                batches.data = it.rest.data;
+            } else {
+                batches.len += it.size;
+                end = batch_next_offset(it.batch);
+            }
+        }
+        if (batches.len == 0)
+            return err_set(&s->a->err, ERR_INVALID,
+                           "a file of the backup does not have the batches of its manifest");
+        err = receive_until(s, kclient_is_login_due(s->conn) ? 0 : IN_FLIGHT_MAX - 1);
+        err = err != 0 ? err : send_request(s, batches);
+        s->sent = end;
+    }
+    return err;
+}
+
+static struct transfer *transfer_of(const struct sender *s, size_t file)
+{
+    return &s->run->transfers[file % TRANSFERS];
+}
+
+static void show_progress(const struct sender *s, size_t files_sent)
+{
+    struct restore_run *run = s->run;
+    struct progress_counts counts = run->counts;
+    if (!run->progress.terminal)
+        return;
+    for (size_t i = 0; i < files_sent; i++)
+        counts.bytes += s->stored->files[i].bytes;
+    progress_sample(&run->progress, counts.bytes);
+    progress_draw(&run->progress, counts);
+}
+
+static int send_files(struct sender *s)
+{
+    const struct series_partition *p = s->stored;
+    size_t at = 0;
+    while (at < p->files_count && p->files[at].end <= s->sent)
+        at++;
+    int err = 0;
+    for (size_t asked = at; err == 0 && at < p->files_count; at++) {
+        for (; asked < p->files_count && asked < at + TRANSFERS; asked++)
+            transfer_start_get(transfer_of(s, asked), s->run->store,
+                               series_file_key(s->run->series, s->index, &p->files[asked]), p->files[asked]);
+        struct transfer *t = transfer_of(s, at);
+        err = transfer_wait(t, &s->a->err) != 0 ? ERR_INVALID : send_file(s, slice_of(t->data, t->len));
+        show_progress(s, at + 1);
+    }
+    for (size_t i = 0; i < TRANSFERS; i++)
+        (void)transfer_wait(transfer_of(s, i), NULL);
+    return err != 0 ? err : receive_until(s, 0);
+}
+
+// ---- attempts
+
+// The start can rise only once the log is committed, so it may take a second request.
+static int settle(struct sender *s)
+{
+    int err = call(s);
+    s->sent = s->response.log_end;
+    if (err == 0 && s->response.log_start < s->stored->start)
+        err = call(s);
+    if (err == 0 && (s->response.log_start < s->stored->start || s->response.log_end != s->stored->end))
+        return err_set(&s->a->err, ERR_AGAIN, "its log does not have the offsets of the backup");
+    return err;
+}
+
+// *reached rises to the end that the log had before the attempt.
+static int attempt(struct restore_run *run, partition_id index, bool settles, log_offset *reached)
+{
+    struct admin *a = run->a;
+    struct sender s = {.run = run, .a = a, .index = index, .stored = &run->series->partitions[index]};
+    broker_id leader = run->topic.partitions[index].leader;
+    if (leader < 0)
+        return err_set(&a->err, ERR_AGAIN, "it has no leader");
+    int err = kclient_node(a->client, leader, &s.conn, &a->err);
+    err = err != 0 ? err : find_log_end(&s);
+    if (err == 0 && s.sent > *reached)
+        *reached = s.sent;
+    err = err != 0 ? err : send_files(&s);
+    if (err == 0 && settles)
+        err = settle(&s);
+    struct errmsg unused;
+    while (s.in_flight > 0) // the connection serves other requests next
+        (void)receive(&s, &unused);
+    return err;
+}
+
+int restore_send_partition(struct restore_run *run, partition_id index, bool settles)
+{
+    struct admin *a = run->a;
+    int64_t since_ms = 0;
+    for (log_offset reached = 0, before = 0; run->series->partitions[index].end > 0; before = reached) {
+        int err = attempt(run, index, settles, &reached);
+        if (err == 0)
+            break;
+        since_ms = reached > before ? 0 : since_ms;
+        if (!backup_may_pass(err) || !admin_retry(a, &since_ms)) {
+            progress_clear(&run->progress);
+            return admin_refused(a, "%s-%d: %s", run->topic.name, index, a->err.text);
+        }
+        (void)live_topic_find(a, &run->topic);
+    }
+    return ADMIN_OK;
+}

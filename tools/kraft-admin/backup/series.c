@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// A series in memory.
+#include "tools/kraft-admin/backup/series.h"
+
+#include <time.h>
+
+#include "core/base/mem.h"
+
+struct series *series_new(const char *topic, int number)
+{
+    struct series *s = mem_zalloc(sizeof *s);
+    s->topic = mem_strdup(topic);
+    s->number = number;
+    return s;
+}
+
+void series_free(struct series *list)
+{
+    for (struct series *older; list; list = older) {
+        older = list->older;
+        for (int32_t i = 0; i < list->partitions_count; i++) {
+            mem_free(list->partitions[i].open);
+            mem_free(list->partitions[i].files);
+        }
+        json_decref(list->configs);
+        json_decref(list->groups);
+        mem_free(list->partitions);
+        mem_free(list->damage);
+        mem_free(list->topic);
+        mem_free(list);
+    }
+}
+
+void series_grow(struct series *s, int32_t partitions)
+{
+    if (partitions > s->partitions_count)
+        s->partitions = mem_realloc(s->partitions, (size_t)partitions * sizeof *s->partitions);
+    while (s->partitions_count < partitions)
+        s->partitions[s->partitions_count++] = (struct series_partition){.oldest = -1};
+}
+
+void series_add_file(struct series_partition *p, struct series_file file)
+{
+    if ((p->files_count & (p->files_count - 1)) == 0) // the room doubles at each power of two
+        p->files = mem_realloc(p->files, (2 * p->files_count + 1) * sizeof *p->files);
+    p->files[p->files_count++] = file;
+}
+
+int64_t series_partition_bytes(const struct series_partition *p)
+{
+    int64_t bytes = 0;
+    for (size_t i = 0; i < p->files_count; i++)
+        bytes += p->files[i].bytes;
+    return bytes;
+}
+
+static json_t *time_json(time_ms ms)
+{
+    char text[64];
+    struct tm parts;
+    time_t seconds = ms / 1000;
+    if (ms <= 0 || !gmtime_r(&seconds, &parts) ||
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
+        return json_null();
+    return json_string(text);
+}
+
+json_t *series_row(const struct series *s)
+{
+    json_t *offsets = json_array(), *groups = json_array();
+    int64_t records = 0, bytes = 0;
+    for (int32_t i = 0; i < s->partitions_count; i++) {
+        const struct series_partition *p = &s->partitions[i];
+        records += p->records;
+        bytes += series_partition_bytes(p);
+        json_array_append_new(offsets, json_pack("{s:i, s:I, s:I}", "partition", i, "start_offset",
+                                                 (json_int_t)p->start, "end_offset", (json_int_t)p->end));
+    }
+    for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it))
+        json_array_append_new(groups, json_string(json_object_iter_key(it)));
+    return json_pack("{s:s, s:i, s:o, s:i, s:I, s:I, s:o, s:O?, s:o}", "topic", s->topic, "series", s->number,
+                     "taken", time_json(s->taken), "partitions", s->partitions_count, "records",
+                     (json_int_t)records, "bytes", (json_int_t)bytes, "groups", groups, "configs", s->configs,
+                     "offsets", offsets);
+}

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// The manifest of a series: a JSON object whose last key is the CRC-32C of all bytes in front of that key.
+#include "tools/kraft-admin/backup/series.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/base/base64.h"
+#include "core/base/mem.h"
+#include "core/metadata/private_state.h"
+#include "core/record/crc32c.h"
+
+#define FORMAT 1
+#define TRAILER ",\n\"crc32c\":\"%08" PRIx32 "\"}\n"
+#define TRAILER_BYTES 23
+#define OFFSET_MAX (INT64_MAX - (int64_t)INT32_MAX)
+
+// ---- writing
+
+static int add_cb(const char *bytes, size_t len, void *out)
+{
+    strbuf_add(out, bytes, len);
+    return 0;
+}
+
+static void add_partition(const struct series_partition *p, struct strbuf *out)
+{
+    char last[BASE64_ENCODED_BYTES(sizeof p->last)];
+    (void)base64_encode(BASE64_STANDARD, slice_of(p->last, p->files_count > 0 ? sizeof p->last : 0), last);
+    strbuf_printf(out,
+                  "\n{\"start\":%" PRId64 ",\"end\":%" PRId64 ",\"next\":%" PRId64 ",\"records\":%" PRId64
+                  ",\"oldest_ms\":%" PRId64 ",\"last_batch\":\"%s\",\"open_transactions\":[",
+                  p->start, p->end, p->next, p->records, p->oldest, last);
+    for (size_t i = 0; i < p->open_count; i++)
+        strbuf_printf(out, "%s%" PRId64, i > 0 ? "," : "", p->open[i]);
+    strbuf_add_str(out, "],\"files\":[");
+    for (size_t i = 0; i < p->files_count; i++) {
+        const struct series_file *f = &p->files[i];
+        strbuf_printf(out, "%s\n\"%" PRId64 " %" PRId64 " %" PRIu32 " %" PRIu32 " %" PRIu32 "\"",
+                      i > 0 ? "," : "", f->base, f->end, f->run, f->bytes, f->crc);
+    }
+    strbuf_add_str(out, "]}");
+}
+
+void series_encode(const struct series *s, struct strbuf *out)
+{
+    char id[UUID_TEXT_BYTES], topic_id[UUID_TEXT_BYTES];
+    uuid_format(s->id, id);
+    uuid_format(s->topic_id, topic_id);
+    json_t *head =
+        json_pack("{s:i, s:s, s:s, s:s, s:I, s:i, s:O, s:O}", "format", FORMAT, "topic", s->topic,
+                  "series_id", id, "topic_id", topic_id, "taken_ms", (json_int_t)s->taken,
+                  "replication_factor", s->replication_factor, "configs", s->configs, "groups", s->groups);
+    strbuf_add_char(out, '{');
+    (void)json_dump_callback(head, add_cb, out, JSON_COMPACT | JSON_EMBED);
+    json_decref(head);
+    strbuf_add_str(out, ",\n\"partitions\":[");
+    for (int32_t i = 0; i < s->partitions_count; i++) {
+        strbuf_add_str(out, i > 0 ? "," : "");
+        add_partition(&s->partitions[i], out);
+    }
+    strbuf_add_char(out, ']');
+    strbuf_printf(out, TRAILER, crc32c(out->data, out->len));
+}
+
+// ---- reading
+
+static bool read_file(struct series_partition *p, const json_t *entry)
+{
+    struct slice text = slice_of(json_string_value(entry), json_string_length(entry));
+    log_offset base = private_state_take_number(&text), end = private_state_take_number(&text);
+    int64_t run = private_state_take_number(&text), bytes = private_state_take_number(&text);
+    int64_t crc = private_state_take_number(&text);
+    if (base < (p->files_count > 0 ? p->files[p->files_count - 1].end : 0) || end <= base || run < 0 ||
+        run > UINT32_MAX || bytes < BATCH_HEADER_BYTES || bytes > INT32_MAX || crc < 0 || crc > UINT32_MAX)
+        return false;
+    series_add_file(p, (struct series_file){base, end, (uint32_t)run, (uint32_t)bytes, (uint32_t)crc});
+    return true;
+}
+
+static bool read_last(struct series_partition *p, const char *text)
+{
+    uint8_t bytes[BASE64_DECODED_BYTES(BASE64_ENCODED_BYTES(sizeof p->last))];
+    size_t len = 0;
+    if (strlen(text) >= BASE64_ENCODED_BYTES(sizeof p->last) ||
+        !base64_decode(BASE64_STANDARD, slice_str(text), bytes, &len) || len != sizeof p->last)
+        return false;
+    memcpy(p->last, bytes, len);
+    return batch_base_offset(bytes) < p->end && batch_next_offset(bytes) == p->end;
+}
+
+static bool read_partition(struct series_partition *p, json_t *in)
+{
+    json_int_t start, end, next, records, oldest;
+    json_t *open, *files;
+    const char *last;
+    if (json_unpack(in, "{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "start", &start, "end", &end, "next",
+                    &next, "records", &records, "oldest_ms", &oldest, "last_batch", &last,
+                    "open_transactions", &open, "files", &files) != 0 ||
+        start < 0 || end < start || next < end || next > OFFSET_MAX || records < 0 || records > end)
+        return false;
+    *p = (struct series_partition){.start = start,
+                                   .end = end,
+                                   .next = next,
+                                   .records = records,
+                                   .oldest = oldest,
+                                   .open = mem_calloc(json_array_size(open), sizeof *p->open)};
+    for (; p->open_count < json_array_size(open); p->open_count++)
+        p->open[p->open_count] = json_integer_value(json_array_get(open, p->open_count));
+    for (size_t i = 0; i < json_array_size(files); i++)
+        if (!read_file(p, json_array_get(files, i)))
+            return false;
+    return p->files_count == 0 ? start == end : p->files[p->files_count - 1].end == end && read_last(p, last);
+}
+
+static bool read_manifest(struct series *s, json_t *in)
+{
+    const char *topic, *id, *topic_id;
+    json_int_t taken;
+    json_t *configs, *groups, *partitions;
+    int factor;
+    if (json_unpack(in, "{s:s, s:s, s:s, s:I, s:i, s:o, s:o, s:o}", "topic", &topic, "series_id", &id,
+                    "topic_id", &topic_id, "taken_ms", &taken, "replication_factor", &factor, "configs",
+                    &configs, "groups", &groups, "partitions", &partitions) != 0 ||
+        strcmp(topic, s->topic) != 0 || !uuid_parse(slice_str(id), &s->id) ||
+        !uuid_parse(slice_str(topic_id), &s->topic_id) || factor < 1 || factor > INT16_MAX ||
+        !json_is_object(configs) || !json_is_object(groups) || json_array_size(partitions) == 0)
+        return false;
+    s->taken = taken;
+    s->replication_factor = (int16_t)factor;
+    s->configs = json_incref(configs);
+    s->groups = json_incref(groups);
+    series_grow(s, (int32_t)json_array_size(partitions));
+    for (int32_t i = 0; i < s->partitions_count; i++)
+        if (!read_partition(&s->partitions[i], json_array_get(partitions, (size_t)i)))
+            return false;
+    return true;
+}
+
+int series_decode(struct series *s, struct slice text, struct errmsg *why)
+{
+    char trailer[TRAILER_BYTES + 1];
+    size_t covered = text.len > TRAILER_BYTES ? text.len - TRAILER_BYTES : 0;
+    (void)snprintf(trailer, sizeof trailer, TRAILER, crc32c(text.data, covered));
+    if (covered == 0 || memcmp(text.data + covered, trailer, TRAILER_BYTES) != 0)
+        return err_set(why, ERR_CORRUPT, "its manifest is damaged");
+    json_t *in = json_loadb((const char *)text.data, text.len, JSON_ALLOW_NUL, NULL);
+    int err = 0;
+    if (json_integer_value(json_object_get(in, "format")) > FORMAT)
+        err = err_set(why, ERR_UNSUPPORTED, "a later release has written it; use that one's kraft-admin");
+    else if (!read_manifest(s, in))
+        err = err_set(why, ERR_CORRUPT, "its manifest is not valid, or is that of another topic");
+    json_decref(in);
+    return err;
+}
