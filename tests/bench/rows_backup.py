@@ -2,11 +2,12 @@
 """Rows about backups. One node has a topic of 4 partitions with batches of 256 KiB, and the backup lies beside its data.
 
 B1  backup create beside two consumers of the same topic: one that discards the records, and one that writes them to a synced file
-B2  backup restore beside a producer of as many bytes
+B2  backup restore beside a producer that runs for as long
 
 Both also report the command's peak memory, for the topic and for one of 256 MiB.
 """
 import json
+import math
 import os
 import shutil
 import subprocess
@@ -48,10 +49,10 @@ class Node:
             raise SystemExit(f'kraft-admin {args} failed')
         return time.monotonic() - begun, usage.ru_maxrss / 1024
 
-    def client_rate(self, load, *args):
-        """MB/s of kraft-admin bench in one second, which is too short for the disk to hold a producer back."""
+    def client_rate(self, load, seconds, *args):
+        """MB/s of kraft-admin bench."""
         os.sync()
-        command = self.command('bench', load, '--rate', 'max', '--warmup', 0, '--duration', 1, '--quiet', '-o', 'json', *args)
+        command = self.command('bench', load, '--rate', 'max', '--warmup', 0, '--duration', math.ceil(seconds), '--quiet', '-o', 'json', *args)
         return json.loads(subprocess.check_output(command))[load]['bytes_per_second'] / 1e6
 
     def back_up(self):
@@ -86,13 +87,13 @@ class Node:
 def measure(node, rows):
     large, small = node.back_up()
     if 'B1' in rows:
-        rate, to_file = node.client_rate('consume', '--existing-topic', 'large'), node.consume_to_file()
+        rate, to_file = node.client_rate('consume', large[0], '--existing-topic', 'large'), node.consume_to_file()
         node.record('B1', 'backup_mb_per_s', large, small, rate,
                     {'consumer_mb_per_s': rate, 'to_file_mb_per_s': node.bytes / 1e6 / to_file, 'time_over_to_file': large[0] / to_file})
     if 'B2' in rows:
         large, small = node.restore('large'), node.restore('small')
         node.bench.prime(node.bytes // 2)
-        rate = node.client_rate('produce', '--partitions', PARTITIONS)
+        rate = node.client_rate('produce', large[0], '--partitions', PARTITIONS)
         node.record('B2', 'restore_mb_per_s', large, small, rate, {'producer_mb_per_s': rate})
 
 

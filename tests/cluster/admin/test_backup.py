@@ -397,6 +397,16 @@ def test_both_commands_outlast_the_loss_of_a_leader(cluster, s3):
     site.admin('health', '--wait', '30')
 
 
+@pytest.mark.slow
+def test_more_partitions_than_one_batch_of_records_can_promote(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, tmp_path / 'backup')
+    site.admin('topics', 'create', 'wide', '-p', '4000')
+    site.write('wide', b'old', partition=3999)
+    backup.create('wide')
+    assert site.write(backup.restore('wide'), b'new', partition=3999) == [2]
+
+
 def test_rights_and_batches_that_a_leader_refuses(cluster, tmp_path):
     node = guarded.Node(cluster, ['reader', 'operator'])
     plain = node.create_topic('plain')

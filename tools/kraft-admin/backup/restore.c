@@ -339,7 +339,8 @@ static int restore_series(struct restore *r, const struct series *s)
         result = j.phase == BACKUP_RESTORE_NONE ? "would restore" : "would go on";
     } else if (status == ADMIN_OK) {
         status = carry_out(&j);
-        result = status == ADMIN_OK ? "restored" : "unfinished";
+        if (j.phase != BACKUP_RESTORE_NONE)
+            result = status == ADMIN_OK ? "restored" : "unfinished";
     }
     add_row(r, s, name, result);
     live_topic_fini(&j.run.topic);
@@ -348,7 +349,7 @@ static int restore_series(struct restore *r, const struct series *s)
 }
 
 // The newest series may be that of a topic which a producer has created anew, so none is the default.
-static int choose_and_restore(struct restore *r, const struct series *list)
+static int choose_and_restore(struct restore *r, const char *topic, const struct series *list)
 {
     const struct series *s = list;
     while (s && r->number > 0 && s->number != r->number)
@@ -359,7 +360,7 @@ static int choose_and_restore(struct restore *r, const struct series *list)
                    : restore_series(r, s);
     for (const struct series *each = list; each; each = each->older)
         add_row(r, each, NULL, each->damage ? "unreadable" : "not chosen");
-    return admin_refused(r->a, "%s has %s. Name the topic alone, and choose one with --series", list->topic,
+    return admin_refused(r->a, "%s has %s. Name the topic alone, and choose one with --series", topic,
                          s ? "several series" : "no such series");
 }
 
@@ -377,7 +378,7 @@ static int restore_topics(struct restore *r, const json_t *names)
         if (series_read_all(r->store, name, &list, &a->err) != 0)
             one = admin_refused(a, "%s: %s", name, a->err.text);
         else if (list)
-            one = choose_and_restore(r, list);
+            one = choose_and_restore(r, name, list);
         else if (args_flag(&a->args, "topic"))
             one = admin_refused(a, "%s has no backup of %s; --dry-run without a topic lists what it has",
                                 store_location(r->store), name);

@@ -106,7 +106,7 @@ static int read_series_cb(void *data, const struct store_entry *e)
         s->damage = mem_strdup(flaw.text);
     }
     s->is_stored = true;
-    s->crc = crc32c(text.data, text.len);
+    s->crc = crc32c(strbuf_text(&text), text.len);
     strbuf_fini(&text);
     if (err != 0) {
         series_free(s);
@@ -226,7 +226,7 @@ static int check_unchanged(struct object_store *store, const struct series *s, s
 {
     struct strbuf text = {0};
     int err = store_get(store, key_in(s, MANIFEST).text, MANIFEST_BYTES_MAX, &text, NULL, why);
-    bool same = err == 0 ? s->is_stored && crc32c(text.data, text.len) == s->crc : !s->is_stored;
+    bool same = err == 0 ? s->is_stored && crc32c(strbuf_text(&text), text.len) == s->crc : !s->is_stored;
     strbuf_fini(&text);
     if (err != 0 && err != ERR_NOTFOUND)
         return err;
