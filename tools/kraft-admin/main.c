@@ -9,7 +9,7 @@ extern const struct admin_verb profiles_verbs[];
 extern const struct admin_verb health_verbs[], cluster_verbs[], diagnostics_verbs[];
 extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[];
 extern const struct admin_verb produce_verbs[], consume_verbs[];
-extern const struct admin_verb apply_verbs[];
+extern const struct admin_verb apply_verbs[], backup_verbs[];
 extern const struct admin_verb groups_verbs[], txn_verbs[], clients_verbs[];
 extern const struct admin_verb users_verbs[], tokens_verbs[], acls_verbs[], quotas_verbs[];
 extern const struct admin_verb brokers_verbs[], roll_verbs[], rebalance_verbs[], explain_verbs[],
@@ -24,18 +24,51 @@ extern const struct admin_verb features_verbs[], quorum_verbs[], quorum_backup_v
 extern const struct admin_verb bench_verbs[];
 extern const struct admin_verb history_verbs[];
 
-static const struct admin_verb *const groups[] = {
-    health_verbs,         cluster_verbs,       brokers_verbs,         roll_verbs,
-    rebalance_verbs,      explain_verbs,       partitions_move_verbs, topics_verbs,
-    partitions_verbs,     verify_verbs,        give_up_verbs,         log_dirs_drain_verbs,
-    log_dirs_retry_verbs, tier_status_verbs,   tier_check_verbs,      tier_restore_verbs,
-    tier_adopt_verbs,     cleanup_verbs,       groups_verbs,          txn_verbs,
-    clients_verbs,        configs_verbs,       users_verbs,           tokens_verbs,
-    acls_verbs,           quotas_verbs,        apply_verbs,           features_verbs,
-    quorum_verbs,         quorum_backup_verbs, migrate_verbs,         mirror_status_verbs,
-    mirror_verbs,         mirror_recopy_verbs, mirror_promote_verbs,  mirror_reverse_verbs,
-    mirror_drill_verbs,   produce_verbs,       consume_verbs,         history_verbs,
-    bench_verbs,          diagnostics_verbs,   profiles_verbs,        autopilot_verbs};
+static const struct admin_verb *const groups[] = {health_verbs,
+                                                  cluster_verbs,
+                                                  brokers_verbs,
+                                                  roll_verbs,
+                                                  rebalance_verbs,
+                                                  explain_verbs,
+                                                  partitions_move_verbs,
+                                                  topics_verbs,
+                                                  partitions_verbs,
+                                                  verify_verbs,
+                                                  give_up_verbs,
+                                                  log_dirs_drain_verbs,
+                                                  log_dirs_retry_verbs,
+                                                  tier_status_verbs,
+                                                  tier_check_verbs,
+                                                  tier_restore_verbs,
+                                                  tier_adopt_verbs,
+                                                  backup_verbs,
+                                                  cleanup_verbs,
+                                                  groups_verbs,
+                                                  txn_verbs,
+                                                  clients_verbs,
+                                                  configs_verbs,
+                                                  users_verbs,
+                                                  tokens_verbs,
+                                                  acls_verbs,
+                                                  quotas_verbs,
+                                                  apply_verbs,
+                                                  features_verbs,
+                                                  quorum_verbs,
+                                                  quorum_backup_verbs,
+                                                  migrate_verbs,
+                                                  mirror_status_verbs,
+                                                  mirror_verbs,
+                                                  mirror_recopy_verbs,
+                                                  mirror_promote_verbs,
+                                                  mirror_reverse_verbs,
+                                                  mirror_drill_verbs,
+                                                  produce_verbs,
+                                                  consume_verbs,
+                                                  history_verbs,
+                                                  bench_verbs,
+                                                  diagnostics_verbs,
+                                                  profiles_verbs,
+                                                  autopilot_verbs};
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
 // What the history has replaced.
@@ -89,7 +122,7 @@ static const char *const decisive[] = {"broker",    "by-duration", "credentials"
 static const struct args_section sections[] = {
     {"Cluster", "health,cluster,diagnostics,profiles"},
     {"Topics and records", "topics list,topics describe,topics create,topics alter,topics "
-                           "delete,topics,produce,consume,configs,apply,export"},
+                           "delete,topics,produce,consume,configs,apply,export,backup"},
     {"Groups and transactions", "groups,txn,clients"},
     {"Mistakes and losses", "history,undo,accept"},
     {"Access", "users,tokens,acls,quotas"},
