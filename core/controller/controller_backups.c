@@ -53,15 +53,22 @@ static enum backup_restore_phase promote(struct controller *c, const struct imag
     return mirrors__promote(c, &none, &s, records) ? BACKUP_RESTORE_FINISHED : BACKUP_RESTORE_PROMOTING;
 }
 
-// A fork that is not stored yet counts as -1.
-static int64_t sum_of_forks(const struct image *image, const struct image_topic *t)
+// The refusal is one that the client retries, since a leader reports its fork a moment after the promotion.
+static struct refusal sum_forks(struct controller *c, const struct image_topic *t, response *out)
 {
     uint64_t sum = 0;
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
-        struct mirrored_partition p = mirrored_partition_in(image, topic_id(t), i);
+        struct mirrored_partition p = mirrored_partition_in(c->image, topic_id(t), i);
+        if (p.mode == MIRROR_MODE_PROMOTED && p.fork_offset < 0)
+            return controller__refuse(
+                c, KE_LEADER_NOT_AVAILABLE,
+                "The topic has been restored, but partition %d has yet to confirm that. "
+                "Try again once it has a leader and enough in-sync replicas.",
+                i);
         sum += p.mode == MIRROR_MODE_PROMOTED ? (uint64_t)p.fork_offset : 0;
     }
-    return (int64_t)sum;
+    out->forks_sum = (int64_t)sum;
+    return NO_REFUSAL;
 }
 
 static struct refusal decide(struct controller *c, const request *in, response *out,
@@ -84,7 +91,8 @@ static struct refusal decide(struct controller *c, const request *in, response *
                                                 : "");
     out->topic_id = topic_id(t);
     out->phase = (int8_t)found.phase;
-    out->forks_sum = sum_of_forks(c->image, t);
+    if (found.phase == BACKUP_RESTORE_FINISHED && in->validate_only)
+        return sum_forks(c, t, out);
     if (finishes && backup_restore_is_unfinished(found))
         out->phase = (int8_t)promote(c, t, records);
     else if (found.phase == BACKUP_RESTORE_FILLING && in->partitions > topic_partition_count(t))

@@ -112,10 +112,13 @@ static int create_staged(struct directory_store *d, const char *path, struct vfs
     return err == 0 || err == ERR_NOSPACE ? err : ERR_IO;
 }
 
+// A body that is one piece of memory is written from there. It is small enough to wait for the disk only
+// once.
 static int write_staged(struct directory_store *d, struct vfs_file *file, const struct rope *body,
                         const struct store_call *call, struct errmsg *msg)
 {
-    uint8_t *buf = mem_alloc(body->len < COPY_BYTES ? body->len : COPY_BYTES);
+    bool is_flat = body->count == 1 && !body->pieces[0].file;
+    uint8_t *buf = is_flat ? NULL : mem_alloc(body->len < COPY_BYTES ? body->len : COPY_BYTES);
     int err = 0;
     for (uint64_t pos = 0; err == 0 && pos < body->len; pos += COPY_BYTES) {
         struct iovec piece = {buf, body->len - pos < COPY_BYTES ? body->len - pos : COPY_BYTES};
@@ -123,14 +126,18 @@ static int write_staged(struct directory_store *d, struct vfs_file *file, const 
             err = ERR_CANCELED;
             break;
         }
-        err = store_read_body(body, pos, buf, piece.iov_len);
+        if (is_flat)
+            piece.iov_base = (void *)(uintptr_t)(body->pieces[0].bytes.data + pos);
+        else
+            err = store_read_body(body, pos, buf, piece.iov_len);
         if (err != 0) {
             err = fail(msg, err, "read the local file");
             break;
         }
         err = d->fs->ops->pwritev(file, &piece, 1, pos);
         if (err == 0 && piece.iov_len == COPY_BYTES)
-            err = vfs_pace_writes(file, pos, COPY_BYTES);
+            err = is_flat ? d->fs->ops->write_back(file, pos, COPY_BYTES, VFS_WRITE_BACK_START)
+                          : vfs_pace_writes(file, pos, COPY_BYTES);
         if (err != 0)
             err = fail(msg, err, "write the file");
     }

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import group_wire
 import guarded
+import hosts
 import kraft
 import monitoring
 import pytest
@@ -22,7 +23,7 @@ import sites
 import txn_wire
 import wire
 
-POLICY_VIOLATION, INVALID_RECORD, OFFSET_OUT_OF_RANGE = 44, 87, 1
+POLICY_VIOLATION, INVALID_RECORD, OFFSET_OUT_OF_RANGE, LEADER_NOT_AVAILABLE = 44, 87, 1, 5
 
 
 @pytest.fixture(scope='module')
@@ -175,6 +176,8 @@ def test_a_topic_that_was_created_again_begins_a_series_and_the_restore_asks_whi
     assert backup.files().items() >= before.items()
     assert [row['series'] for row in backup.run('restore', 'again', '--as', 'x', status=1)] == [2, 1]
     assert shared.values(backup.restore('again', '--series', '1')) == ['old']
+    assert shared.values(backup.restore('again', '--series', 'newest')) == ['new', 'newer']
+    assert [row['series'] for row in backup.run('restore', '--series', 'newest', '--dry-run', status=1)] == [2]
     backup.run('restore', 'again', '--series', '1', status=1)
     assert '--as' in backup.said and shared.values('again') == ['new', 'newer']
 
@@ -281,7 +284,7 @@ def test_a_repeated_restore_changes_nothing_and_does_not_pass_for_a_newer_backup
     name = backup.restore('twice')
     shared.write(name, b'own', b'own')
     monitoring.commit(shared.nodes, 'twice', name, 3)
-    sites.until('the stored fork', lambda: 'restored before' in shared.admin(*backup.command('restore', 'twice', '--as', name), check=False).stdout)
+    assert [row['result'] for row in backup.run('restore', 'twice', '--as', name)] == ['restored before']
     assert shared.committed('twice', name) == 3
     shared.write('twice', b'b')
     backup.create('twice')
@@ -305,6 +308,61 @@ def test_damage_in_the_backup_is_found(backup, shared):
     backup.run('restore', 'flaws', '--series', '2', '--as', 'lacking', status=1)
     assert 'manifest is damaged' in backup.said
     backup.create('flaws', series=3, records=1)
+
+
+def test_a_manifest_with_a_right_checksum_and_wrong_contents_is_refused(backup, shared):
+    filled(shared, 'edited', b'a', configs={'segment.ms': 12345678})
+    monitoring.commit(shared.nodes, 'edited', 'edited', 1)
+    backup.create('edited')
+    manifest = backup.location / 'edited/1/manifest.json'
+    intact = manifest.read_bytes().rpartition(b',')[0]
+    for old, new in ((b'"offset":1', b'"offset":2'), (b'"partition":0', b'"partition":1'), (b'"groups":{', b'"groups":{"g":1,'),
+                     (b'"12345678"', b'[]'), (b'"topic":"edited"', b'"topic":"../edited"'), (b'"end":1', b'"end":2')):
+        assert old in intact
+        edited = intact.replace(old, new)
+        manifest.write_bytes(edited + b',\n"crc32c":"%08x"}\n' % wire.crc32c(edited))
+        backup.run('restore', 'edited', '--as', 'unedited', status=1)
+        assert 'manifest is not valid' in backup.said and replicated.partitions(shared[1], 'unedited') == []
+
+
+def test_a_restore_leaves_room_on_the_disk_and_goes_on_once_there_is_more(backup, shared, cluster, tmp_path):
+    filled(shared, 'large')
+    shared.admin('produce', 'large', input=('v' * 500_000 + '\n') * 24)
+    backup.create('large')
+    try:
+        disk = hosts.Disk(str(tmp_path / 'disk'), 128 << 20)
+    except OSError:
+        pytest.skip('needs the right to mount a file system')
+    try:
+        node = cluster.single(extra=sites.SINGLE | {'log.dirs': f'{disk.path}/logs', 'metadata.log.dir': f'{cluster.root}/metadata'})
+        backup.site = small = sites.Site([node])
+        filled(small, 'other', b'v')
+        filler = Path(disk.path, 'filler')
+        filler.write_bytes(bytes(shutil.disk_usage(disk.path).free - (20 << 20)))
+        assert [row['result'] for row in backup.run('restore', '--timeout', '2s', status=1)] == ['unfinished']
+        assert 'disk of broker 1 is nearly full' in backup.said
+        small.write('other', b'v' * 500_000)
+        filler.unlink()
+        backup.run('restore', '-c', 'retention.ms=7d')
+        assert_restored(shared, 'large', small, 'large')
+    finally:
+        for node in cluster.nodes:
+            node.kill()
+        disk.remove()
+
+
+def test_the_controller_tells_no_sum_of_forks_before_it_has_them_all(cluster):
+    first = cluster.single(extra=dict(sites.SINGLE))
+    second = cluster.add(2, roles='broker', bootstrap=f'{kraft.HOST}:{first.controller_port}', extra=dict(sites.SINGLE))
+    second.format(cluster.cluster_id, '--no-initial-controllers')
+    second.start()
+    sites.until('two brokers', lambda: len(kraft.live_brokers(first.port)) == 2)
+    begin = {'name': 't', 'seriesId': kraft.random_uuid(), 'partitions': 2, 'replicationFactor': 1}
+    with guarded.Connection(first.port) as admin:
+        topic = admin.ask('RestoreBackup', 0, begin)['topicId']
+        second.kill()
+        assert admin.ask('RestoreBackup', 0, begin | {'finishes': topic})['errorCode'] == wire.NONE
+        assert admin.ask('RestoreBackup', 0, begin | {'validateOnly': True})['errorCode'] == LEADER_NOT_AVAILABLE
 
 
 def test_a_full_location_leaves_the_earlier_backup_as_it_was(backup, shared):

@@ -97,7 +97,7 @@ static const struct args_option restore_options[] = {
     LOCATION_OPTION,
     {"topic", "NAME", "a topic in the backup; repeatable (default: all)"},
     {"as", "NAME", "name of the new topic (default: the same)"},
-    {"series", "N", "which series of the topic, if the backup has several"},
+    {"series", "N", "which series of the topic, if the backup has several; 'newest' for that of each topic"},
     {"replication-factor", "N", "replicas of each partition (default: as in the backup)"},
     {"config", "KEY=VALUE", "replaces a config of the backup; repeatable"},
     {"skip-group", "NAME", "a group whose offsets are not restored, or a pattern such as '*'; repeatable"},

@@ -67,7 +67,9 @@ static int add_to_series(struct backup *b, struct live_topic *t, struct series *
                              .delete_retention_ms = live_topic_limit(all, "delete.retention.ms"),
                              .transfers = b->transfers,
                              .missed = json_array()};
-    backup_random(&run.id, sizeof run.id);
+    do // a run that fails deletes all files with its id
+        backup_random(&run.id, sizeof run.id);
+    while (series_lists_run(s, run.id));
     series_grow(s, t->partitions_count);
     int status = ADMIN_OK;
     for (partition_id i = 0; status == ADMIN_OK && i < t->partitions_count; i++)

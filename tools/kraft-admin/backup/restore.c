@@ -22,7 +22,8 @@ struct restore {
     struct admin *a;
     struct object_store *store;
     struct transfer transfers[TRANSFERS];
-    int64_t number, replication_factor; // of the options; -1 without
+    int64_t number, replication_factor; // of the options; not above 0 without
+    bool takes_newest;                  // of each topic's series
     json_t *given;                      // the configs of the options
     json_t *rows;                       // of the output
 };
@@ -354,14 +355,15 @@ static int choose_and_restore(struct restore *r, const char *topic, const struct
     const struct series *s = list;
     while (s && r->number > 0 && s->number != r->number)
         s = s->older;
-    if (s && (r->number > 0 || !s->older))
+    if (s && (r->number > 0 || r->takes_newest || !s->older))
         return s->damage
                    ? admin_refused(r->a, "%s: series %d cannot be read: %s", s->topic, s->number, s->damage)
                    : restore_series(r, s);
     for (const struct series *each = list; each; each = each->older)
         add_row(r, each, NULL, each->damage ? "unreadable" : "not chosen");
-    return admin_refused(r->a, "%s has %s. Name the topic alone, and choose one with --series", topic,
-                         s ? "several series" : "no such series");
+    return admin_refused(
+        r->a, "%s has %s. Name the topic alone and choose one with --series N, or add --series newest", topic,
+        s ? "several series" : "no such series");
 }
 
 // ---- all topics
@@ -401,8 +403,10 @@ static int read_options(struct restore *r, json_t *names)
 {
     struct admin *a = r->a;
     struct kp_create_topics_request_creatable_topic given = {0};
+    const char *series = args_value(&a->args, "series");
+    r->takes_newest = series && strcmp(series, "newest") == 0;
     if (!args_number(&a->args, "replication-factor", 1, INT16_MAX, -1, &r->replication_factor) ||
-        !args_number(&a->args, "series", 1, INT32_MAX, -1, &r->number))
+        (!r->takes_newest && !args_number(&a->args, "series", 1, INT32_MAX, -1, &r->number)))
         return admin_usage(a, "%s", a->args.error);
     if (!topics_parse_configs(a, &given))
         return admin_usage(a, "--config is KEY=VALUE");
@@ -418,7 +422,7 @@ static int read_options(struct restore *r, json_t *names)
     }
     const char *as = args_value(&a->args, "as");
     if ((as || r->number > 0) && json_array_size(names) != 1)
-        return admin_usage(a, "--as and --series need exactly one topic");
+        return admin_usage(a, "--as and --series N need exactly one topic");
     return as && topic_name_check(slice_str(as)) ? refuse_name(a, as) : ADMIN_OK;
 }
 

@@ -25,14 +25,18 @@ struct sender {
 
 static int send_request(struct sender *s, struct slice batches)
 {
+    struct rope borrowed; // saves a copy
+    rope_init(&borrowed);
+    rope_add_static(&borrowed, batches);
     struct kp_restore_batches_request q = {
         .topic_id = s->run->topic.id,
         .partition_index = s->index,
         .log_end = s->sent,
         .log_start = s->stored->start,
         .timeout_ms = s->a->timeout_ms / 2 < WAIT_MS_MAX ? s->a->timeout_ms / 2 : WAIT_MS_MAX,
-        .batches = batches};
+        .batches.rope = &borrowed};
     int err = kclient_send(s->conn, KP_API_RESTORE_BATCHES, 0, &q, &s->a->err);
+    rope_clear(&borrowed);
     s->in_flight += err == 0;
     return err;
 }

@@ -76,6 +76,7 @@ int series_list_topics(struct object_store *store, json_t *names, struct errmsg 
 int series_read_all(struct object_store *store, const char *topic, struct series **out, struct errmsg *why);
 // ERR_NOTFOUND: a file of the manifest is missing, or has another size.
 int series_check_files(struct object_store *store, const struct series *s, struct errmsg *why);
+bool series_lists_run(const struct series *s, uint32_t run); // whether it has a file of that run
 // Notes the run before it stores its first file.
 int series_begin_run(struct object_store *store, const struct series *s, uint32_t run, struct errmsg *why);
 // Deletes the files of a run that no manifest lists, as far as the store allows.

@@ -113,6 +113,38 @@ static bool read_partition(struct series_partition *p, json_t *in)
     return p->files_count == 0 ? start == end : p->files[p->files_count - 1].end == end && read_last(p, last);
 }
 
+static bool has_valid_configs(const struct series *s)
+{
+    for (void *it = json_object_iter(s->configs); it; it = json_object_iter_next(s->configs, it))
+        if (!json_is_string(json_object_iter_value(it)))
+            return false;
+    return true;
+}
+
+// An offset beyond the end would make its group skip new records.
+static bool is_position(const struct series *s, json_t *in)
+{
+    json_int_t index, offset;
+    json_t *metadata = NULL;
+    return json_unpack(in, "{s:I, s:I, s?o}", "partition", &index, "offset", &offset, "metadata",
+                       &metadata) == 0 &&
+           index >= 0 && index < s->partitions_count && offset >= 0 && offset <= s->partitions[index].end &&
+           (!metadata || json_is_null(metadata) || json_is_string(metadata));
+}
+
+static bool has_valid_groups(const struct series *s)
+{
+    for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it)) {
+        json_t *rows = json_object_iter_value(it);
+        if (!json_is_array(rows))
+            return false;
+        for (size_t i = 0; i < json_array_size(rows); i++)
+            if (!is_position(s, json_array_get(rows, i)))
+                return false;
+    }
+    return true;
+}
+
 static bool read_manifest(struct series *s, json_t *in)
 {
     const char *topic, *id, *topic_id;
@@ -134,7 +166,7 @@ static bool read_manifest(struct series *s, json_t *in)
     for (int32_t i = 0; i < s->partitions_count; i++)
         if (!read_partition(&s->partitions[i], json_array_get(partitions, (size_t)i)))
             return false;
-    return true;
+    return has_valid_configs(s) && has_valid_groups(s);
 }
 
 int series_decode(struct series *s, struct slice text, struct errmsg *why)

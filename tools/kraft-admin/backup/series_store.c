@@ -197,7 +197,7 @@ void series_abandon_run(struct object_store *store, const struct series *s, uint
         (void)store_delete(store, note_key(s, run).text, NULL, NULL);
 }
 
-static bool lists_run(const struct series *s, uint32_t run)
+bool series_lists_run(const struct series *s, uint32_t run)
 {
     for (const struct series_partition *p = s->partitions; p < s->partitions + s->partitions_count; p++)
         for (size_t i = 0; i < p->files_count; i++)
@@ -214,7 +214,7 @@ static int sweep_cb(void *data, const struct store_entry *e)
     uint32_t run = (uint32_t)take_number(&name, '.');
     if (strcmp(note_key(r->series, run).text, e->key) != 0)
         return 0;
-    if (lists_run(r->series, run))
+    if (series_lists_run(r->series, run))
         (void)store_delete(r->store, e->key, NULL, NULL);
     else if (e->modified < r->series->taken - ABANDONED_MS)
         series_abandon_run(r->store, r->series, run);

@@ -14,6 +14,7 @@
 #include "core/server/broker/preload.h"
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_query.h"
+#include "storage/log/log_dir.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
 #define QUICK_LOOKS 50                                  // at the high watermark, a millisecond apart
@@ -23,7 +24,7 @@ struct restore_op {
     struct request *rq;
     const struct kp_restore_batches_request *in;
     struct partition *partition; // one reference
-    struct node *node;
+    struct broker *broker;
     leader_epoch epoch;
     mono_us deadline;
     unsigned looks;
@@ -65,21 +66,42 @@ static int16_t error_of(int err)
     return err == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
 }
 
+// Like a mirror's copy, a restore leaves part of the disk to the other topics.
+static bool lacks_room(const struct restore_op *op)
+{
+    struct log_dir *dir = partition_log_dir(op->partition);
+    uint64_t bytes = op->in->batches.bytes.len, free_bytes, total;
+    bool lacks = bytes > 0 && dir && !log_dir_is_offline(dir) &&
+                 log_dir_space(dir, &free_bytes, &total) == 0 &&
+                 free_bytes < bytes + (uint64_t)mirror_bytes_left_free(total, false);
+    if (lacks)
+        replica_dir_of(&op->broker->env, dir)->copy_lacks_room = true;
+    return lacks;
+}
+
 // A new log begins with its first batch, in which the backup's start may lie.
 static void append(struct node_job *j)
 {
     struct restore_op *op = LIST_ENTRY(j, struct restore_op, job);
     const struct kp_restore_batches_request *in = op->in;
-    if (verify(in->batches, in->log_end, &op->why) != 0) {
+    if (verify(in->batches.bytes, in->log_end, &op->why) != 0) {
         op->error = KE_INVALID_RECORD;
         return;
     }
-    log_offset first = in->batches.len > 0 ? batch_base_offset(in->batches.data) : in->log_start;
+    if (lacks_room(op)) {
+        (void)err_set(&op->why, ERR_NOSPACE,
+                      "the disk of broker %d is nearly full; add space, or move the partition",
+                      op->broker->settings.id);
+        op->error = KE_KAFKA_STORAGE_ERROR;
+        return;
+    }
+    log_offset first = in->batches.bytes.len > 0 ? batch_base_offset(in->batches.bytes.data) : in->log_start;
     first = first < in->log_start ? first : in->log_start;
-    struct mirror_move move = {.records = in->batches, .restart = in->log_end == 0 && first > 0 ? first : -1};
-    op->error = error_of(
-        partition_mirror_append(op->partition, op->epoch, in->log_end, &move, node_wall(op->node), &op->why));
-    if (op->error != KE_NONE || in->batches.len > 0 || in->log_start == 0)
+    struct mirror_move move = {.records = in->batches.bytes,
+                               .restart = in->log_end == 0 && first > 0 ? first : -1};
+    op->error = error_of(partition_mirror_append(op->partition, op->epoch, in->log_end, &move,
+                                                 node_wall(op->broker->node), &op->why));
+    if (op->error != KE_NONE || in->batches.bytes.len > 0 || in->log_start == 0)
         return;
     (void)partition_mirror_follow_start(op->partition, op->epoch, in->log_start);
     if (partition_note_log_start(op->partition) != 0 || partition_persist_log_start(op->partition) != KE_NONE)
@@ -91,10 +113,10 @@ static void append(struct node_job *j)
 static bool is_settled(struct restore_op *op, const struct partition_snapshot *log)
 {
     struct mirror_status status; // its high watermark also waits for a flush that is due
-    if (log->under_min_isr || !partition_mirror_status(op->partition, node_wall(op->node), &status) ||
+    if (log->under_min_isr || !partition_mirror_status(op->partition, node_wall(op->broker->node), &status) ||
         status.high_watermark < op->in->log_end)
         return false;
-    if (op->in->batches.len == 0)
+    if (op->in->batches.bytes.len == 0)
         return log->low_watermark >= log->log_start;
     return write_behind_congestion(op->partition, true) == 0;
 }
@@ -179,7 +201,7 @@ void api_restore_batches(struct request *rq)
     *op = (struct restore_op){.rq = rq,
                               .in = in,
                               .partition = partition_ref(p),
-                              .node = request_broker(rq)->node,
+                              .broker = request_broker(rq),
                               .epoch = log.epoch,
                               .deadline = node_now(rq->loop->loop) +
                                           (mono_us)(in->timeout_ms > 0 ? in->timeout_ms : 0) * 1000,
