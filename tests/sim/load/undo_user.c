@@ -102,6 +102,13 @@ static void see_creation(struct undo_user *u, const struct image *image, struct 
         u->owed[i].served = 0;
 }
 
+// The known gaps of docs/internals/history.md: a broker cannot tell a log that it never wrote, or never took,
+// from an evicted one.
+static bool may_seem_evicted(const struct undo_user *u, partition_id index)
+{
+    return u->cut_an_undo || u->owed[index].count == 0;
+}
+
 static void see_losses(struct undo_user *u, const struct image *image, struct arena *arena)
 {
     int32_t count = 0;
@@ -109,7 +116,8 @@ static void see_losses(struct undo_user *u, const struct image *image, struct ar
     for (const struct record_loss *loss = losses; loss < losses + count; loss++) {
         if (!uuid_equal(loss->topic_id, u->topic_id) || u->owed[loss->partition].is_lossy)
             continue;
-        if (hit_brokers(u) == 0 && !u->cut_an_undo && !slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION))
+        if (hit_brokers(u) == 0 && !may_seem_evicted(u, loss->partition) &&
+            !slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION))
             sim_fail(u->sim, CHECKER,
                      "partition %d is listed for " SLICE_FMT ", but no disk has lost anything",
                      loss->partition, SLICE_ARG(loss->cause));
@@ -125,12 +133,11 @@ static bool is_lossy(const struct undo_user *u)
     return any;
 }
 
-// A broker that dies before it learns of the deletion cannot tell an empty log from an evicted one.
 static bool may_be_gone(const struct undo_user *u)
 {
-    bool explained = u->cut_an_undo || is_lossy(u);
+    bool explained = is_lossy(u);
     for (int i = 0; i < PARTITIONS; i++)
-        explained |= (u->owed[i].holders & ~hit_brokers(u)) == 0 || u->owed[i].count == 0;
+        explained |= (u->owed[i].holders & ~hit_brokers(u)) == 0 || may_seem_evicted(u, i);
     return explained;
 }
 
