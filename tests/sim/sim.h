@@ -66,11 +66,12 @@ static inline bool sim_topic_is_restored(const char *name)
     return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0;
 }
 
-// The ledger does not follow a topic across its undo, so load/undo_user.c judges this one's records and
-// losses.
+// The ledger does not follow a topic across its undo, so load/undo_user.c and load/trim_user.c judge the
+// records of these.
 static inline bool sim_topic_is_undone(const char *name)
 {
-    return strcmp(name, PLAN_UNDO_TOPIC_NAME) == 0;
+    return strcmp(name, PLAN_UNDO_TOPIC_NAME) == 0 || strcmp(name, PLAN_TRIM_TOPIC_NAME) == 0 ||
+           strcmp(name, PLAN_UNTRIMMED_TOPIC_NAME) == 0;
 }
 
 // Plain producers and consumers stay away from these, so the ledger has none of their records.

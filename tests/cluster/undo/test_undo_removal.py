@@ -2,6 +2,7 @@
 """Undoing a trim or a lowered retention, and what is kept for that."""
 import contextlib
 import json
+import re
 import shutil
 import time
 from pathlib import Path
@@ -139,7 +140,7 @@ def mistake_is_undone(brokers, mistake, before=lambda: None, between=lambda: Non
 def test_the_records_come_back_under_a_producer_and_a_group(cluster, mistake):
     brokers = start(cluster, 3, 3)
     new = mistake_is_undone(brokers, mistake)
-    assert 'retention.ms' not in admin(brokers, 'configs', 'describe', '--topic', TOPIC).stdout
+    assert re.search(r'retention.ms +-1 +server.properties', admin(brokers, 'configs', 'describe', '--topic', TOPIC).stdout)
     brokers.wait_equal(new, ALL)
     admin(brokers, 'health', '--wait')
 
@@ -319,7 +320,7 @@ def test_a_trim_needs_no_controller(cluster):
     write(brokers, 3)
     brokers.controllers[0].kill()
     trim(brokers, 2)
-    assert offsets_in(brokers, TOPIC) == [2]
+    assert start_of(brokers) == 2
 
 
 def test_the_undo_needs_the_rights_to_read_to_create_and_to_alter(cluster):

@@ -5,6 +5,7 @@
 // It writes to a topic of its own. After each undo it reads the new topic, which must have every acknowledged
 // record of the event's ranges at its offset, and no record outside them. An undo may name records as missing
 // only if a fault explains that.
+#include <stdio.h>
 #include <stdlib.h>
 #include "core/base/bytes.h"
 #include "core/controller/history/controller_history.h"
@@ -123,7 +124,8 @@ static void see_end(struct trim_user *u, const struct image *image, const struct
     if (offsets > 0 && uuid_is_zero(u->checked_id))
         sim_fail(u->sim, CHECKER, "event %lld has ended without a topic", (long long)e->id);
     sim_trace(u->sim, "undo", "removal %lld of a %s is %s with %lld offsets", (long long)e->id,
-              removal_is_trim(image, e) ? "trim" : "retention", event_state_name(e->state), (long long)offsets);
+              removal_is_trim(image, e) ? "trim" : "retention", event_state_name(e->state),
+              (long long)offsets);
 }
 
 // An event that began during the undo of another has no witnesses.
@@ -138,7 +140,8 @@ static void see_events(struct trim_user *u, const struct image *image, struct ar
     u->event = -1;
     for (int32_t i = count - 1; i >= 0; i--) {
         if (events[i].type != EVENT_RECORDS_REMOVED || events[i].state >= EVENT_UNDONE ||
-            !slice_equal_str(events[i].subject, PLAN_TRIM_TOPIC_NAME) || !uuid_equal(events[i].topic_id, u->topic_id))
+            !slice_equal_str(events[i].subject, PLAN_TRIM_TOPIC_NAME) ||
+            !uuid_equal(events[i].topic_id, u->topic_id))
             continue;
         u->event = events[i].id;
         u->is_undoing = events[i].state == EVENT_UNDOING;
@@ -146,7 +149,8 @@ static void see_events(struct trim_user *u, const struct image *image, struct ar
     for (int i = 0; i < PARTITIONS && u->event != former; i++)
         u->partitions[i].witnesses = former < 0 ? UINT32_MAX : 0;
     if (u->event != former)
-        u->next_ms = client_now_ms(u->client) + client_between(u->client, 0, 1U << client_between(u->client, 8, 13));
+        u->next_ms =
+            client_now_ms(u->client) + client_between(u->client, 0, 1U << client_between(u->client, 8, 13));
 }
 
 static void look(struct trim_user *u)
@@ -226,7 +230,8 @@ static void produce(struct trim_user *u, unsigned leader)
         uint8_t value[VALUE_BYTES] = {0};
         u->values[i] = client_random(u->client) | 1;
         bytes_store_be64(value, u->values[i]);
-        builder_append(&b, world_host_wall(u->client->host), SLICE_NULL, slice_of(value, sizeof value), NULL, 0);
+        builder_append(&b, world_host_wall(u->client->host), SLICE_NULL, slice_of(value, sizeof value), NULL,
+                       0);
     }
     struct kp_produce_request_partition_produce_data part = {.index = u->partition};
     int err = builder_finish(&b, &part.records.bytes, NULL);
@@ -261,11 +266,21 @@ static void trim(struct trim_user *u, unsigned leader)
         on_trimmed);
 }
 
+// Tells the checkers of a change that a request asks for.
+static void note_wish(struct trim_user *u, struct sim_admin wish)
+{
+    wish.number = ++u->client->load->operations;
+    wish.broker = -1;
+    client_note(u->client, &(struct sim_note){.kind = NOTE_ADMIN_SENT, .producer_id = -1, .admin = &wish});
+}
+
 static void lower_retention(struct trim_user *u)
 {
-    struct kp_incremental_alter_configs_request_alterable_config config = {
-        .name = client_chance(u->client, 50) ? SLICE_LIT("retention.ms") : SLICE_LIT("retention.bytes"),
-        .value = SLICE_LIT("300")};
+    struct sim_admin wish = {.kind = ADMIN_CONFIG, .topic = PLAN_TRIM_TOPIC_NAME, .value = "300"};
+    (void)snprintf(wish.key, sizeof wish.key, "%s", retention_keys[client_between(u->client, 0, 1)]);
+    note_wish(u, wish);
+    struct kp_incremental_alter_configs_request_alterable_config config = {.name = slice_str(wish.key),
+                                                                           .value = slice_str(wish.value)};
     struct kp_incremental_alter_configs_request_alter_configs_resource topic = {
         .resource_type = CONFIG_RESOURCE_TOPIC,
         .resource_name = SLICE_LIT(PLAN_TRIM_TOPIC_NAME),
@@ -273,6 +288,23 @@ static void lower_retention(struct trim_user *u)
         .configs_count = 1};
     ask(u, topics_any_broker(&u->client->topics), KP_API_INCREMENTAL_ALTER_CONFIGS, 1,
         &(struct kp_incremental_alter_configs_request){.resources = &topic, .resources_count = 1}, on_answer);
+}
+
+static void undo(struct trim_user *u)
+{
+    const struct image *image = sim_reference_image(sim_checks_reference(u->sim->checks));
+    note_wish(u, (struct sim_admin){
+                     .kind = ADMIN_CREATE, .topic = PLAN_UNTRIMMED_TOPIC_NAME, .partitions = PARTITIONS});
+    for (int i = 0; i < RETENTION_KEYS; i++) {
+        struct sim_admin wish = {.kind = ADMIN_CONFIG, .topic = PLAN_TRIM_TOPIC_NAME, .remove = true};
+        (void)snprintf(wish.key, sizeof wish.key, "%s", retention_keys[i]);
+        if (!slice_is_null(removal_config(image, &(struct event){.id = u->event}, "after", wish.key)))
+            note_wish(u, wish);
+    }
+    ask(u, topics_any_broker(&u->client->topics), KP_API_ALTER_HISTORY, 0,
+        &(struct kp_alter_history_request){
+            .id = u->event, .action = HISTORY_UNDO, .name = SLICE_LIT(PLAN_UNTRIMMED_TOPIC_NAME)},
+        on_answer);
 }
 
 static void check_record(struct trim_user *u, struct written_partition *p, const struct record *r)
@@ -362,10 +394,7 @@ static void use_topic(struct trim_user *u)
     int leader = topics_leader(&c->topics, is_checking ? u->checked_id : u->topic_id, u->partition, &epoch);
     if (u->event >= 0 && is_time && !u->is_undoing && !u->has_new_topic) {
         u->next_ms = client_now_ms(c) + client_between(c, 100, 1000);
-        ask(u, topics_any_broker(&c->topics), KP_API_ALTER_HISTORY, 0,
-            &(struct kp_alter_history_request){
-                .id = u->event, .action = HISTORY_UNDO, .name = SLICE_LIT(PLAN_UNTRIMMED_TOPIC_NAME)},
-            on_answer);
+        undo(u);
     } else if (leader < 0) {
         topics_refresh_soon(&c->topics);
     } else if (is_checking) {

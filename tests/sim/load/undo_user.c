@@ -65,7 +65,8 @@ static uint32_t hit_brokers(const struct undo_user *u)
     struct sim_ledger *l = sim_checks_ledger(u->sim->checks);
     uint32_t hit = u->sim->counts[PLAN_FEW_FILES] > 0 ? UINT32_MAX : u->was_full;
     for (size_t i = 0; i < sim_ledger_count(l); i++)
-        for (broker_id id = 0; id < REPLICA_SET_IDS && sim_topic_is_undone(sim_ledger_at(l, i)->topic); id++)
+        for (broker_id id = 0;
+             id < REPLICA_SET_IDS && strcmp(sim_ledger_at(l, i)->topic, PLAN_UNDO_TOPIC_NAME) == 0; id++)
             hit |= (uint32_t)(sim_ledger_at(l, i)->replicas.of[id].damage != DAMAGE_NONE) << id;
     return hit;
 }

@@ -43,6 +43,11 @@
 // The topic that is deleted by mistake and brought back. It has a client of its own.
 #define PLAN_UNDO_TOPIC (PLAN_TOPICS_MAX + 3)
 #define PLAN_UNDO_TOPIC_NAME "t11"
+// The same for a trim or a lowered retention, and the topic that their undo creates.
+#define PLAN_TRIM_TOPIC (PLAN_TOPICS_MAX + 4)
+#define PLAN_TRIM_TOPIC_NAME "t12"
+#define PLAN_UNTRIMMED_TOPIC (PLAN_TOPICS_MAX + 5)
+#define PLAN_UNTRIMMED_TOPIC_NAME "t13"
 
 enum plan_mode {
     PLAN_SURVIVE, // faults stay within what the cluster must survive

@@ -60,6 +60,8 @@ const char *run_mistake_open(struct run *r)
     const struct image *image = sim_node_image(active);
     if (sim_load_awaits_undo(r->sim.load))
         return "a deleted topic is not back";
+    if (sim_load_awaits_removed(r->sim.load))
+        return "removed records are not back";
     if (autopilot_paused(image))
         return "the autopilot is still paused";
     if (has_config(image, "", CLEANUP_PAUSED_KEY))

@@ -20,6 +20,7 @@ groups = [
   'journal_ring',
   'kafka_dirs',
   'kept_log',
+  'kept_seed',
   'log',
   'log_dir',
   'meta_properties',
