@@ -67,8 +67,8 @@ static const char *describe_refusal(struct controller *c, const struct event *e)
 {
     struct slice why = event_detail(c->image, e->id, DETAIL_REFUSED);
     if (slice_equal_str(why, REFUSAL_MEMBERS))
-        return "; not undone, because the group has members: stop its consumers and undo it again";
-    return slice_is_null(why) ? "" : "; not undone, because a share group has taken the name";
+        return "; the last undo failed: the group has members, so stop its consumers first";
+    return slice_is_null(why) ? "" : "; the last undo failed: a share group has taken the name";
 }
 
 static struct slice describe(struct controller *c, const struct event *e)
