@@ -73,7 +73,8 @@ def test_undo(site):
 
 
 def test_a_backup_after_a_wrong_retention(site):
-    site.start(3, {'log.retention.check.interval.ms': 100, 'kraft.log.retention.clock.wait.ms': 0, 'log.segment.delete.delay.ms': 3600000})
+    site.start(3, {'log.retention.check.interval.ms': 100, 'kraft.log.retention.clock.wait.ms': 0, 'log.segment.delete.delay.ms': 3600000,
+                   'kraft.undo.ms': 0})
     site.fill('orders', 300)
     backup = Path(site.cluster.root, 'backup')
     backup.mkdir()

@@ -2,6 +2,7 @@
 // Seeds: which batches they have of a log's removed ranges, and where they end.
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stddef.h>
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
