@@ -23,7 +23,7 @@ base_lib = static_library('base', files(
     'pmap.c',
     'properties.c',
     'quantity.c',
-    'rope.c',
+    'removed_ranges.c', 'rope.c',
     'shell_word.c',
     'slice.c',
     'spelling.c',

@@ -7,7 +7,7 @@
 #ifndef KRAFT_STORAGE_KEPT_SEGMENTS_H
 #define KRAFT_STORAGE_KEPT_SEGMENTS_H
 
-#include "core/record/removed_ranges.h"
+#include "core/base/removed_ranges.h"
 #include "storage/log/kept_log.h"
 
 struct segment_reader;

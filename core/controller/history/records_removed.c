@@ -4,6 +4,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
+#include "core/config/check.h"
 #include "core/config/cleanup_change.h"
 #include "core/config/tier_config.h"
 #include "core/controller/protected_topics.h"
@@ -44,7 +45,7 @@ static bool store_if_lowered(struct controller *c, const struct image_topic *t,
         return false;
     for (size_t i = 0; i < edits->count; i++)
         if (slice_equal_str(edits->pairs[i].name, TIER_ENABLE_KEY) &&
-            slice_equal_str(edits->pairs[i].value, "true"))
+            text_equal_fold(edits->pairs[i].value, "true"))
             return false;
     struct event e = begin_event(c, t, "retention", SLICE_NULL, records);
     for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
@@ -163,7 +164,7 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
     }
 }
 
-// A late report may want to close a range that has opened again since.
+// Only the retention in force opens ranges, and a late report cannot close those.
 static void take_ranges(struct controller *c, const struct event *e,
                         const struct kp_report_history_request *in, struct record_list *records)
 {

@@ -122,7 +122,6 @@ static int64_t size_of(const struct seed *s, const struct removed_ranges *ranges
     return removed_ranges_size(&part);
 }
 
-// A broker that has started anew builds its log again, so its offer replaces its former one.
 static void take_seed(struct controller *c, const struct event *e, struct seed offer, struct slice text,
                       struct record_list *records)
 {
@@ -239,7 +238,7 @@ static bool have_all_answered(const struct survey *s, const char **obstacle)
             *obstacle = arena_printf(c->arena, "broker %d %s", b->id, texts[found]);
     }
     if (!*obstacle && s->absent != LEADER_NONE)
-        *obstacle = arena_printf(c->arena, "broker %d is down, and may have them", s->absent);
+        *obstacle = arena_printf(c->arena, "broker %d is down and may have them", s->absent);
     return has_any;
 }
 
@@ -310,7 +309,7 @@ static void conclude(struct survey *s, struct slice name, struct record_list *re
     if (s->missing.len > 0)
         missing = arena_printf(c->arena, "no broker has %s", strbuf_text(&s->missing));
     if (obstacle) {
-        fail(s, arena_printf(c->arena, "%s ready, and %s", missing, obstacle), records);
+        fail(s, arena_printf(c->arena, "%s yet; %s", missing, obstacle), records);
     } else if (s->seeds_count == 0 && missing) {
         topic_undo_rule_out(records, s->e, missing);
     } else if (s->seeds_count == 0) {

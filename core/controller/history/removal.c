@@ -31,7 +31,7 @@ static bool is_ordinary(const struct image *image, const struct image_topic *t)
     if (mirrored_topic_of(image, topic_id(t), &origin) &&
         (!origin.promoted || origin.promotion == PROMOTION_DRILL))
         return false;
-    return !topic_name_is_internal(topic_name(t)) && !slice_equal_str(tiering, "true") &&
+    return !topic_name_is_internal(topic_name(t)) && !text_equal_fold(tiering, "true") &&
            topic_partition_count(t) <= REMOVAL_PARTITIONS_MAX;
 }
 

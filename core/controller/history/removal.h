@@ -14,7 +14,7 @@
 #define KRAFT_CONTROLLER_REMOVAL_H
 
 #include "core/controller/history/history.h"
-#include "core/record/removed_ranges.h"
+#include "core/base/removed_ranges.h"
 
 // The keys of a report's details. The first two make or extend ranges, and the last two belong to an undo.
 #define REMOVAL_TRIM "trim"         // PARTITION FROM TO

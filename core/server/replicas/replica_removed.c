@@ -112,7 +112,7 @@ static void forget_range_ends(struct replica_removed *r)
         struct removed_ranges ranges = {0};
         if (r->image != NULL && is_known(r, end->event))
             ranges = removal_of_partition(r->image, end->event, end->index).ranges;
-        if (!removed_ranges_are_open(&ranges))
+        if (!removed_ranges_are_open(&ranges) || ranges.items[ranges.count - 1].from > end->offset)
             mem_free(hmap_remove_u64(&r->range_ends, slot->key.u64));
     }
 }

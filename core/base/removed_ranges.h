@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The offsets that one event of the history has removed from a partition.
-#ifndef KRAFT_RECORD_REMOVED_RANGES_H
-#define KRAFT_RECORD_REMOVED_RANGES_H
+#ifndef KRAFT_BASE_REMOVED_RANGES_H
+#define KRAFT_BASE_REMOVED_RANGES_H
 
 #include <stdbool.h>
 #include "core/base/types.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Searches, cuts and extends removed ranges.
-#include "core/record/removed_ranges.h"
+#include "core/base/removed_ranges.h"
 
 #include <string.h>
 
