@@ -36,7 +36,7 @@ struct cleanup_change {
     bool elects_unclean;      // unclean.leader.election.enable is turned on
     struct min_isr_change min_isr;
     bool by_default; // the edits are those of a broker or the cluster
-    bool tiered;     // before the edits
+    bool tiered;     // before or after the edits
     bool unknown;    // set by the caller if no broker has told the topic's configs
 };
 
