@@ -4,9 +4,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
-#include "core/config/check.h"
 #include "core/config/cleanup_change.h"
-#include "core/config/tier_config.h"
 #include "core/controller/protected_topics.h"
 #include "core/protocol/gen/report_history_request.h"
 
@@ -41,12 +39,8 @@ static bool store_if_lowered(struct controller *c, const struct image_topic *t,
     if (!cleanup_change_is_possible(edits) || !removal_is_possible(c->image, t))
         return false;
     struct cleanup_change change = protected_topics__change_of(c, t, edits);
-    if (!change.age.lowered && !change.size.lowered)
+    if (change.tiered || (!change.age.lowered && !change.size.lowered))
         return false;
-    for (size_t i = 0; i < edits->count; i++)
-        if (slice_equal_str(edits->pairs[i].name, TIER_ENABLE_KEY) &&
-            text_equal_fold(edits->pairs[i].value, "true"))
-            return false;
     struct event e = begin_event(c, t, "retention", SLICE_NULL, records);
     for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
         struct slice value = image_config_value(c->image, CONFIG_RESOURCE_TOPIC, e.subject, slice_str(*key));
