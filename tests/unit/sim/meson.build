@@ -42,7 +42,7 @@ test_sim_cluster = executable('test_sim_cluster', 'test_cluster.c', override_opt
   dependencies: [test_group_dep, sim_cluster_dep, plan_dep])
 test('sim cluster', test_sim_cluster, args: 'cluster', suite: 'quick')
 test_sim_load = executable('test_sim_load', 'test_load.c', override_options: test_options,
-  dependencies: [test_group_dep, sim_load_dep, plan_dep])
+  dependencies: [test_group_dep, sim_load_dep, sim_check_dep, plan_dep])
 test('sim load', test_sim_load, args: 'load', suite: 'quick')
 test_sim_checks_cluster = executable('test_sim_checks_cluster', 'test_checks_cluster.c', override_options: test_options,
   dependencies: [test_group_dep, sim_check_dep, sim_cluster_dep])

@@ -23,6 +23,6 @@ endforeach
 format_model = executable('format_model', 'format_model.c',
   objects: kraft_format.extract_objects('kraft-format/records.c', 'kraft-format/run.c'),
   include_directories: root_inc, implicit_include_directories: false, link_with: model_runner_lib,
-  dependencies: [raft_room_dep, faulty_disk_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep])
+  dependencies: [raft_room_dep, faulty_disk_dep, controller_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep])
 test('format_model', format_model, args: ['--seeds', '500'], suite: 'quick')
 test('format_model long', format_model, args: ['--seeds', '10000', '--first', '1000'], suite: 'extended', timeout: 600)
