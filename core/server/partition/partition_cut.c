@@ -36,7 +36,7 @@ static int cut_log(struct partition_log *log, struct partition_cut *cut, struct 
 // and let an empty log go on at the checkpoint's log start.
 static enum cut_checkpoint checkpoint_after(const struct partition_cut *cut, log_offset end, bool is_empty)
 {
-    if (is_empty && end < cut->old_end)
+    if ((is_empty && end < cut->old_end) || (cut->keeps && cut->keep.reason == ASIDE_COMMITTED))
         return CUT_CHECKPOINT_ALL;
     return end < cut->old_high_watermark ? CUT_CHECKPOINT_HIGH_WATERMARK : CUT_CHECKPOINT_NONE;
 }

@@ -18,7 +18,7 @@ struct plog_anchor;
 enum cut_checkpoint {
     CUT_CHECKPOINT_NONE,
     CUT_CHECKPOINT_HIGH_WATERMARK, // the log ends below its former high watermark
-    CUT_CHECKPOINT_ALL,            // the log is empty, and ends below its former end
+    CUT_CHECKPOINT_ALL,            // the log was emptied, or has lost committed records
 };
 
 struct partition_cut {
