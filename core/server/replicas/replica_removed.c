@@ -217,15 +217,16 @@ bool replica_removed_awaits_range_locked(const struct partition *p)
     return awaits;
 }
 
+// A lowered retention may still be at work when the image has ended it. So its ranges end only once that
+// image is applied (removal_work.c).
 void replica_removed_end_ranges_locked(const struct partition *p, log_offset log_start)
 {
     MUST_HOLD(&p->lock);
     struct replica_removed *r = p->env->removed_records;
     struct removals all = replica_removals_of(p->env, p->topic_id);
-    const struct event *in_force = removals_in_force(&all);
     for (int32_t i = 0; i < all.count; i++) {
         const struct event *e = &all.events[i];
-        if (e == in_force || !is_open(&all, e, p->index))
+        if ((!p->deleted && !removal_is_trim(all.image, e)) || !is_open(&all, e, p->index))
             continue;
         struct range_end end = {e->id, log_start, p->index};
         mutex_lock(&r->lock);

@@ -43,7 +43,7 @@ void replica_removals_fini(struct removals *r);
 
 // Whether a leader must not apply its retention yet, because its event does not say where that begins.
 bool replica_removed_awaits_range_locked(const struct partition *p);
-// The leader's log start leaves `log_start` for a cause that has no event, or the topic is deleted.
+// Retention has moved the leader's log start on from `log_start`, or the topic is deleted.
 void replica_removed_end_ranges_locked(const struct partition *p, log_offset log_start);
 // Where that has ended an open range, which the controller has yet to learn; -1 nowhere.
 log_offset replica_removed_range_end(const struct broker_env *env, log_offset event, partition_id index);

@@ -70,6 +70,7 @@ static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
     struct topics *t = data;
     const struct kp_metadata_response *m = answer;
     t->asking = false;
+    t->was_unanswered = outcome == WIRE_UNKNOWN;
     if (outcome != WIRE_ANSWERED || m->error_code != KE_NONE) {
         t->brokers_count = 0; // the bootstrap brokers
         ask_later(t, t->client->plan.library ? LIBRARY_RECONNECT_MS : client_between(t->client, 100, 400),
@@ -94,6 +95,16 @@ unsigned topics_any_broker(const struct topics *t)
     return first + (unsigned)client_between(t->client, 0, count - 1);
 }
 
+// Like a real client, it does not queue behind another request at the broker that has just failed to answer.
+static unsigned metadata_node(struct topics *t)
+{
+    const struct plan *p = t->client->load->sim->plan;
+    unsigned node = topics_any_broker(t), first = plan_nodes(p) - plan_brokers(p);
+    if (t->was_unanswered && node == t->asked && t->client->wire.conns[node][0].first != NULL)
+        node = first + ((node - first + 1) % plan_brokers(p));
+    return t->asked = node;
+}
+
 static void ask(struct node_timer *timer)
 {
     struct topics *t = (struct topics *)(void *)((char *)timer - offsetof(struct topics, timer));
@@ -103,7 +114,7 @@ static void ask(struct node_timer *timer)
     m.topics_count = -1;
     m.allow_auto_topic_creation = false;
     enum plan_library library = t->client->plan.library;
-    struct wire_request q = {.node = library ? library_metadata_node(t->client) : topics_any_broker(t),
+    struct wire_request q = {.node = library ? library_metadata_node(t->client) : metadata_node(t),
                              .api = KP_API_METADATA,
                              .version = 12,
                              .body = &m,
