@@ -67,6 +67,11 @@ def read(brokers, topic, partitions=1, isolation='read_committed'):
     return sorted(records)
 
 
+def removals(brokers):
+    """The history also lists the files that a stopped leader sets aside."""
+    return [e for e in history(brokers) if e['type'] == 'records_removed']
+
+
 def undo(brokers, entry=None):
     """Returns the new topic."""
     return json.loads(admin(brokers, 'undo', entry or entry_of(brokers, TOPIC)['id'], '-o', 'json').stdout)['topic']
@@ -120,8 +125,8 @@ def mistake_is_undone(brokers, mistake, before=lambda: None, between=lambda: Non
         mistake(brokers)
         kraft.wait_for('the removal', lambda: all(start_of(brokers, i) > written[i] for i in range(3)), 30, 0.05)
         between()
-        entry, = history(brokers)
-        new = undo(brokers)
+        entry, = removals(brokers)
+        new = undo(brokers, entry['id'])
         load.wait_for_more()
     assert load.producer.flush(30) == 0 and not load.errors
     assert new == f'{TOPIC}-undone-{entry["id"]}' and entry['by'] == 'User:ANONYMOUS'
@@ -130,7 +135,7 @@ def mistake_is_undone(brokers, mistake, before=lambda: None, between=lambda: Non
     with app.running([TOPIC, new], reset='earliest') as consumer:
         app.catch_up(consumer, load)
     assert len(app.read) == len(set(app.read))
-    assert [e['state'] for e in history(brokers)] == ['undone']
+    assert [e['state'] for e in removals(brokers)] == ['undone']
     kraft.wait_for('removal of what was kept', lambda: not any(kept(n, '*') for n in brokers.running()))
     assert json.loads(admin(brokers, 'losses', '-o', 'json').stdout) == []
     return new
