@@ -3,9 +3,7 @@
 #include "core/impact/undo_outlook.h"
 
 #include "core/base/unit_text.h"
-#include "core/metadata/topic_name.h"
-
-#define UNDO_PARTITIONS_MAX 9000 // the controller creates them in one batch
+#include "core/metadata/undo_rule.h"
 
 // Whether a topic loses records, or a group its offsets. No other change is ever kept.
 static bool is_removal(const struct impact_change *c)
@@ -39,14 +37,11 @@ static const char *obstacle(const struct impact_change *c)
 {
     if (c->kind == IMPACT_OFFSETS || c->kind == IMPACT_DELETE_GROUP)
         return c->undo.share ? "the offsets of a share group are not kept" : NULL;
-    if (topic_name_is_internal(c->subject))
-        return "the records of an internal topic are not kept";
-    if (c->undo.tiered)
-        return "the records of a tiered topic are not kept";
-    if (c->partitions_count > UNDO_PARTITIONS_MAX)
-        return "the topic has too many partitions";
-    if (c->kind == IMPACT_DELETE_TOPIC ? c->undo.mirrored : c->undo.copy)
-        return "the records of a topic that a mirror has copied are not kept";
+    struct undo_facts facts = {c->subject, c->partitions_count, c->undo.tiered, c->undo.copy,
+                               c->undo.mirrored};
+    const char *why = undo_obstacle(facts, c->kind == IMPACT_DELETE_TOPIC);
+    if (why)
+        return why;
     return c->kind == IMPACT_CONFIGS && !c->cleanup.unknown ? obstacle_in_configs(&c->cleanup) : NULL;
 }
 

@@ -32,6 +32,7 @@ metadata_lib = static_library('metadata',
     'snapshot.c',
     'tier_heads.c',
     'topic_name.c',
+    'undo_rule.c',
   ),
   include_directories: root_inc,
   dependencies: [base_dep, protocol_dep, config_dep])

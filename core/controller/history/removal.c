@@ -5,14 +5,12 @@
 #include <stdio.h>
 
 #include "core/base/strbuf.h"
-#include "core/config/check.h"
-#include "core/config/tier_config.h"
 #include "core/controller/history/kept_topic.h"
-#include "core/metadata/mirrors.h"
-#include "core/metadata/tier_heads.h"
-#include "core/metadata/topic_name.h"
+#include "core/metadata/undo_rule.h"
 
 #define KEY_BYTES 40
+
+_Static_assert(UNDO_PARTITIONS_MAX <= REMOVAL_PARTITIONS_MAX, "a removal has room for each partition");
 
 const char *const retention_keys[RETENTION_KEYS] = {"retention.ms", "retention.bytes", "cleanup.policy"};
 
@@ -22,22 +20,9 @@ static struct slice key_of(const char *word, int32_t number, char out[KEY_BYTES]
     return slice_str(out);
 }
 
-// Unlike removal_is_possible, it does not cost all partitions.
-static bool is_ordinary(const struct image *image, const struct image_topic *t)
-{
-    struct mirrored_topic origin;
-    struct slice tiering =
-        image_config_value(image, CONFIG_RESOURCE_TOPIC, topic_name(t), SLICE_LIT(TIER_ENABLE_KEY));
-    if (mirrored_topic_of(image, topic_id(t), &origin) &&
-        (!origin.promoted || origin.promotion == PROMOTION_DRILL))
-        return false;
-    return !topic_name_is_internal(topic_name(t)) && !text_equal_fold(tiering, "true") &&
-           topic_partition_count(t) <= REMOVAL_PARTITIONS_MAX;
-}
-
 bool removal_is_possible(const struct image *image, const struct image_topic *t)
 {
-    return is_ordinary(image, t) && !tier_topic_has_head(image, t);
+    return !undo_obstacle(undo_facts_of(image, t), false);
 }
 
 bool removal_is_trim(const struct image *image, const struct event *e)
@@ -66,7 +51,7 @@ static bool is_topic_as_left(const struct image *image, const struct event *e)
                 image_config_value(image, CONFIG_RESOURCE_TOPIC, e->subject, slice_str(retention_keys[i]))))
             return false;
     const struct image_topic *t = image_topic(image, e->topic_id);
-    return t && is_ordinary(image, t);
+    return t && !undo_obstacle(undo_facts_by_configs(image, t), false);
 }
 
 const struct event *removals_in_force(const struct removals *r)

@@ -5,15 +5,12 @@
 #include "core/controller/history/positions.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
-#include "core/metadata/mirrors.h"
-#include "core/metadata/tier_heads.h"
-#include "core/metadata/topic_name.h"
+#include "core/metadata/undo_rule.h"
 
 #define EPOCH_KEY SLICE_LIT("epoch")
 #define CONFIG_PREFIX "config "
 #define RECORDS_OF_BARE_EVENT 3
 #define DETAIL_BYTES_MAX (2U << 20) // of one request; the rest of its batch needs room too
-#define UNDONE_PARTITIONS_MAX 9000  // an undo is one batch, which has the topic's configs and details too
 
 // ---- the deletion -----------------------------------------------------------------------------------------
 static void add_holder(const struct controller *c, const struct image_topic *t, partition_id index,
@@ -62,21 +59,6 @@ static void store_configs(struct controller *c, const struct event *e, struct re
     }
 }
 
-// NULL if the topic is of a kind that can come back.
-static const char *why_not_kept(const struct controller *c, const struct image_topic *t)
-{
-    struct mirrored_topic origin;
-    struct slice tiering = image_config_value(c->image, CONFIG_RESOURCE_TOPIC, topic_name(t),
-                                              SLICE_LIT("remote.storage.enable"));
-    if (topic_name_is_internal(topic_name(t)))
-        return "it was an internal topic";
-    if (tier_topic_has_head(c->image, t) || slice_equal_str(tiering, "true"))
-        return "it was tiered";
-    if (mirrored_topic_of(c->image, topic_id(t), &origin))
-        return "it was mirrored";
-    return topic_partition_count(t) > UNDONE_PARTITIONS_MAX ? "it had too many partitions" : NULL;
-}
-
 // Returns why the topic cannot come back, or NULL. *bytes counts the details of the request.
 static const char *store_details(struct controller *c, const struct event *e, const struct image_topic *t,
                                  size_t *bytes, struct record_list *records)
@@ -116,7 +98,7 @@ void topic_deleted_store_events(struct controller *c, struct record_list *record
         const struct image_topic *t = image_topic(c->image, records->items[i].body.remove_topic.topic_id);
         struct event e = controller__event(c, EVENT_TOPIC_DELETED, topic_id(t), topic_name(t), records);
         event_store(records, &e);
-        const char *why = why_not_kept(c, t);
+        const char *why = undo_obstacle(undo_facts_of(c->image, t), true);
         why = why ? why : store_details(c, &e, t, &bytes, records);
         if (why) {
             record_list_cut(records, before);

@@ -163,7 +163,7 @@ def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
 def test_an_internal_topic_is_not_kept(cluster):
     brokers = start(cluster, 1)
     brokers.create_topic('__share_group_state', [[11]])
-    assert 'cannot be undone: it was an internal topic' in refusal(brokers, 'undo', delete(brokers, '__share_group_state'))
+    assert 'cannot be undone: the records of an internal topic' in refusal(brokers, 'undo', delete(brokers, '__share_group_state'))
 
 
 def test_accept_and_a_time_of_zero_erase_at_once(cluster):
