@@ -46,16 +46,16 @@ struct refusal topic_undo_check(struct controller *c, const struct event *e, str
     return no.code == KE_NONE ? check_name(c, name) : no;
 }
 
-// An open broker outside `taken`, if possible a running one of the drained broker's rack; LEADER_NONE none.
-// Partitions take turns among equal ones.
-static broker_id find_substitute(struct controller *c, broker_id drained, struct broker_list taken,
+// An open broker outside `taken`, if possible a running one of the rack of the one that leaves;
+// LEADER_NONE none. Partitions take turns among equal ones.
+static broker_id find_substitute(struct controller *c, broker_id leaving, struct broker_list taken,
                                  partition_id index)
 {
-    const struct image_broker *old = image_broker(c->image, drained);
+    const struct image_broker *old = image_broker(c->image, leaving);
     struct broker_list best = broker_list_create(c->arena, image_broker_count(c->image));
     int best_rank = -1;
-    for (const struct image_broker *b = NULL; old && (b = image_broker_next(c->image, b)) != NULL;) {
-        int rank = (2 * image_broker_active(b)) + slice_equal(b->rack, old->rack);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        int rank = (2 * image_broker_active(b)) + (old && slice_equal(b->rack, old->rack));
         if (rank < best_rank || broker_list_has(taken, b->id) || drain__why_closed(c->image, b->id))
             continue;
         best.count = rank > best_rank ? 0 : best.count;
@@ -66,6 +66,7 @@ static broker_id find_substitute(struct controller *c, broker_id drained, struct
 }
 
 // A broker that was drained meanwhile gives its kept log to the partition, which then moves away from it.
+// It also moves away from one that was unregistered.
 static struct broker_list plan_drains(struct controller *c, struct broker_list replicas, partition_id index,
                                       struct broker_list *adding, struct broker_list *removing)
 {
@@ -74,7 +75,8 @@ static struct broker_list plan_drains(struct controller *c, struct broker_list r
     *removing = broker_list_create(c->arena, replicas.count);
     for (int32_t i = 0; i < target.count; i++) {
         broker_id id = target.ids[i];
-        broker_id other = drain__marked(c->image, id) ? find_substitute(c, id, target, index) : LEADER_NONE;
+        bool leaves = drain__marked(c->image, id) || !image_broker(c->image, id);
+        broker_id other = leaves ? find_substitute(c, id, target, index) : LEADER_NONE;
         if (other == LEADER_NONE)
             continue;
         removing->ids[removing->count++] = id;

@@ -143,6 +143,18 @@ def test_a_topic_moves_off_a_broker_that_was_drained_meanwhile(cluster):
     assert_healthy(brokers)
 
 
+def test_a_topic_gets_another_replica_for_a_broker_that_was_unregistered_meanwhile(cluster):
+    brokers = replicated.start(cluster, 3, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11, 13]])
+    written = write(brokers)
+    entry = delete(brokers)
+    brokers[13].stop()
+    admin(brokers, 'brokers', 'unregister', '--broker', '13')
+    admin(brokers, 'undo', entry)
+    kraft.wait_for('the move', lambda: replicated.partitions(brokers[11], TOPIC) == [(11, [11, 12], [11, 12])])
+    assert replicated.log_bytes(brokers[12].data, TOPIC) == written
+
+
 @pytest.mark.parametrize('noticed', [True, False])
 def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
     brokers = start(cluster, 1)
