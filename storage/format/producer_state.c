@@ -347,9 +347,9 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
     struct producer_slot *known = hmap_get_u64(&p->by_id, (uint64_t)b->producer_id);
     struct producer_entry *e = known ? &known->e : add_producer(p, b);
     set_epoch(e, b->producer_epoch);
-    if (e->batches_count > 0 && b->base_sequence == 0 &&
-        !follows(e->batches[e->batches_count - 1].last_sequence, 0))
-        e->batches_count = 0; // it has begun anew, so its next batches repeat none of these
+    int32_t last = e->batches_count > 0 ? e->batches[e->batches_count - 1].last_sequence : -1;
+    if (b->base_sequence >= 0 && b->base_sequence <= last && !follows(last, b->base_sequence))
+        e->batches_count = 0; // its sequences have gone back, so its next batches repeat none of these
     if (e->batches_count == PRODUCER_BATCHES) {
         memmove(e->batches, e->batches + 1, (PRODUCER_BATCHES - 1) * sizeof(e->batches[0]));
         e->batches_count--;

@@ -144,13 +144,14 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     if (verdict == PRODUCER_NO_ROOM && producer_states_make_room(states, s->now)) {
         verdict = producer_states_admit(states, &b, e->guard, &dup);
     }
-    if (verdict == PRODUCER_OK) {
-        return true;
-    }
     if (verdict == PRODUCER_DUPLICATE && !partition_is_retry_locked(s->p, e->batch, &dup)) {
         verdict = PRODUCER_OUT_OF_ORDER;
     }
     if (verdict == PRODUCER_OUT_OF_ORDER && is_first_since_undo(s->p, states, b.producer_id)) {
+        b.control = true; // so it need not follow the stored sequences, while the rules of transactions hold
+        verdict = producer_states_admit(states, &b, e->guard, &dup);
+    }
+    if (verdict == PRODUCER_OK) {
         return true;
     }
     if (verdict == PRODUCER_DUPLICATE) {

@@ -210,6 +210,19 @@ def test_an_open_transaction_is_aborted_and_a_producer_goes_on_with_any_sequence
     assert 'aborted a transaction that was open before an undo' in brokers[11].log_tail(1000)
 
 
+def test_the_first_batch_after_an_undo_does_not_overtake_one_that_was_refused(cluster):
+    brokers = replicated.start(cluster, 1, extra=SETTINGS | {'transaction.state.log.num.partitions': 1})
+    brokers.create_topic(TOPIC, [[11]])
+    writer = txn_wire.Producer(brokers.nodes, 'writer', version=1)
+    assert writer.send(TOPIC, 'before') == writer.end() == wire.NONE
+    kraft.wait_for('the marker', lambda: txn_wire.read(brokers[11], TOPIC))
+    admin(brokers, 'undo', delete(brokers))
+    assert writer.produce(TOPIC, 'first') == txn_wire.ABORTABLE  # the partition has not been added
+    assert writer.send(TOPIC, 'second') == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
+    writer.sequences[TOPIC, 0] -= 2
+    assert writer.send(TOPIC, 'first') == writer.send(TOPIC, 'second') == wire.NONE
+
+
 def test_an_undo_needs_the_rights_to_read_and_to_create(cluster):
     node = guarded.Node(cluster, ['ann'])
     node.create_topic(TOPIC)
