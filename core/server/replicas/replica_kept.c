@@ -12,6 +12,7 @@
 
 #define REVIEW_US 60000000      // an operator may have removed directories
 #define REVIEW_AGAIN_US 1000000 // while the controller has not taken a report, or a removal fails
+#define STILL_FULL_US 6000000   // twice as long as a directory stays full after its last failed write
 
 // An event of which this broker is a keeper no more.
 struct resignation {
@@ -33,6 +34,7 @@ struct replica_kept {
     atomic_bool has_evicted;  // since the start
     _Atomic mono_us next;     // when a review is due in any case; 0 never
     _Atomic uint64_t process; // 0 until it is needed
+    mono_us *full_since;      // of each log directory, for needs_room; only reviews use it
     bool sending;             // this and the rest belong to the scheduler's loop
     struct kp_report_history_request report;
     struct kp_report_history_request_detail detail;
@@ -52,6 +54,7 @@ struct replica_kept *replica_kept_create(struct replica_manager *m)
 {
     struct replica_kept *k = mem_zalloc(sizeof *k);
     k->manager = m;
+    k->full_since = mem_calloc(m->env->settings->log_dirs_count, sizeof *k->full_since);
     mutex_init(&k->lock, LOCK_LEAF);
     return k;
 }
@@ -61,6 +64,7 @@ void replica_kept_destroy(struct replica_kept *k)
     image_unref(k->latest);
     image_unref(k->applied);
     mem_free(k->due);
+    mem_free(k->full_since);
     mutex_fini(&k->lock);
     mem_free(k);
 }
@@ -270,6 +274,22 @@ static bool may_evict(const struct review *r, const struct kept_log *log)
     return log->name && (!r->applied || (event_find(r->applied, log->event, &e) && e.state != EVENT_UNDOING));
 }
 
+// Under a quota or without inodes, writes go on failing although the file system shows free space.
+static bool needs_room(struct replica_manager *m, unsigned dir)
+{
+    mono_us *since = &m->kept->full_since[dir], now = node_clock(m->env->node);
+    if (!log_dir_is_full(m->dirs[dir].dir))
+        *since = 0;
+    else if (*since == 0)
+        *since = now;
+    return kept_logs_crowd(m->dirs[dir].dir) || (*since != 0 && now - *since >= STILL_FULL_US);
+}
+
+static void forget_full(struct replica_manager *m)
+{
+    memset(m->kept->full_since, 0, m->dirs_count * sizeof *m->kept->full_since);
+}
+
 // Evicts the logs of the oldest event on a crowded disk. False: there is none.
 static bool evict_oldest(struct review *r)
 {
@@ -281,7 +301,7 @@ static bool evict_oldest(struct review *r)
         size_t first = 0;
         while (first < list->count && !may_evict(r, &list->items[first]))
             first++;
-        if (first < list->count && list->items[first].event < event && kept_logs_crowd(m->dirs[i].dir)) {
+        if (first < list->count && list->items[first].event < event && needs_room(m, i)) {
             event = list->items[first].event;
             dir = i;
         }
@@ -289,6 +309,7 @@ static bool evict_oldest(struct review *r)
     if (dir == m->dirs_count)
         return false;
     atomic_store(&m->kept->has_evicted, true);
+    forget_full(m);
     struct kept_logs *list = &r->lists[dir];
     uint64_t bytes = 0;
     bool all_went = true;
@@ -344,6 +365,7 @@ void replica_kept_open(struct replica_manager *m)
     begin_review(&r, m);
     (void)make_room(&r);
     end_review(&r);
+    forget_full(m); // no directory gets room again before the start is over
 }
 
 static bool is_time(struct replica_manager *m)
@@ -355,8 +377,7 @@ static bool is_time(struct replica_manager *m)
 static bool has_crowded_dir(struct replica_manager *m)
 {
     for (unsigned i = 0; i < m->dirs_count; i++)
-        if (replica_manager_dir_is_online(m, i) && kept_logs_bytes(m->dirs[i].dir) > 0 &&
-            kept_logs_crowd(m->dirs[i].dir))
+        if (replica_manager_dir_is_online(m, i) && kept_logs_bytes(m->dirs[i].dir) > 0 && needs_room(m, i))
             return true;
     return false;
 }

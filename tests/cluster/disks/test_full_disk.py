@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import tempfile
 import time
+from pathlib import Path
 
 import pytest
 
@@ -171,6 +172,21 @@ def test_deleted_topics_make_room_oldest_first_and_the_history_says_so(node, dis
         assert states() == {'older': 'kept', 'newer': 'kept'}
         assert all(c.produce('live', RECORDS)[0] == 0 for _ in range((disk.free() - (30 << 20)) // len(RECORDS)))
         kraft.wait_for('the eviction', lambda: states() == {'older': 'gone', 'newer': 'kept'}, step=0.1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+def test_a_deleted_topic_makes_room_on_a_disk_that_has_bytes_but_no_inodes(node, disk):
+    kraft.admin(node.address, 'topics', 'create', 'deleted', '--partitions', '8')
+    with wire.Client(node.port) as c:
+        c.create_topics(['live'])
+        kraft.wait_for('produce', lambda: all(c.produce('deleted', RECORDS, partition=i)[0] == 0 for i in range(8)))
+        c.delete_topics(['deleted'])
+        kraft.wait_for('the review', lambda: len(list(Path(node.data).glob('*-delete/kept-synced.tmp'))) == 8)
+        inodes = os.statvfs(disk.path)
+        assert disk.remount(f'nr_inodes={inodes.f_files - inodes.f_ffree}')
+        assert c.produce('live', RECORDS)[0] == wire.STORAGE_ERROR
+        kraft.wait_for('produce', lambda: c.produce('live', RECORDS)[0] == 0, 60, 0.1)
 
 
 def test_a_kill_on_a_full_disk_can_be_recovered(node, disk):
