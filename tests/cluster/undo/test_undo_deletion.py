@@ -143,6 +143,18 @@ def test_a_topic_moves_off_a_broker_that_was_drained_meanwhile(cluster):
     assert_healthy(brokers)
 
 
+def test_a_topic_gets_another_replica_for_a_broker_that_was_unregistered_meanwhile(cluster):
+    brokers = replicated.start(cluster, 3, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11, 13]])
+    written = write(brokers)
+    entry = delete(brokers)
+    brokers[13].stop()
+    admin(brokers, 'brokers', 'unregister', '--broker', '13')
+    admin(brokers, 'undo', entry)
+    kraft.wait_for('the move', lambda: replicated.partitions(brokers[11], TOPIC) == [(11, [11, 12], [11, 12])])
+    assert replicated.log_bytes(brokers[12].data, TOPIC) == written
+
+
 @pytest.mark.parametrize('noticed', [True, False])
 def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
     brokers = start(cluster, 1)
@@ -163,7 +175,7 @@ def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
 def test_an_internal_topic_is_not_kept(cluster):
     brokers = start(cluster, 1)
     brokers.create_topic('__share_group_state', [[11]])
-    assert 'cannot be undone: it was an internal topic' in refusal(brokers, 'undo', delete(brokers, '__share_group_state'))
+    assert 'cannot be undone: the records of an internal topic' in refusal(brokers, 'undo', delete(brokers, '__share_group_state'))
 
 
 def test_accept_and_a_time_of_zero_erase_at_once(cluster):
@@ -196,6 +208,19 @@ def test_an_open_transaction_is_aborted_and_a_producer_goes_on_with_any_sequence
     assert send(7002, 40) == (wire.NONE, 8) and send(7002, 50)[0] != wire.NONE
     assert [send(7003, sequence, b'anew') for sequence in (0, 1)] == [(wire.NONE, 9), (wire.NONE, 10)]
     assert 'aborted a transaction that was open before an undo' in brokers[11].log_tail(1000)
+
+
+def test_the_first_batch_after_an_undo_does_not_overtake_one_that_was_refused(cluster):
+    brokers = replicated.start(cluster, 1, extra=SETTINGS | {'transaction.state.log.num.partitions': 1})
+    brokers.create_topic(TOPIC, [[11]])
+    writer = txn_wire.Producer(brokers.nodes, 'writer', version=1)
+    assert writer.send(TOPIC, 'before') == writer.end() == wire.NONE
+    kraft.wait_for('the marker', lambda: txn_wire.read(brokers[11], TOPIC))
+    admin(brokers, 'undo', delete(brokers))
+    assert writer.produce(TOPIC, 'first') == txn_wire.ABORTABLE  # the partition has not been added
+    assert writer.send(TOPIC, 'second') == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
+    writer.sequences[TOPIC, 0] -= 2
+    assert writer.send(TOPIC, 'first') == writer.send(TOPIC, 'second') == wire.NONE
 
 
 def test_an_undo_needs_the_rights_to_read_and_to_create(cluster):
