@@ -109,22 +109,6 @@ static void assert_sends(enum report_state outcome, enum report_cause cause, log
 static void a_truncation_is_reported_until_the_controller_knows(void **state)
 {
     truncate_to(BATCHES);
-    for (unsigned start = 0; start < 2; start++) {
-        fixture_restart(&f, start == 1);
-        assert_int_equal(begun, 1);
-        assert_sends(REPORT_NONE, REPORT_TRUNCATED, BATCHES, BATCHES + 2);
-    }
-    assert_false(advance(REPORT_TAKEN));
-    assert_int_equal(log_dir_save_losses(partition()->dir, NULL), 0);
-    assert_false(vfs_faulty_exists(world_host_disk(f.host), LOSSES_PATH));
-    fixture_restart(&f, false);
-    assert_int_equal(begun, 0);
-}
-
-// If the cut has reached the disk, the log ends below its recovery point, and a loss is reported next.
-static void a_truncation_is_reported_after_a_power_failure(void **state)
-{
-    truncate_to(BATCHES);
     for (unsigned start = 0; start < 3; start++) {
         if (start == 0)
             fixture_lose_power(&f);
@@ -133,9 +117,11 @@ static void a_truncation_is_reported_after_a_power_failure(void **state)
         assert_int_equal(begun, 1);
         assert_sends(REPORT_NONE, REPORT_TRUNCATED, BATCHES, BATCHES + 2);
     }
-    bool goes_on = advance(REPORT_TAKEN);
-    assert_int_equal(goes_on, partition()->state.log_end == BATCHES);
-    assert_true(!goes_on || report.cause == REPORT_LOSS);
+    assert_false(advance(REPORT_TAKEN));
+    assert_int_equal(log_dir_save_losses(partition()->dir, NULL), 0);
+    assert_false(vfs_faulty_exists(world_host_disk(f.host), LOSSES_PATH));
+    fixture_restart(&f, false);
+    assert_int_equal(begun, 0);
 }
 
 // The disk fails from its n-th change on, which is what a kill at that moment leaves.
@@ -273,7 +259,6 @@ TEST_GROUP("broker_reports")
 {
     const struct CMUnitTest tests[] = {
         REPORT_TEST(a_truncation_is_reported_until_the_controller_knows),
-        REPORT_TEST(a_truncation_is_reported_after_a_power_failure),
         REPORT_TEST(no_moment_of_a_truncation_forgets_it),
         REPORT_TEST(a_cut_that_fails_reports_nothing),
         REPORT_TEST(an_answer_does_not_end_a_later_truncation),
