@@ -193,5 +193,7 @@ bool controller_sweep_history(struct controller *c, struct record_list *records)
         else if (++newer[e->type] > EVENTS_OF_TYPE_MAX || undo_ms == 0 || c->wall - e->time >= undo_ms)
             event_delete(records, c->image, e->id);
     }
+    if (records->count == 0)
+        events_delete_remains(records, c->image);
     return is_undoing;
 }

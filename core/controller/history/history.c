@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/config/check.h"
+#include "core/controller/controller.h"
 
 #define HEAD SLICE_LIT("#")
 #define SUBJECT SLICE_LIT("#subject")
@@ -66,10 +67,24 @@ void event_store(struct record_list *records, const struct event *e)
     event_set_detail(records, e->id, SUBJECT, e->subject);
 }
 
+// The head is the first key, so it goes first.
+static void delete_keys(struct record_list *records, const struct image_config *section)
+{
+    for (int32_t i = 0; i < section->entries_count && records->count < CONTROLLER_RECORDS_MAX; i++)
+        config_record_add(records, section->type, section->name, section->entries[i].key, SLICE_NULL);
+}
+
 void event_delete(struct record_list *records, const struct image *image, log_offset id)
 {
     struct id_text text;
-    private_section_clear(records, image, section_of(id, &text));
+    delete_keys(records, private_section_entries(image, section_of(id, &text)));
+}
+
+void events_delete_remains(struct record_list *records, const struct image *image)
+{
+    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_EVENT, &w);)
+        if (slice_is_null(private_section_get(image, w.at.section, HEAD)))
+            delete_keys(records, w.at.config);
 }
 
 bool event_find(const struct image *image, log_offset id, struct event *out)

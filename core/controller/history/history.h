@@ -43,8 +43,10 @@ struct event {
 
 // Appends the two records that store an event, or change its state or time.
 void event_store(struct record_list *records, const struct event *e);
-// Appends the records that delete an event with its details.
+// Appends the records that delete an event, with as many of its details as the batch has room for.
 void event_delete(struct record_list *records, const struct image *image, log_offset id);
+// The same for the details that have found no room. It costs all configs.
+void events_delete_remains(struct record_list *records, const struct image *image);
 // False: there is no such event, or it is of a later release. *out points into the image.
 bool event_find(const struct image *image, log_offset id, struct event *out);
 // All events, oldest first. They point into the image. It costs all configs.
