@@ -17,17 +17,27 @@
 static const struct event_kind *const kinds[EVENT_TYPES] = {&topic_deleted_kind, &records_removed_kind,
                                                             &offsets_changed_kind};
 
+// The shortest time that a broker's file sets; null if none does.
+static struct slice shortest_in_files(const struct image *image)
+{
+    struct slice shortest = SLICE_NULL, key, value;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;) {
+        for (int32_t i = 0; i < b->features_count; i++) {
+            if (!feature_is_default(b->features[i].name, &key, &value) ||
+                !slice_equal_str(key, UNDO_TIME_KEY))
+                continue;
+            if (slice_is_null(shortest) || history_undo_ms(image, value) < history_undo_ms(image, shortest))
+                shortest = value;
+        }
+    }
+    return shortest;
+}
+
 static int64_t configured_undo_ms(const struct controller *c)
 {
-    struct controller_config_info info = {.value = SLICE_NULL};
     struct slice value =
         image_config_value(c->image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(UNDO_TIME_KEY));
-    if (slice_is_null(value) && c->opts->configs) {
-        c->opts->configs->info(c->opts->configs->data, c->image, CONFIG_RESOURCE_BROKER,
-                               SLICE_LIT(UNDO_TIME_KEY), c->arena, &info);
-        value = info.value;
-    }
-    return history_undo_ms(c->image, value);
+    return history_undo_ms(c->image, slice_is_null(value) ? shortest_in_files(c->image) : value);
 }
 
 int64_t controller__undo_ms(const struct controller *c)

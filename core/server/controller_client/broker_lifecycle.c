@@ -6,6 +6,7 @@
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/config/cleanup_change.h"
+#include "core/controller/history/history.h"
 #include "core/controller/sessions.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
@@ -65,13 +66,14 @@ static void later(struct broker_lifecycle *lc, uint32_t ms)
 }
 
 // ---- registration ---------------------------------------------------------------------------------------
-// The controller needs these to tell whether a protected topic would keep less.
+// The controller needs these to tell whether a topic would keep less, and how long the history is kept.
 static void add_file_defaults(const struct config_values *file, struct kp_broker_registration_request *q,
                               struct arena *arena)
 {
     for (size_t i = 0; file && i < file->count; i++) {
         const struct config_entry *e = file->items[i];
-        if (!cleanup_change_depends_on(e->key) || slice_is_null(e->value) || e->value.len > DEFAULT_BYTES_MAX)
+        bool is_needed = cleanup_change_depends_on(e->key) || slice_equal_str(e->key, UNDO_TIME_KEY);
+        if (!is_needed || slice_is_null(e->value) || e->value.len > DEFAULT_BYTES_MAX)
             continue;
         struct kp_broker_registration_request_feature *f = &q->features[q->features_count++];
         kp_broker_registration_request_feature_init(f);

@@ -242,6 +242,19 @@ def test_ordinary_expiry_compaction_and_a_time_of_zero_keep_nothing(cluster):
     assert history(brokers) == [] and not kept(brokers[11], '*')
 
 
+def test_a_time_of_zero_in_a_brokers_file_erases_what_is_kept(cluster):
+    brokers = start(cluster, configs=EACH_BATCH)
+    write(brokers, 3)
+    trim(brokers, 2)
+    kraft.wait_for('a kept segment', lambda: kept(brokers[11]))
+    brokers[11].stop()
+    brokers[11].extra = brokers[11].extra | {'kraft.undo.ms': 0}
+    brokers[11].write_config()
+    brokers[11].start()
+    kraft.wait_for('the erasure', lambda: not kept(brokers[11], '*'))
+    assert history(brokers) == []
+
+
 def test_a_retention_that_has_changed_since_stays_and_later_expiry_is_not_kept(cluster):
     brokers = start(cluster, configs=EACH_BATCH)
     write(brokers, 4)
