@@ -206,14 +206,20 @@ static bool is_open(const struct removals *all, const struct event *e, partition
     return removed_ranges_are_open(&ranges);
 }
 
+// An older controller would never store the range. A replica may also become able to report it without a new
+// image, so the task is woken here too.
 bool replica_removed_awaits_range_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
+    if (replica_removed_undo_ms(p->env) == 0)
+        return false;
     struct removals all = replica_removals_of(p->env, p->topic_id);
     const struct event *in_force = removals_in_force(&all);
     bool awaits =
         in_force != NULL && !is_open(&all, in_force, p->index) && !log_dir_is_full(plog_dir(p->log));
     replica_removals_fini(&all);
+    if (awaits)
+        wake(p->env->removed_records);
     return awaits;
 }
 
@@ -335,7 +341,7 @@ void replica_removed_keep(const struct broker_env *env, struct segments_owner *o
     bool is_news = owner->seen != r->version;
     owner->seen = r->version;
     mutex_unlock(&r->lock);
-    if (!is_news || owner->dir == NULL || log_dir_is_offline(owner->dir))
+    if (!is_news || owner->dir == NULL || log_dir_is_offline(owner->dir) || log_dir_is_full(owner->dir))
         return;
     struct removals all = replica_removals_of(env, owner->topic);
     struct segment_files files = {0};

@@ -141,10 +141,12 @@ static bool prepare_ranges(struct removal_work *w, const struct image *image, co
     begin_report(w, e, count < REMOVAL_DETAILS_MAX ? count : REMOVAL_DETAILS_MAX);
     for (partition_id i = 0; i < count && w->report.details_count < REMOVAL_DETAILS_MAX; i++) {
         log_offset offset = opens ? -1 : replica_removed_range_end(w->manager->env, e->id, i);
-        if (offset < 0 && !may_stay_open && leads(w, image, e->topic_id, i)) {
-            struct removed_ranges ranges = removal_of_partition(image, e->id, i).ranges;
-            offset = removed_ranges_are_open(&ranges) != opens ? log_start_of(w, e->topic_id, i) : -1;
-        }
+        if (offset < 0 && (may_stay_open || !leads(w, image, e->topic_id, i)))
+            continue;
+        struct removed_ranges ranges = removal_of_partition(image, e->id, i).ranges;
+        if (removed_ranges_are_open(&ranges) == opens)
+            continue;
+        offset = offset < 0 ? log_start_of(w, e->topic_id, i) : offset;
         if (offset >= 0)
             add_detail(w, opens ? REMOVAL_OPEN : REMOVAL_CLOSE,
                        arena_printf(&w->arena, "%d %lld", i, (long long)offset));

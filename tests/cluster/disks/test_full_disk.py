@@ -157,6 +157,7 @@ def test_a_full_disk_waits_for_no_timer_to_delete(cluster, disk, deletion):
         produce_until_full(c, 'filled')
         kraft.admin(node.address, 'topics', *deletion)
         kraft.wait_for('produce', lambda: c.produce('other', RECORDS)[0] == 0)
+    assert deletion[0] == 'delete' or 'kept for an undo' not in node.log_tail(1000)
 
 
 @pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
