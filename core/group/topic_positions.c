@@ -7,6 +7,7 @@
 //
 // The positions are written in the step that first sees the new topic, so before any request can name it.
 #include "core/base/mem.h"
+#include "core/controller/history/kept_topic.h"
 #include "core/controller/history/removal.h"
 #include "core/group/offsets.h"
 #include "core/metadata/release.h"
@@ -183,9 +184,7 @@ static void restore(struct shard *s, const struct event *e, struct topic_event *
 
 static const struct image_topic *new_topic_of(const struct image *image, const struct event *e)
 {
-    struct uuid id;
-    return e->state == EVENT_UNDOING && positions_new_topic(image, e->id, &id) ? image_topic(image, id)
-                                                                               : NULL;
+    return e->state == EVENT_UNDOING ? image_topic(image, event_new_topic(image, e->id)) : NULL;
 }
 
 bool topic_positions_follow(struct shard *s, log_offset id, const struct event *e)

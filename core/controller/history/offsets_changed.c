@@ -8,6 +8,7 @@
 //     ^---------------' refused
 #include "core/base/bytes.h"
 #include "core/base/hmap.h"
+#include "core/controller/history/kept_topic.h"
 #include "core/controller/history/position_reports.h"
 #include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
@@ -245,7 +246,7 @@ static const struct image_topic *successor_of(const struct controller *c, const 
 {
     for (const struct event *e = events; e < events + count; e++)
         if (e->type == EVENT_TOPIC_DELETED && e->state != EVENT_KEPT && uuid_equal(e->topic_id, topic))
-            (void)positions_new_topic(c->image, e->id, &topic);
+            topic = event_new_topic(c->image, e->id);
     return image_topic(c->image, topic);
 }
 

@@ -2,6 +2,7 @@
 // Stores each shard's positions in the event of their topic, and notes when they are back.
 #include "core/controller/history/position_reports.h"
 
+#include "core/controller/history/kept_topic.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_history_request.h"
 
@@ -68,10 +69,10 @@ enum kafka_error position_reports_restored(struct controller *c, const struct kp
 {
     struct slice head = in->details[0].value;
     partition_id shard = take_shard(c, &head);
-    struct uuid restored, wanted;
-    if (shard < 0 || !uuid_parse(head, &restored))
+    struct uuid restored;
+    if (shard < 0 || !uuid_parse(head, &restored) || uuid_is_zero(restored))
         return KE_INVALID_REQUEST;
-    if (positions_new_topic(c->image, in->id, &wanted) && uuid_equal(wanted, restored) &&
+    if (uuid_equal(event_new_topic(c->image, in->id), restored) &&
         !positions_are_restored_by(c->image, in->id, shard))
         positions_mark_restored(records, in->id, shard, restored);
     return KE_NONE;

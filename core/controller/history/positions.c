@@ -15,6 +15,7 @@
 #include "core/base/hash.h"
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
+#include "core/controller/history/kept_topic.h"
 #include "core/metadata/topic_name.h"
 
 #define TEXT_BYTES_MAX 32000
@@ -253,11 +254,6 @@ static int32_t count_shards(const struct image *image)
     return t ? topic_partition_count(t) : 0;
 }
 
-bool positions_new_topic(const struct image *image, log_offset id, struct uuid *out)
-{
-    return read_topic(image, id, SLICE_LIT("new"), out);
-}
-
 void positions_mark_restored(struct record_list *records, log_offset id, partition_id shard,
                              struct uuid topic)
 {
@@ -270,15 +266,14 @@ void positions_mark_restored(struct record_list *records, log_offset id, partiti
 bool positions_are_restored_by(const struct image *image, log_offset id, partition_id shard)
 {
     struct key key;
-    struct uuid wanted, restored;
-    return positions_new_topic(image, id, &wanted) &&
-           read_topic(image, id, restored_key(shard, &key), &restored) && uuid_equal(wanted, restored);
+    struct uuid restored;
+    return read_topic(image, id, restored_key(shard, &key), &restored) &&
+           uuid_equal(event_new_topic(image, id), restored);
 }
 
 bool positions_are_restored(const struct image *image, const struct event *e)
 {
-    struct uuid topic;
-    if (!positions_new_topic(image, e->id, &topic) || !image_topic(image, topic))
+    if (!image_topic(image, event_new_topic(image, e->id)))
         return true;
     for (partition_id shard = 0, count = count_shards(image); shard < count; shard++)
         if (!positions_are_restored_by(image, e->id, shard))

@@ -64,7 +64,6 @@ bool positions_are_lost(const struct image *image, log_offset id); // some are
 
 // ---- the undo of a topic's event
 
-bool positions_new_topic(const struct image *image, log_offset id, struct uuid *out); // from detail `new`
 void positions_mark_restored(struct record_list *records, log_offset id, partition_id shard,
                              struct uuid topic);
 bool positions_are_restored_by(const struct image *image, log_offset id, partition_id shard);
