@@ -9,6 +9,9 @@
 #include "core/security/audit.h"
 
 #define POSITION_BYTES_MIN 8 // in a text, without metadata
+#define REPETITION_MS 1000
+#define WARNINGS_PERIOD_US 60000000
+#define WARNINGS_PER_PERIOD 10
 
 // ---- a change
 
@@ -52,10 +55,27 @@ static bool has_offset(const struct positions *list)
     return false;
 }
 
+// Whether the same partitions of this series have just been reported; if not, they count as reported now. The
+// event would learn nothing, and a consumer that goes back at every other commit would keep the controller
+// busy.
+static bool is_repetition(struct shard *s, const struct former_offsets *f)
+{
+    uint64_t digest = (uint64_t)f->change.series;
+    for (const struct position *p = f->list.items; p < f->list.items + f->list.count; p++)
+        digest += hash_pair(p->topic.b, sizeof p->topic, (uint64_t)p->partition);
+    struct recent_change *recent = &group_shard_of(s)->history.recent[digest % RECENT_CHANGES];
+    if (f->change.kind == CHANGE_RESET && recent->digest == digest && s->now < recent->until)
+        return true;
+    *recent = (struct recent_change){digest, s->now + REPETITION_MS};
+    return false;
+}
+
 static void warn_of_no_event(struct shard *s, struct slice group, const char *reason)
 {
-    log_warn(s->log, "group", "a change of offsets cannot be undone", "group=%s reason=%s", AUDIT_TEXT(group),
-             reason);
+    if (log_limit_allow(&group_shard_of(s)->history.warnings, (mono_us)s->now * 1000, WARNINGS_PERIOD_US,
+                        WARNINGS_PER_PERIOD, NULL))
+        log_warn(s->log, "group", "a change of offsets cannot be undone", "group=%s reason=%s",
+                 AUDIT_TEXT(group), reason);
 }
 
 void former_offsets_report(struct shard *s, const struct shard_call *call, struct slice group,
@@ -63,7 +83,7 @@ void former_offsets_report(struct shard *s, const struct shard_call *call, struc
 {
     struct slice *texts = NULL;
     int32_t count = 0;
-    if (!has_offset(&f->list))
+    if (!has_offset(&f->list) || is_repetition(s, f))
         return;
     if (history_reports_are_backed_up(&group_shard_of(s)->history)) {
         warn_of_no_event(s, group, "too many changes wait for the controller");
@@ -139,7 +159,10 @@ static const char *put_back(struct shard *s, const struct event *e)
 
 void former_offsets_follow(struct shard *s, log_offset id, const struct event *e)
 {
-    struct hmap *undos = &group_shard_of(s)->history.undos;
+    struct offset_history *h = &group_shard_of(s)->history;
+    if (!e || e->state != EVENT_KEPT) // the next change of its series needs an event of its own
+        memset(h->recent, 0, sizeof h->recent);
+    struct hmap *undos = &h->undos;
     struct group_undo *u = hmap_get_u64(undos, (uint64_t)id);
     log_offset attempt = e ? offsets_undo_attempt(s->image, e) : -1;
     if (u && u->attempt == attempt)

@@ -5,11 +5,20 @@
 #define KRAFT_GROUP_OFFSET_HISTORY_H
 
 #include "core/base/hmap.h"
+#include "core/base/logline.h"
 #include "core/controller/history/positions.h"
 #include "core/group/history_report.h"
 
 struct committed_offset;
 struct group;
+
+#define RECENT_CHANGES 16
+
+// A change that the shard has reported.
+struct recent_change {
+    uint64_t digest; // of its series and partitions
+    int64_t until;   // the shard's time up to which a repetition is not reported
+};
 
 struct offset_history {
     struct list reports;      // struct history_report, in the order in which they are sent
@@ -17,6 +26,9 @@ struct offset_history {
     bool sending;             // one more is the driver's
     uint32_t failures;        // of reports in a row
     struct shard_timer retry; // after one
+
+    struct recent_change recent[RECENT_CHANGES]; // by digest
+    struct log_limit warnings;                   // about changes without an event
 
     struct hmap undos;       // event id -> struct group_undo
     struct hmap topics;      // event id -> struct topic_event

@@ -4,6 +4,8 @@
 #include "core/controller/history/event_kind.h"
 #include "core/group/offsets.h"
 #include "core/group/outside_commit.h"
+#include "core/metadata/release.h"
+#include "core/metadata/replay.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
@@ -37,10 +39,14 @@ static struct operation *begin(struct fixture *f)
 // The shard does not see the records before `publish`.
 static void end(struct fixture *f, const struct operation *op)
 {
-    for (uint32_t i = 0; i < op->records.count; i++) {
-        f->metadata.r = op->records.items[i];
-        assert_int_equal(history_apply(&f->metadata), 0);
-    }
+    struct history *h = &f->metadata;
+    struct image_builder *builder = image_builder_create(h->img);
+    for (uint32_t i = 0; i < op->records.count; i++)
+        assert_int_equal(image_replay(builder, &op->records.items[i], h->offset++, 1, &(struct errmsg){""}),
+                         0);
+    struct image *before = h->img;
+    h->img = image_builder_finish(builder);
+    image_unref(before);
 }
 
 static int16_t tell(struct fixture *f, const struct kp_report_history_request *report)
@@ -369,6 +375,34 @@ static void rewinds_all_day_keep_ten_events_and_the_first_offsets(void **state)
     assert_int_equal(committed(f, "t", 1), -1);
 }
 
+static size_t count_waiting(struct fixture *f)
+{
+    size_t count = 0;
+    LIST_FOR_EACH(it, &group_shard_of(f->shard)->history.reports)
+    {
+        count++;
+    }
+    return count;
+}
+
+static void a_consumer_that_keeps_going_back_is_reported_once_a_second(void **state)
+{
+    struct fixture *f = *state;
+    struct change back = {.by = LIBRARY, .offset = 1000};
+    for (; back.offset > 900; back.offset--)
+        assert_int_equal(commit_outside(f, back)->error, KE_NONE);
+    assert_int_equal(count_waiting(f), 0);
+    advance(f, 1000);
+    assert_int_equal(commit_outside(f, back)->error, KE_NONE);
+    assert_int_equal(count_waiting(f), 1);
+    exchange(f);
+    assert_int_equal(undo(f, 0), KE_NONE);
+    exchange(f);
+    assert_int_equal(committed(f, "t", 0), 1000);
+    set(f, back);
+    assert_int_equal(count_events(f), 2);
+}
+
 static void a_flood_of_short_lived_groups_displaces_no_other_event(void **state)
 {
     struct fixture *f = *state;
@@ -535,6 +569,54 @@ static void an_image_that_lacks_the_topic_is_checked_with_the_controller(void **
     assert_int_equal(committed(f, "old", 0), 5);
 }
 
+static void nobody_is_asked_while_an_older_node_is_registered(void **state)
+{
+    struct fixture *f = *state;
+    set(f, (struct change){.by = LIBRARY, .offset = 5});
+    delete_topic(f, "t");
+    exchange(f);
+    assert_non_null(doubt_of(f, "g", "t"));
+    struct kp_register_controller_record *r =
+        &history_record(&f->metadata, METADATA_REGISTER_CONTROLLER, 0)->register_controller;
+    r->controller_id = 9;
+    r->features = arena_zalloc(&f->metadata.arena, sizeof *r->features);
+    r->features->name = SLICE_LIT(FEATURE_RELEASE);
+    r->features->max_supported_version = RELEASE_0_4;
+    r->features_count = 1;
+    assert_int_equal(history_apply(&f->metadata), 0);
+    publish(f);
+    assert_null(doubt_of(f, "g", "t"));
+}
+
+// ---- the end of an event
+
+static int32_t sweep(struct fixture *f, log_offset id)
+{
+    struct operation *op = begin(f);
+    int32_t details_count = 0;
+    (void)controller_sweep_history(&op->c, &op->records);
+    assert_true(op->records.count <= CONTROLLER_RECORDS_MAX);
+    end(f, op);
+    (void)event_details(f->metadata.img, id, &details_count);
+    return details_count;
+}
+
+static void an_event_with_more_details_than_a_batch_holds_ends(void **state)
+{
+    struct fixture *f = *state;
+    struct operation *op = begin(f);
+    struct event e = controller__event(&op->c, EVENT_RECORDS_REMOVED, uuid_number(1), T, &op->records);
+    event_store(&op->records, &e);
+    for (int i = 0; i < CONTROLLER_RECORDS_MAX; i++)
+        event_set_detail(&op->records, e.id, slice_str(arena_printf(&f->metadata.arena, "range %05d", i)), T);
+    end(f, op);
+    assert_int_equal(sweep(f, e.id), CONTROLLER_RECORDS_MAX);
+    f->shard->wall += UNDO_MS_FORMATTED;
+    assert_int_equal(sweep(f, e.id), 2);
+    assert_int_equal(count_events(f), 0);
+    assert_int_equal(sweep(f, e.id), 0);
+}
+
 #define HISTORY_TEST(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
 
 TEST_GROUP("history")
@@ -549,6 +631,7 @@ TEST_GROUP("history")
         HISTORY_TEST(members_make_the_undo_fail_until_they_have_gone),
         HISTORY_TEST(former_offsets_go_to_a_topic_that_came_back_but_not_to_a_namesake),
         HISTORY_TEST(rewinds_all_day_keep_ten_events_and_the_first_offsets),
+        HISTORY_TEST(a_consumer_that_keeps_going_back_is_reported_once_a_second),
         HISTORY_TEST(a_flood_of_short_lived_groups_displaces_no_other_event),
         HISTORY_TEST(offsets_that_need_several_details_come_back),
         HISTORY_TEST(a_malformed_report_is_refused),
@@ -558,6 +641,8 @@ TEST_GROUP("history")
         HISTORY_TEST(positions_that_cannot_be_kept_are_marked_and_hold_nothing_up),
         HISTORY_TEST(positions_go_with_their_event),
         HISTORY_TEST(an_image_that_lacks_the_topic_is_checked_with_the_controller),
+        HISTORY_TEST(nobody_is_asked_while_an_older_node_is_registered),
+        HISTORY_TEST(an_event_with_more_details_than_a_batch_holds_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
