@@ -30,7 +30,8 @@ def admin(brokers, *args, **options):
 
 
 def history(brokers):
-    return json.loads(admin(brokers, 'history', '-o', 'json').stdout)
+    """Without the files that a broker may set aside when it stops under a producer."""
+    return [e for e in json.loads(admin(brokers, 'history', '-o', 'json').stdout) if e['type'] != 'set_aside']
 
 
 def entry_of(brokers, subject):
