@@ -7,6 +7,7 @@
 //
 // The positions are written in the step that first sees the new topic, so before any request can name it.
 #include "core/base/mem.h"
+#include "core/controller/history/kept_topic.h"
 #include "core/controller/history/removal.h"
 #include "core/group/offsets.h"
 #include "core/metadata/release.h"
@@ -183,9 +184,7 @@ static void restore(struct shard *s, const struct event *e, struct topic_event *
 
 static const struct image_topic *new_topic_of(const struct image *image, const struct event *e)
 {
-    struct uuid id;
-    return e->state == EVENT_UNDOING && positions_new_topic(image, e->id, &id) ? image_topic(image, id)
-                                                                               : NULL;
+    return e->state == EVENT_UNDOING ? image_topic(image, event_new_topic(image, e->id)) : NULL;
 }
 
 bool topic_positions_follow(struct shard *s, log_offset id, const struct event *e)
@@ -258,6 +257,8 @@ const struct kp_report_history_request *group_doubt_of_fetch(struct shard *s, st
         unknown += !image_topic_named(s->image, in->topics[i].name);
     if (unknown == 0 || in->group_id.len > POSITION_GROUP_BYTES_MAX || !has_positions(s, in->group_id))
         return NULL;
+    if (!release_cluster_can(s->image, CAPABILITY_HISTORY, NULL))
+        return NULL; // no undo can begin, and an older controller would never answer
     struct kp_report_history_request *q = arena_alloc(call->arena, sizeof *q);
     kp_report_history_request_init(q);
     q->type = slice_str(event_type_name(EVENT_OFFSETS_CHANGED));
