@@ -80,3 +80,8 @@ json_t *undo_outlook(const struct impact_change *change, bool only_stops)
                      as_new ? " into a new topic" : "", units_period(undo->ms).text,
                      of_group ? "" : ", or until a disk needs the room"));
 }
+
+json_t *undo_outlook_of_reset(struct impact_undo undo, int64_t replaced)
+{
+    return undo_outlook(&(struct impact_change){IMPACT_OFFSETS, .amount = replaced, .undo = undo}, false);
+}

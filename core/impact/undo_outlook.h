@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Whether `kraft-admin undo` could take a change back, and for how long; for impact.c.
+// Whether `kraft-admin undo` could take a change back, and for how long.
 #ifndef KRAFT_IMPACT_UNDO_OUTLOOK_H
 #define KRAFT_IMPACT_UNDO_OUTLOOK_H
 
@@ -8,5 +8,7 @@
 // A new object with the keys `undo_ms` and `undo` of impact_assess. `only_stops`: the change removes no
 // record.
 json_t *undo_outlook(const struct impact_change *change, bool only_stops);
+// The same for a reset that changes `replaced` of a group's offsets.
+json_t *undo_outlook_of_reset(struct impact_undo undo, int64_t replaced);
 
 #endif

@@ -6,6 +6,7 @@
 // outside the log becomes the nearest one inside.
 #include <stdlib.h>
 
+#include "core/impact/undo_outlook.h"
 #include "core/monitor/action.h"
 #include "core/monitor/reading.h"
 #include "core/monitor/reply.h"
@@ -143,7 +144,14 @@ static void report_moves(struct action *a)
                             "partition", m->index, "committed", reply_number(m->committed), "new_offset",
                             (json_int_t)m->to, "start_offset", (json_int_t)m->bounds[AT_START], "end_offset",
                             (json_int_t)m->bounds[AT_END]));
-    action_finish(a, json_pack("{s:o}", "rows", rows));
+    json_t *result = json_pack("{s:o}", "rows", rows);
+    int64_t replaced = 0;
+    for (const struct move *m = r->moves; m < r->moves + r->count; m++)
+        replaced += m->committed >= 0 && m->committed != m->to;
+    a->undo.share = r->share;
+    if (a->dry_run)
+        json_object_update_new(result, undo_outlook_of_reset(a->undo, replaced));
+    action_finish(a, result);
 }
 
 static log_offset new_offset(const struct reset *r, const struct move *m)
@@ -181,7 +189,10 @@ static void commit(struct action *a)
                          r->share ? KP_API_ALTER_SHARE_GROUP_OFFSETS : KP_API_OFFSET_COMMIT, r->share ? 0 : 8,
                          json_pack("{s:s, s:O}", "groupId", a->subject, "topics", topics));
     json_decref(topics);
-    action_then(a, report_moves);
+    if (a->dry_run)
+        action_read_undo(a, "", report_moves);
+    else
+        action_then(a, report_moves);
 }
 
 static void ask_leaders(struct action *a);

@@ -66,6 +66,9 @@ def test_a_preview_says_for_how_long_a_change_can_be_undone(brokers):
     for line, ms in [('topics delete undone', DAY), ('topics trim undone -p 0 --before 4', DAY), ('topics alter undone -c retention.ms=1d', DAY),
                      ('groups delete undone', DAY), ('topics alter undone -c cleanup.policy=compact', 0), ('topics alter undone -r 1', 0)]:
         assert destroyed(brokers, line, 'undo_ms') == {'undone': ms}, line
+    reset = 'groups reset-offsets undone --all-topics --dry-run'
+    assert 'This can be undone for 1 d' in admin(brokers, f'{reset} --to-earliest').stderr
+    assert [json.loads(admin(brokers, f'{reset} --to-{target} -o json').stdout)['undo_ms'] for target in ('earliest', 'current')] == [DAY, 0]
     assert 'this can be undone only for a time.' in at_terminal(brokers[11], 'n\n', 'topics', 'delete', 'undone')[1]
     admin(brokers, 'configs alter --all-brokers --set kraft.undo.ms=0')
     shown = at_terminal(brokers[11], 'n\n', 'topics', 'delete', 'undone')[1]

@@ -137,7 +137,8 @@ def test_a_reset_does_what_its_preview_shows(site):
         preview = site.root.do('reset_group', group=AWKWARD, dry_run=True, **target)
         assert [(row['partition'], row['committed'], row['new_offset']) for row in preview['rows']] == [(0, before, expected), (1, before, expected)]
         assert committed(site, AWKWARD, 'kept') == before
-        assert site.root.do('reset_group', group=AWKWARD, **target) == preview and committed(site, AWKWARD, 'kept') == expected
+        assert 'This can be undone' in preview['undo']
+        assert site.root.do('reset_group', group=AWKWARD, **target) == {'rows': preview['rows']} and committed(site, AWKWARD, 'kept') == expected
     assert site.root.act('reset_group', group=AWKWARD, topic='kept', to='shift', at=1)['error'] == 'no_offset'
     assert [row['committed'] for row in site.root.do('reset_group', group=AWKWARD, topic='kept', to='latest')['rows']] == [0, 0, None]
     logged(site, 'offsets reset by=User:root')
@@ -160,7 +161,7 @@ def test_a_share_group_is_reset_and_deleted(site):
         share_wire.heartbeat(client, 'workers', 'one', -1)
     site.root.do('reset_group', group='workers', share=True, topic='kept', to='offset', at=3)
     preview = site.root.do('reset_group', group='workers', share=True, to='shift', at=-1, dry_run=True)
-    assert [(row['committed'], row['new_offset']) for row in preview['rows']] == [(3, 2)] * 3
+    assert [(row['committed'], row['new_offset']) for row in preview['rows']] == [(3, 2)] * 3 and 'cannot be undone' in preview['undo']
     site.root.do('delete_group', group='workers')
 
 

@@ -11,7 +11,7 @@
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/text/lines.h"
 #include "tools/kraft-admin/session/names.h"
-#include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 #define EPOCH_DIGITS_MIN 10 // a shorter number was probably meant as an offset
 
@@ -320,6 +320,7 @@ static int plan(struct reset *r)
 static void print_plan(const struct reset *r, bool dry_run)
 {
     static const struct view csv = {.line = "{topic},{partition},{new_offset}"};
+    static const struct view undo = {.line = "{undo}"};
     static const struct view table = {
         .line = "{new_group?new :}group {group}: {dry_run?dry run, nothing was changed:offsets were reset}",
         .rows = "partitions",
@@ -330,15 +331,27 @@ static void print_plan(const struct reset *r, bool dry_run)
                     {"START", "{start_offset}"},
                     {"END", "{end_offset}"}}};
     json_t *rows = group_sorted(r->g, r->plan, "topic");
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        json_object_del(json_array_get(rows, i), "new_epoch");
-    if (args_flag(&r->g->a->args, "export"))
+    struct admin *a = r->g->a;
+    int64_t replaced = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const json_t *old = json_object_get(row, "committed_offset");
+        json_object_del(row, "new_epoch");
+        replaced += json_is_integer(old) && json_integer_value(old) != field_number(row, "new_offset");
+    }
+    if (args_flag(&a->args, "export")) {
         view_print(&csv, rows, stdout);
-    else if (json_array_size(rows))
-        (void)admin_print(r->g->a,
-                          json_pack("{s:s, s:b, s:b, s:O}", "group", r->g->id, "new_group", r->is_new,
-                                    "dry_run", dry_run, "partitions", rows),
-                          &table);
+    } else if (json_array_size(rows)) {
+        json_t *plan = json_pack("{s:s, s:b, s:b, s:O}", "group", r->g->id, "new_group", r->is_new, "dry_run",
+                                 dry_run, "partitions", rows);
+        if (dry_run)
+            json_object_update_new(plan, impact_undo_of_reset(a, r->g->share, replaced));
+        (void)admin_print(a, json_incref(plan), &table);
+        (void)fflush(stdout);
+        if (!a->json && json_object_get(plan, "undo"))
+            view_print(&undo, plan, stderr);
+        json_decref(plan);
+    }
 }
 
 static int inspect_group(struct reset *r, bool dry_run)

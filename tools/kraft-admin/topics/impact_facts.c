@@ -6,6 +6,7 @@
 #include "core/config/check.h"
 #include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
+#include "core/impact/undo_outlook.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "core/protocol/gen/describe_clients_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
@@ -499,6 +500,17 @@ void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row
         change.undo = fetch_undo(a, SLICE_LIT(""));
     survey_end(&s);
     impact_report_add(a, &change, row);
+}
+
+json_t *impact_undo_of_reset(struct admin *a, bool share, int64_t replaced)
+{
+    struct survey s;
+    struct impact_undo undo = {.share = share};
+    survey_mute(&s, a);
+    if (!share && replaced > 0)
+        undo = fetch_undo(a, SLICE_LIT(""));
+    survey_end(&s);
+    return undo_outlook_of_reset(undo, replaced);
 }
 
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row)

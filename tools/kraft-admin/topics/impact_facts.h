@@ -24,6 +24,8 @@ int impact_check_protection(struct admin *a, const char *topic, enum protected_f
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
 // `change` is of the kind IMPACT_OFFSETS or IMPACT_DELETE_GROUP.
 void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row);
+// Returns undo_outlook_of_reset, and adds nothing to the report.
+json_t *impact_undo_of_reset(struct admin *a, bool share, int64_t replaced);
 // Of an unclean election in topic->partitions[index].
 void impact_of_election(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                         int32_t index, json_t *row);
