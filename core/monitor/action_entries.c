@@ -92,9 +92,7 @@ static void take_step(struct action *a)
 static void preview(struct action *a, const struct entry *e)
 {
     if (e->event) {
-        const struct kp_alter_history_request q = {
-            .id = e->event->id, .action = HISTORY_ACCEPT, .validate_only = true};
-        action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, arena_dup(&a->arena, &q, sizeof q));
+        action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, entry_accept_trial(e, &a->arena)->request);
         action_then(a, show_impact);
     } else if (action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         show_impact(a);

@@ -25,6 +25,16 @@ static void add_step(struct plan *plan, broker_id broker, int16_t api, const voi
     plan->steps[plan->count++] = (struct accept_step){broker, api, arena_dup(plan->arena, request, size)};
 }
 
+static void erase_event(struct plan *plan, const struct entry *e, bool validate_only)
+{
+    const struct kp_alter_history_request q = {.id = e->event->id,
+                                               .action = HISTORY_ACCEPT,
+                                               .name = SLICE_NULL,
+                                               .validate_only = validate_only,
+                                               .shown = e->event->what};
+    add_step(plan, -1, KP_API_ALTER_HISTORY, &q, sizeof q);
+}
+
 // A request without names would remove everything.
 static void erase_files(struct plan *plan, const struct entry *e, broker_id broker, const aside_dir *dir)
 {
@@ -94,11 +104,8 @@ struct accept_step *entry_accept_steps(const struct entry *e, const struct entry
 {
     size_t room = (size_t)e->files + (size_t)e->parts_count + 2;
     struct plan plan = {arena, arena_alloc(arena, room * sizeof *plan.steps), 0};
-    if (e->event) {
-        const struct kp_alter_history_request q = {
-            .id = e->event->id, .action = HISTORY_ACCEPT, .name = SLICE_NULL, .shown = e->event->what};
-        add_step(&plan, -1, KP_API_ALTER_HISTORY, &q, sizeof q);
-    }
+    if (e->event)
+        erase_event(&plan, e, false);
     if (e->type == ENTRY_RESTORE) // first, since it is refused while a replica still needs its files
         confirm_restores(&plan, e);
     for (int32_t b = 0; b < facts->brokers_count; b++)
@@ -106,6 +113,13 @@ struct accept_step *entry_accept_steps(const struct entry *e, const struct entry
             erase_files(&plan, e, facts->brokers[b].broker, &facts->brokers[b].aside.dirs[d]);
     confirm_all_losses(&plan, e, facts);
     *count = plan.count;
+    return plan.steps;
+}
+
+struct accept_step *entry_accept_trial(const struct entry *e, struct arena *arena)
+{
+    struct plan plan = {arena, arena_alloc(arena, sizeof *plan.steps), 0};
+    erase_event(&plan, e, true);
     return plan.steps;
 }
 

@@ -14,6 +14,8 @@ struct accept_step {
 // Send them in order, and stop at the first that fails: the entry then stays, with what is left of it.
 struct accept_step *entry_accept_steps(const struct entry *e, const struct entry_facts *facts,
                                        struct arena *arena, int32_t *count);
+// For a stored event: the request that only asks whether it could be accepted.
+struct accept_step *entry_accept_trial(const struct entry *e, struct arena *arena);
 
 enum accept_outcome { ACCEPT_DONE, ACCEPT_AGAIN, ACCEPT_FAILED };
 

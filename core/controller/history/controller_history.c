@@ -103,7 +103,8 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
             .subject = arena_dup_slice(c->arena, e->subject),
             .principal = arena_dup_slice(c->arena, e->by),
             .what = kinds[e->type]->describe(c, e),
-            .new_topic = arena_dup_slice(c->arena, new_topic)};
+            .new_topic = arena_dup_slice(c->arena, new_topic),
+            .is_deleted = new_topic.len > 0 && !image_topic(c->image, event_new_topic(c->image, e->id))};
         if (in->id >= 0)
             entry->parts = event_parts(c, e, &entry->parts_count);
     }

@@ -129,6 +129,25 @@ def test_a_stray_gives_back_only_records_of_its_own_topic_and_a_partial_undo_fai
     assert done.returncode == 1 and 'Brought back 1 record ' in done.stdout and 'not all is back' in done.stderr
 
 
+def test_a_topic_that_refuses_its_records_does_not_hold_up_the_others(cluster):
+    brokers = replicated.start(cluster, 2)
+    for topic in 'a', 't':
+        brokers.create_topic(topic, [[11, 12]], {'message.timestamp.type': 'LogAppendTime'} if topic == 'a' else None)
+    brokers[12].stop()
+    for topic in 'a', 't':
+        brokers.wait_isr(topic, [11])
+        brokers.produce(topic, wire.batch([b'one']))
+    brokers[11].stop()
+    node = brokers[12].start()
+    for topic in 'a', 't':
+        run(node, 'topics', 'elect', '--topic', topic, '--unclean')
+    brokers[11].start()
+    for topic in 'a', 't':
+        brokers.wait_isr(topic, [11, 12])
+    done = run(node, 'undo', entry_that(node, '2 partitions of 2 topics')['id'], check=False)
+    assert done.returncode == 1 and 'not all is back: the records of a-0' in done.stderr and values(node) == ['one']
+
+
 def test_a_power_cut_is_one_entry_with_nothing_to_bring_back(cluster):
     node, brokers = test_losses.one_node(cluster)
     brokers.create_topic('u', [[1]] * 3)
@@ -160,7 +179,12 @@ def test_reading_a_file_needs_read_on_its_topic_and_an_accept_is_audited(cluster
         for wrong in {'names': [test_losses.SEGMENT]}, {'readFile': 1}, {'readFile': -1}, {'readPosition': -1}, {'names': []}, {'directory': None}:
             assert not reader.ask('ManageSetAside', 0, request | wrong).get('data'), wrong
     run(node.server, 'topics', 'delete', 't')
-    run(node.server, 'accept', entry_that(node.server, 't was deleted')['id'])
+    deletion = entry_that(node.server, 't was deleted')['id']
+    login = Path(cluster.root, 'watcher.properties')
+    login.write_text(f'security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={guarded.jaas([], "watcher")}\n')
+    refused = kraft.admin(f'{kraft.HOST}:{node.ports["broker"]}', 'accept', deletion, '--dry-run', '--command-config', str(login), check=False)
+    assert refused.returncode == 1 and 'needs DELETE' in refused.stderr
+    run(node.server, 'accept', deletion)
     kraft.wait_for('the audit lines', lambda: re.search(r'(?s)set-aside data read by=User:reader.*entry accepted .*subject=t', node.server.log_tail(200)))
 
 
@@ -206,7 +230,11 @@ def test_the_console_lists_undoes_and_accepts(cluster):
     assert viewer.do('undo', id=deletion['id'], **{'as': 'back'})['topic'] == 'back'
     assert 'topic back' in run(node, 'undo', deletion['id']).stdout and values(node, 'back') == ['kept']
     assert run(node, 'undo', deletion['id'], '--as', 'other', check=False).returncode == 1
-    for entry in deletion, crash:
+    assert 'done earlier' in run(node, 'undo', deletion['id']).stdout
+    run(node, 'topics', 'delete', 'back')
+    again = run(node, 'undo', deletion['id'], check=False)
+    assert again.returncode == 1 and 'has been deleted again' in again.stderr
+    for entry in history(node):
         viewer.do('accept', id=entry['id'])
     assert viewer.ask('entries')['rows'] == []
 

@@ -79,9 +79,11 @@ static int send_step(struct admin *a, const struct entry *e, const struct accept
                          failure.message);
 }
 
-static int accept_entry(struct admin *a, const struct history *h, const struct entry *e)
+static int accept_entry(struct admin *a, const struct history *h, const struct entry *e, bool dry_run)
 {
     int32_t count = 0;
+    if (dry_run)
+        return e->event ? send_step(a, e, entry_accept_trial(e, &a->arena)) : ADMIN_OK;
     const struct accept_step *steps = entry_accept_steps(e, &h->facts, &a->arena, &count);
     int status = ADMIN_OK;
     for (int32_t i = 0; status == ADMIN_OK && i < count; i++)
@@ -135,7 +137,7 @@ int history_accept(struct admin *a)
         json_t *row = json_array_get(rows, i);
         (void)json_object_del(row, "next");
         (void)json_object_set_new(row, "dry_run", json_boolean(dry_run));
-        if (dry_run || (status = accept_entry(a, &s.history, s.entries[i])) == ADMIN_OK)
+        if ((status = accept_entry(a, &s.history, s.entries[i], dry_run)) == ADMIN_OK)
             json_array_append(done, row);
     }
     json_t *answer =

@@ -29,6 +29,14 @@ static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
     }
     if (r.entries->new_topic.len > 0)
         (void)snprintf(w->topic, sizeof w->topic, SLICE_FMT, SLICE_ARG(r.entries->new_topic));
+    if (r.entries->is_deleted) {
+        w->is_over = true;
+        *status = admin_refused(
+            a,
+            "its topic %s has been deleted again; 'kraft-admin history' lists that deletion while it is kept",
+            w->topic);
+        return WAITING_FAILED;
+    }
     if (slice_equal_str(r.entries->state, event_state_name(EVENT_UNDONE)))
         return WAITING_DONE;
     w->is_over = !slice_equal_str(r.entries->state, event_state_name(EVENT_UNDOING));
@@ -79,7 +87,10 @@ static int undo_event(struct admin *a, const struct entry *e)
         return status;
     }
     struct slice topic = w.topic[0] ? slice_str(w.topic) : begun.topic, outcome = begun.outcome;
-    if (outcome.len == 0 && topic.len > 0)
+    if (slice_equal_str(e->event->state, event_state_name(EVENT_UNDONE)))
+        outcome = slice_str(arena_printf(&a->arena, "That was done earlier%s%s, and nothing has changed now.",
+                                         w.topic[0] ? ", into topic " : "", w.topic));
+    else if (outcome.len == 0 && topic.len > 0)
         outcome =
             slice_str(arena_printf(&a->arena, "The records are in topic " SLICE_FMT ".", SLICE_ARG(topic)));
     else if (outcome.len == 0)

@@ -21,6 +21,8 @@ struct undoing {
     struct replay_sum sum;
     int32_t sources;    // that were replayed
     json_t *shortfalls; // sentences about what has not come back
+    int status;         // of the last replay that has failed
+    bool is_over;       // the other partitions would fail too
 };
 
 // One replay, as a command at the cluster that takes its records.
@@ -39,6 +41,15 @@ struct delivery {
 static const char *text_at(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
+}
+
+// A partition that refuses its records does not keep the others from getting theirs.
+static void note_failure(struct undoing *u, struct slice topic, partition_id index, int status)
+{
+    u->status = status;
+    u->is_over |= status != ADMIN_REFUSED || u->sum.was_interrupted;
+    json_array_append_new(u->shortfalls, json_sprintf("the records of " SLICE_FMT "-%d could not all be sent",
+                                                      SLICE_ARG(topic), index));
 }
 
 // `to` takes the records.
@@ -149,10 +160,9 @@ static void check_covered(struct undoing *u, const struct entry_part *p, const j
                                            SLICE_ARG(p->topic), p->index));
 }
 
-static int undo_losses(struct undoing *u, const struct entry *e)
+static void undo_losses(struct undoing *u, const struct entry *e)
 {
     json_t *among = json_object(), *rows = list_losses(u->a, e, among), *offers_by_name = json_object();
-    int status = ADMIN_OK;
     loss_sources_add(u->a, rows, among);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *loss = json_array_get(rows, i);
@@ -162,8 +172,12 @@ static int undo_losses(struct undoing *u, const struct entry *e)
                             arena_printf(&u->a->arena, "%s-%lld", text_at(loss, "topic"),
                                          (long long)json_integer_value(json_object_get(loss, "partition"))),
                             offers);
-        for (size_t k = 0; status == ADMIN_OK && k < json_array_size(offers); k++)
+        int status = ADMIN_OK;
+        for (size_t k = 0; status == ADMIN_OK && !u->is_over && k < json_array_size(offers); k++)
             status = send_offer(u, loss, json_array_get(offers, k));
+        if (status != ADMIN_OK)
+            note_failure(u, slice_str(text_at(loss, "topic")),
+                         (partition_id)json_integer_value(json_object_get(loss, "partition")), status);
     }
     for (const struct entry_part *p = e->parts; p < e->parts + e->parts_count; p++)
         check_covered(u, p,
@@ -172,7 +186,6 @@ static int undo_losses(struct undoing *u, const struct entry *e)
     json_decref(offers_by_name);
     json_decref(among);
     json_decref(rows);
-    return status;
 }
 
 // ---- after a failback
@@ -259,6 +272,7 @@ static int deliver_to_source(struct admin *a, const mirror_report *m, struct del
     int status = admin_run(&line);
     if (status == ADMIN_OK || d->was_reached)
         return status;
+    d->undoing->is_over = true;
     return admin_refused(a,
                          "the records belong into %s at %s, which this cluster mirrors, and this command "
                          "could not reach it or log in there. "
@@ -300,18 +314,25 @@ static int send_tail(struct undoing *u, const mirrors_report *mirrors, const str
     return deliver(a, &d);
 }
 
-static int undo_tails(struct undoing *u, const struct entry *e)
+// A partition's newest tail goes first, and the older ones only after it.
+static void undo_tails(struct undoing *u, const struct entry *e)
 {
     mirrors_report mirrors;
-    int status = mirror_survey(u->a, NULL, &mirrors);
-    for (int32_t i = e->parts_count - 1; status == ADMIN_OK && i >= 0;
-         i--) { // a partition's newest tail first
-        struct tail_copy copy = best_copy(u->a, &e->parts[i]);
-        if (copy.first)
-            status = send_tail(u, &mirrors, &e->parts[i], &copy);
+    const struct entry_part *failed = NULL;
+    u->status = mirror_survey(u->a, NULL, &mirrors);
+    u->is_over = u->status != ADMIN_OK;
+    for (int32_t i = e->parts_count - 1; !u->is_over && i >= 0; i--) {
+        const struct entry_part *p = &e->parts[i];
+        if (failed && failed->index == p->index && slice_equal(failed->topic, p->topic))
+            continue;
+        struct tail_copy copy = best_copy(u->a, p);
+        int status = copy.first ? send_tail(u, &mirrors, p, &copy) : ADMIN_OK;
         json_decref(copy.names);
+        if (status != ADMIN_OK) {
+            failed = p;
+            note_failure(u, p->topic, p->index, status);
+        }
     }
-    return status;
 }
 
 // ---- the outcome
@@ -345,7 +366,11 @@ int history_undo_files(struct admin *a, const struct history *h, const struct en
         return admin_usage(a, "the records of entry %s go back into their own partitions; leave out --as",
                            e->id);
     struct undoing u = {.a = a, .dry_run = args_flag(&a->args, "dry-run"), .shortfalls = json_array()};
-    int status = e->type == ENTRY_TAIL ? undo_tails(&u, e) : undo_losses(&u, e);
+    if (e->type == ENTRY_TAIL)
+        undo_tails(&u, e);
+    else
+        undo_losses(&u, e);
+    int status = u.status;
     if (u.sum.undecided > 0)
         json_array_append_new(u.shortfalls,
                               json_sprintf("the files do not show how the transactions of %lld records ended",
@@ -362,7 +387,7 @@ int history_undo_files(struct admin *a, const struct history *h, const struct en
             e->id, but);
     if (u.sources > 0)
         report(&u, e);
-    size_t count = status == ADMIN_OK ? json_array_size(u.shortfalls) : 0;
+    size_t count = u.sources > 0 && !u.is_over ? json_array_size(u.shortfalls) : 0;
     for (size_t i = 0; i < count && i < SHORTFALLS_MAX; i++)
         status = admin_refused(a, "not all is back: %s", json_string_value(json_array_get(u.shortfalls, i)));
     if (count > SHORTFALLS_MAX)

@@ -158,6 +158,8 @@ static log_offset find_end(struct replay *c, const uint8_t *batch, log_offset co
 static int stop_before(struct replay *c, log_offset next)
 {
     int status = producer_flush(&c->producer);
+    if (status == ADMIN_OK && c->sum)
+        return admin_refused(c->producer.a, "interrupted; run the command again to send the rest");
     return status ? status
                   : admin_refused(c->producer.a, "interrupted; continue with --from %lld%s", (long long)next,
                                   c->whole ? " and without --whole-transactions" : "");
@@ -368,6 +370,7 @@ int replay_carry_out(struct admin *a, const struct replay_order *order, struct r
     int status = replay_tail_open(&c.tail, a, order->partition);
     if (status == ADMIN_OK)
         status = send_files(&c, order->files);
+    sum->was_interrupted = interrupted;
     replay_tail_close(&c.tail);
     arena_fini(&a->arena);
     a->arena = kept;

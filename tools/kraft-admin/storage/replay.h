@@ -24,6 +24,7 @@ struct replay_sum {
     int64_t replaced;  // left out for a newer value of their key
     int64_t undecided; // left out, because the files do not show how their transaction ended
     int64_t damaged_bytes;
+    bool was_interrupted; // by a signal
 };
 
 // Sends what the partition lacks, and adds to *sum. Returns ADMIN_OK, or an exit code after printing the
