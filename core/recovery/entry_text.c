@@ -213,6 +213,9 @@ static const char *advise(const struct entry *e, struct arena *arena)
     if (entry_can_be_undone(e))
         strbuf_printf(&text, "'kraft-admin undo %s' sends the records that the %s behind newer ones. ", e->id,
                       e->type == ENTRY_TAIL ? "writable cluster lacks," : "logs lack,");
+    else if (entry_holds_cleanup(e) && first_loss(e))
+        strbuf_add_str(&text, "The directories that you moved away may have the lost records; see "
+                              "docs/recovery-reference.md. ");
     else if (e->type != ENTRY_NEW_DISK)
         strbuf_add_str(&text, "There is nothing to bring back. ");
     strbuf_printf(&text, "'kraft-admin accept %s' closes the entry%s%s.", e->id,

@@ -18,7 +18,7 @@ import txn_wire
 import wire
 
 PAGE = Path(kraft.TOP, 'docs/recovery-reference.md').read_text()
-BACK_UP, CREATE, NOTE_ID, PUT_BACK, READ, CONFIRM, REPLAY = map(textwrap.dedent, re.findall(r'```sh\n(.*?)```', PAGE, re.S))
+BACK_UP, CREATE, NOTE_ID, PUT_BACK, READ, KEEP_ALL, REPLAY = map(textwrap.dedent, re.findall(r'```sh\n(.*?)```', PAGE, re.S))
 # wire.batch() has old times, so the default retention takes its records at the first check.
 SETTINGS = {'log.retention.ms': 604800000, 'log.retention.check.interval.ms': 50, 'kraft.log.retention.clock.wait.ms': 0}
 
@@ -59,7 +59,7 @@ class Site:
         self.brokers.wait_topic('orders')
 
     def keep_all(self):
-        self.admin('topics', 'alter', 'orders', '-c', 'retention.ms=-1')
+        self.run(KEEP_ALL)
 
     def write(self, texts):
         for at in range(0, len(texts), 10):
@@ -111,6 +111,14 @@ class Site:
     def restores(self):
         return [(row['state'], row['offsets'], row['former_offsets']) for row in json.loads(self.admin('restores', '-o', 'json'))]
 
+    def accept(self):
+        """The id changes while brokers still report their part."""
+        def is_accepted():
+            entry, = (entry for entry in json.loads(self.admin('history', '-o', 'json')) if entry['type'] == 'restore')
+            return kraft.admin(self.brokers.bootstrap, 'accept', entry['id'], check=False).returncode == 0
+        self.keep_all()
+        kraft.wait_for('the accept', is_accepted, step=0.05)
+
     def wait_restores(self, *expected):
         kraft.wait_for(f'restores {expected}', lambda: self.restores() == list(expected), step=0.05)
         self.settle()
@@ -154,8 +162,10 @@ def test_after_a_wrong_retention(cluster, count):
         site.restart(node)
     assert site.read() == SAVED
     assert site.health() == {'restore_unconfirmed'}
-    assert 'Topic orders loses 300 records' in site.admin('restores', 'confirm', 'orders', '--dry-run')
-    site.run(CONFIRM)
+    entry, = (entry['id'] for entry in json.loads(site.admin('history', '-o', 'json')) if entry['type'] == 'restore')
+    for command in ['accept', entry], ['restores', 'confirm', 'orders']:
+        assert 'Topic orders loses 300 records' in site.admin(*command, '--dry-run')
+    site.accept()
     assert site.health() == set()
     site.check_that_it_goes_on(SAVED)
 
@@ -171,8 +181,8 @@ def test_after_a_trim_with_records_written_since(cluster, count):
     assert site.read() == SAVED
     site.wait_restores(('held', '0 to 299', '300 to 319'))
     assert site.health() == {'restore_unconfirmed', 'records_lost'}
-    site.run(CONFIRM)
     site.run(REPLAY)
+    site.accept()
     assert site.health() == set()
     site.check_that_it_goes_on(SAVED + SINCE)
 
@@ -191,8 +201,8 @@ def test_into_a_topic_that_was_created_again(cluster, count):
     assert site.read() == SAVED
     site.wait_restores(('held', '0 to 299', '0 to 19'))
     assert site.health() == {'restore_unconfirmed', 'records_lost'}
-    site.run(CONFIRM)
     site.run(REPLAY.replace('--from 300', '--from 0'))
+    site.accept()
     site.check_that_it_goes_on(SAVED + SINCE)
 
 
@@ -224,7 +234,7 @@ def test_into_a_new_cluster(cluster, count):
     assert site.read() == SAVED
     site.wait_restores(('held', '0 to 299', None))
     assert site.health() == {'restore_unconfirmed'}
-    site.run(CONFIRM)
+    site.accept()
     site.check_that_it_goes_on(SAVED)
 
 
@@ -257,7 +267,7 @@ def test_transactions_that_are_open_in_the_copy_are_aborted_and_replayed_whole(c
     kraft.wait_for('the records behind the open transactions', lambda: read() == ['early', 'plain'], step=0.05)
     site.wait_restores(('held', '0 to 4', '0 to 7'))
     assert [loss['offsets'] for loss in json.loads(site.admin('losses', '-o', 'json'))] == ['5 to 7']
-    site.run(CONFIRM)
+    site.accept()
     site.restart(site.brokers.wait_leader('orders'))
     again = txn_wire.Producer(site.nodes, 'aborted', version=1)
     assert [again.id, again.send('orders', 'new'), again.end()] == [aborted.id, 0, 0]

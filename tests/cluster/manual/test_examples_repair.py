@@ -112,14 +112,16 @@ def test_a_copied_directory_after_a_wrong_retention(site):
             page.script('/backup/replaced/; fi')
         site.start_nodes(*site.nodes)
         page.script('consume orders --from-beginning --exit-eof')
-        page.until('restores orders', figures=['held .* 0 to 299 +-'])
-        page.until('--dry-run', figures=[r'\Awould confirm: 1\n\Z'])
-        advice = until('the loss', lambda: (text := site.admin('losses').stdout) and 'log_lost' in text and text)
-        assert 'orders-0 was restored from a copy that ends before offset 300' in advice and 'unmounted' not in advice
-        page.script('restores confirm')
         site.wait_isr('orders', [1, 2, 3])
-        page.until('losses orders', figures=['300 to 319'])
-        page.run('losses confirm')
+        listed = page.until('history', figures=['about 20 records'])
+        page.names[' 104-kqzd'] = ' ' + re.search(r'(?m)^(\S+) .* was restored', listed)[1]
+        page.until('--dry-run', figures=[r'\Awould accept .*\n\Z'])
+        advice = site.admin('losses').stdout
+        assert 'orders-0 was restored from a copy that ends before offset 300' in advice and 'unmounted' not in advice
+        page.script('retention.ms=-1')
+        page.until('history 104', figures=['300 to 319'])
+        page.names[' 104-kqzd'] = ' ' + re.search(r'(?m)^(\S+) .* was restored', site.admin('history').stdout)[1]
+        page.run('accept')
         page.until('health', figures=[r'billing in orders-0 \(320, end 300\)'])
         page.until('groups describe', figures=['320 +300 +- ', '--to-offset 300'])
         page.run('reset-offsets', figures=['320 +300 '])
