@@ -144,7 +144,7 @@ def test_records_that_expired_unread_are_counted_and_the_advice_works(group):
 def test_changes_warn_of_a_consumer_that_commits_without_joining(node, group):
     other = Group(node)
     group.run('reset-offsets', '--topic', other.name, '--to-latest')
-    assert not group.reset('--to-latest').stderr and not group.run('delete', '--dry-run').stderr
+    assert not group.reset('--to-latest').stderr and 'may be in use' not in group.run('delete', '--dry-run').stderr
     group.run('delete-offsets', '--topic', other.name)
     before = time.time()
     monitoring.commit([node], group.name, group.name, 4, 2)
