@@ -8,6 +8,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/config/cleanup_change.h"
+#include "core/metadata/backup_restores.h"
 #include "core/metadata/protection.h"
 
 #define ALL_BROKERS SLICE_LIT("")
@@ -36,8 +37,11 @@ struct refusal protected_topics__check_gate(struct controller *c, struct slice t
 
 struct refusal protected_topics__check_deletion(struct controller *c, const struct image_topic *t)
 {
-    return topic_is_protected(c->image, topic_name(t)) ? refuse(c, topic_name(t), PROTECTED_FROM_DELETION)
-                                                       : NO_REFUSAL;
+    // An incomplete restore has nothing that its backup lacks, and a deletion is how it is abandoned.
+    if (!topic_is_protected(c->image, topic_name(t)) ||
+        backup_restore_of(c->image, topic_id(t)).phase == BACKUP_RESTORE_FILLING)
+        return NO_REFUSAL;
+    return refuse(c, topic_name(t), PROTECTED_FROM_DELETION);
 }
 
 // ---- configs

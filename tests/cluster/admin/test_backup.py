@@ -292,13 +292,15 @@ def test_a_repeated_restore_changes_nothing_and_does_not_pass_for_a_newer_backup
 
 
 def test_damage_in_the_backup_is_found(backup, shared):
-    filled(shared, 'flaws', b'a')
+    filled(shared, 'flaws', b'a', configs={'kraft.protected': 'true'})
     backup.create('flaws')
     file, = backup.location.glob('flaws/1/0/*.log')
     intact = file.read_bytes()
     file.write_bytes(intact[:7] + b'\1' + intact[8:])  # the offset, which the batch's own checksum leaves out
     assert [row['result'] for row in backup.run('restore', 'flaws', '--as', 'flawed', status=1)] == ['unfinished']
     assert f'{file} is damaged' in backup.said and shared.offset('flawed') == 0
+    assert 'Replace the damaged file' in backup.said and 'again' not in backup.said
+    shared.admin('topics', 'delete', 'flawed')
     file.unlink()
     backup.run('restore', 'flaws', '--as', 'lacking', status=1)
     assert 'missing' in backup.said and replicated.partitions(shared[1], 'lacking') == []

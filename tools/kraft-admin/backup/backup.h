@@ -90,6 +90,7 @@ struct restore_run {
     struct transfer *transfers; // TRANSFERS of them
     struct progress progress;
     struct progress_counts counts;
+    bool is_damaged; // a file of the backup is
 };
 
 int backup_restore(struct admin *a);

@@ -308,9 +308,10 @@ static int carry_out(struct job *j)
     while (status == ADMIN_OK && (j->phase == BACKUP_RESTORE_FILLING || j->phase == BACKUP_RESTORE_PROMOTING))
         status = ask_controller(j, STEP_FINISH, NULL);
     if (status != ADMIN_OK && j->phase != BACKUP_RESTORE_NONE)
-        (void)admin_refused(j->a,
-                            "%s is incomplete and read-only. Run the command again to go on, or delete it",
-                            j->run.topic.name);
+        (void)admin_refused(j->a, "%s is incomplete and read-only. %s", j->run.topic.name,
+                            j->run.is_damaged ? "Replace the damaged file with a good copy before you go on, "
+                                                "or delete the topic and restore another backup"
+                                              : "Run the command again to go on, or delete it");
     return status != ADMIN_OK ? status : wait_until(j, is_writable);
 }
 

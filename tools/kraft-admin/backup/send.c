@@ -105,6 +105,7 @@ static int send_file(struct sender *s, struct slice bytes)
                 end = batch_next_offset(it.batch);
             }
         }
+        s->run->is_damaged |= batches.len == 0;
         if (batches.len == 0)
             return err_set(&s->a->err, ERR_INVALID,
                            "a file of the backup does not have the batches of its manifest");
@@ -144,7 +145,9 @@ static int send_files(struct sender *s)
             transfer_start_get(transfer_of(s, asked), s->run->store,
                                series_file_key(s->run->series, s->index, &p->files[asked]), p->files[asked]);
         struct transfer *t = transfer_of(s, at);
-        err = transfer_wait(t, &s->a->err) != 0 ? ERR_INVALID : send_file(s, slice_of(t->data, t->len));
+        err = transfer_wait(t, &s->a->err);
+        s->run->is_damaged |= err == ERR_CORRUPT;
+        err = err != 0 ? ERR_INVALID : send_file(s, slice_of(t->data, t->len));
         show_progress(s, at + 1);
     }
     for (size_t i = 0; i < TRANSFERS; i++)
