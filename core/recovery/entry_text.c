@@ -119,7 +119,7 @@ static const char *tell_amount(const struct entry *e, struct arena *arena)
         if (from >= 0 && to > from && to - from < INT64_MAX - records)
             records += to - from;
     }
-    return records > 0 ? arena_printf(arena, "lost about %s", units_count(records, "record").text)
+    return records > 0 ? arena_printf(arena, "lost at least %s", units_count(records, "record").text)
                        : "may have lost records";
 }
 
@@ -175,9 +175,13 @@ static const char *first_advice(const struct entry *e)
     case ENTRY_LOSS:
         if (!first_loss(e))
             return "Nothing shows that a record is missing, and the warning ends by itself after a day. ";
-        return "Start every replica, and bring back any disk that was unmounted or swapped: it may have the "
-               "records. "
-               "Tell the owners of the topics, and check their groups with 'kraft-admin groups describe'. ";
+        if (!entry_can_be_undone(e))
+            return "No running broker can bring the records back, but a replica that is down or a disk that "
+                   "was "
+                   "unmounted or swapped may have them: start it or put it back. Tell the owners of the "
+                   "topics. ";
+        return "Start every replica, and bring back any disk that was unmounted or swapped: it may have more "
+               "of the records. Tell the owners of the topics. ";
     case ENTRY_RESTORE:
         if (has_restore(e, RESTORE_WAITING) || has_restore(e, RESTORE_REPLACED))
             return "Start every replica of the topic. ";
@@ -206,16 +210,40 @@ static const char *first_advice(const struct entry *e)
     }
 }
 
+// New records take the lost offsets, so a group is beyond the log's end only for a moment.
+static void advise_on_groups(const struct entry *e, struct strbuf *text)
+{
+    log_offset from, to;
+    entry_part_offsets(e->parts, &from, &to);
+    if (e->parts_count == 1 && from >= 0)
+        strbuf_printf(
+            text,
+            "A group that had read offset %lld and was stopped during the loss skips the records that "
+            "reuse the offsets: run 'kraft-admin groups reset-offsets GROUP --topic=" SLICE_FMT
+            ":%d --to-offset %lld' for it. ",
+            (long long)from, SLICE_ARG(e->parts->topic), e->parts->index, (long long)from);
+    else
+        strbuf_add_str(text,
+                       "A group that had read lost records and was stopped during the loss skips those that "
+                       "reuse their offsets: run 'kraft-admin groups reset-offsets GROUP "
+                       "--topic=TOPIC:PARTITION --to-offset FIRST' for it, with the first lost offset. ");
+}
+
 static const char *advise(const struct entry *e, struct arena *arena)
 {
     struct strbuf text = {0};
     strbuf_add_str(&text, first_advice(e));
+    bool is_loss = e->type == ENTRY_LOSS && first_loss(e);
+    if (is_loss)
+        advise_on_groups(e, &text);
     if (entry_can_be_undone(e))
         strbuf_printf(&text, "'kraft-admin undo %s' sends the records that the %s behind newer ones. ", e->id,
                       e->type == ENTRY_TAIL ? "writable cluster lacks," : "logs lack,");
     else if (entry_holds_cleanup(e) && first_loss(e))
         strbuf_add_str(&text, "The directories that you moved away may have the lost records; see "
                               "docs/recovery-reference.md. ");
+    else if (is_loss)
+        strbuf_add_str(&text, "If no replica and no disk has the records, ");
     else if (e->type != ENTRY_NEW_DISK)
         strbuf_add_str(&text, "There is nothing to bring back. ");
     strbuf_printf(&text, "'kraft-admin accept %s' closes the entry%s%s.", e->id,

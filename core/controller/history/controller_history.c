@@ -172,6 +172,8 @@ void controller_alter_history(struct controller *c, const struct kp_alter_histor
     out->error_message = no.text;
     out->topic = arena_dup_slice(c->arena, undo.name);
     out->outcome = undo.outcome;
+    out->idle_groups = undo.idle_groups;
+    out->idle_groups_count = undo.idle_groups_count;
 }
 
 void controller_report_history(struct controller *c, const struct kp_report_history_request *in,

@@ -14,6 +14,9 @@ struct kp_report_history_response;
 
 enum history_action { HISTORY_UNDO, HISTORY_ACCEPT };
 
+// Begins the last part of a removal's outcome, which holds only if its undo creates a topic.
+#define OUTCOME_OF_RECORDS "The records that were removed"
+
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
                                  struct kp_describe_history_response *out);
 void controller_alter_history(struct controller *c, const struct kp_alter_history_request *in,

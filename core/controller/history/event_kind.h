@@ -11,8 +11,10 @@ struct kp_report_history_request;
 #define EVENTS_OF_TYPE_MAX 1000 // beyond that, the oldest end early
 
 struct undo {
-    struct slice name;    // in: of the topic to create, null for the default. out: the topic, if any
-    struct slice outcome; // out: what comes back, as a sentence
+    struct slice name;         // in: of the topic to create, null for the default. out: the topic, if any
+    struct slice outcome;      // out: what comes back, as a sentence
+    struct slice *idle_groups; // out: they should have no members during the undo
+    int32_t idle_groups_count;
 };
 
 // A function that a kind does not need is NULL.

@@ -319,6 +319,8 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     event_set_detail(records, e->id, DETAIL_REFUSED, SLICE_NULL);
     event_set_detail(records, e->id, SLICE_LIT(DETAIL_ATTEMPT),
                      slice_str(arena_printf(c->arena, "%lld", (long long)c->next_offset)));
+    undo->idle_groups = arena_alloc(c->arena, sizeof *undo->idle_groups);
+    undo->idle_groups[undo->idle_groups_count++] = arena_dup_slice(c->arena, e->subject);
     undo->outcome = slice_str(arena_printf(
         c->arena, "Group %.*s has its former offsets in %s%s.", SLICE_ARG(e->subject),
         count_partitions(c, former.count - gone),

@@ -11,6 +11,7 @@
 #include "core/controller/history/records_removed.h"
 
 #include "core/base/strbuf.h"
+#include "core/controller/history/controller_history.h"
 #include "core/controller/history/positions.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/metadata/topic_name.h"
@@ -43,20 +44,59 @@ static void begin_attempt(struct controller *c, const struct event *e, struct sl
 }
 
 // ---- the beginning ----------------------------------------------------------------------------------------
+// Whether the event has changed this key of its topic, and nobody since.
+static bool has_set(const struct image *image, const struct event *e, const char *key)
+{
+    struct slice after = removal_config(image, e, "after", key);
+    return image_topic(image, e->topic_id) && !slice_equal(removal_config(image, e, "before", key), after) &&
+           slice_equal(after, image_config_value(image, CONFIG_RESOURCE_TOPIC, e->subject, slice_str(key)));
+}
+
+static bool is_kept_retention(const struct image *image, const struct event *e, struct uuid topic)
+{
+    return e->type == EVENT_RECORDS_REMOVED && e->state == EVENT_KEPT && uuid_equal(e->topic_id, topic) &&
+           !removal_is_trim(image, e);
+}
+
+// Lowered retentions are undone newest first. In another order, a mistaken value would stay or come back
+// with no event that keeps what it removes. *older becomes the event that is next after this one; -1 none.
+static struct refusal check_order(struct controller *c, const struct event *e, log_offset *older)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    for (int32_t i = count - 1; i >= 0 && *older < 0; i--) {
+        const struct event *other = &events[i];
+        if (!is_kept_retention(c->image, other, e->topic_id))
+            continue;
+        for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
+            if (other->id > e->id && has_set(c->image, other, *key))
+                return controller__refuse(c, KE_INVALID_REQUEST,
+                                          "Entry %lld has lowered the retention of %.*s again. Undo that "
+                                          "first, or accept it if it was meant.",
+                                          (long long)other->id, SLICE_ARG(e->subject));
+            bool comes_back = has_set(c->image, e, *key) &&
+                              slice_equal(removal_config(c->image, e, "before", *key),
+                                          removal_config(c->image, other, "after", *key)) &&
+                              !slice_equal(removal_config(c->image, other, "before", *key),
+                                           removal_config(c->image, other, "after", *key));
+            if (other->id < e->id && (comes_back || has_set(c->image, other, *key)))
+                *older = other->id;
+        }
+    }
+    return NO_REFUSAL;
+}
+
 // Puts back the keys that the event has changed, and nobody since. *count says how many.
 static struct refusal restore_configs(struct controller *c, const struct event *e, int32_t *count,
                                       struct record_list *records)
 {
     struct kp_incremental_alter_configs_request_alterable_config configs[RETENTION_KEYS] = {0};
     *count = 0;
-    for (int i = 0; i < RETENTION_KEYS && image_topic(c->image, e->topic_id); i++) {
-        struct slice key = slice_str(retention_keys[i]);
-        struct slice before = removal_config(c->image, e, "before", retention_keys[i]);
-        struct slice after = removal_config(c->image, e, "after", retention_keys[i]);
-        if (slice_equal(before, after) ||
-            !slice_equal(after, image_config_value(c->image, CONFIG_RESOURCE_TOPIC, e->subject, key)))
+    for (int i = 0; i < RETENTION_KEYS; i++) {
+        if (!has_set(c->image, e, retention_keys[i]))
             continue;
-        configs[*count].name = key;
+        struct slice before = removal_config(c->image, e, "before", retention_keys[i]);
+        configs[*count].name = slice_str(retention_keys[i]);
         configs[*count].value = before;
         configs[(*count)++].config_operation = slice_is_null(before) ? OPERATION_DELETE : 0;
     }
@@ -94,6 +134,9 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
     int32_t restored = 0;
     undo->name = slice_is_null(undo->name) ? default_name(c, e) : undo->name;
     struct refusal no = topic_undo_check(c, e, undo->name);
+    log_offset older = -1;
+    if (no.code == KE_NONE && !removal_is_trim(c->image, e))
+        no = check_order(c, e, &older);
     if (no.code == KE_NONE)
         no = restore_configs(c, e, &restored, records);
     if (no.code != KE_NONE)
@@ -107,10 +150,13 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
                                  restored > 0 ? "Topic %.*s has its former retention. "
                                               : "The retention of %.*s has changed since, and stays. ",
                                  SLICE_ARG(e->subject));
+    if (older >= 0)
+        retention = arena_printf(c->arena, "%sIt still keeps less by entry %lld: undo that next. ", retention,
+                                 (long long)older);
     undo->outcome = slice_str(arena_printf(
         c->arena,
-        "%sThe records that were removed from %.*s%s are in topic %.*s at their offsets, and stay until you "
-        "delete it. A group that reads it gets those that it had not read.",
+        "%s" OUTCOME_OF_RECORDS " from %.*s%s are in topic %.*s at their offsets, and stay until you "
+        "delete it. A group starts there where it was when the entry began.",
         retention, SLICE_ARG(e->subject), *retention ? ", if any," : "", SLICE_ARG(undo->name)));
     return NO_REFUSAL;
 }
@@ -221,10 +267,10 @@ static void survey_partition(struct survey *s, partition_id index)
 // False: a running broker has yet to answer. *obstacle becomes why more may be offered later, if it may.
 static bool have_all_answered(const struct survey *s, const char **obstacle)
 {
-    static const char *const texts[OBSTACLES] = {[OBSTACLE_ROOM] = "has no room for a copy",
-                                                 [OBSTACLE_DISK] = "cannot read or write a log directory",
-                                                 [OBSTACLE_TRANSACTION] =
-                                                     "waits for the end of a transaction"};
+    static const char *const texts[OBSTACLES] = {
+        [OBSTACLE_ROOM] = "has no room for a copy, so free space on it and try again",
+        [OBSTACLE_DISK] = "cannot read or write a log directory",
+        [OBSTACLE_TRANSACTION] = "waits for the end of a transaction"};
     struct controller *c = s->c;
     bool has_any = false;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));) {
@@ -377,8 +423,23 @@ void records_undo_go_on(struct controller *c, const struct event *e, struct reco
     }
 }
 
+static const char *describe_evictions(struct controller *c, const struct event *e, const char *what)
+{
+    const char *brokers = "";
+    int32_t count = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));)
+        if (removal_is_evicted(c->image, e->id, b->id))
+            brokers = arena_printf(c->arena, "%s%s%d", brokers, count++ > 0 ? "," : "", b->id);
+    if (count == 0)
+        return what;
+    return arena_printf(c->arena, "%s; broker%s %s erased records of it to free space, so an undo may fail",
+                        what, count > 1 ? "s" : "", brokers);
+}
+
 struct slice records_undo_describe(struct controller *c, const struct event *e, const char *what)
 {
+    if (e->state == EVENT_KEPT)
+        what = describe_evictions(c, e, what);
     struct slice failed = event_detail(c->image, e->id, FAILED_KEY);
     if (!slice_is_null(failed))
         what = arena_printf(c->arena, "%s; the last undo failed: %.*s", what, SLICE_ARG(failed));

@@ -120,6 +120,18 @@ int32_t removal_partition_count(const struct image *image, const struct event *e
     return count < REMOVAL_PARTITIONS_MAX ? (int32_t)count : REMOVAL_PARTITIONS_MAX;
 }
 
+bool removal_is_evicted(const struct image *image, log_offset id, broker_id broker)
+{
+    char key[KEY_BYTES];
+    return !slice_is_null(event_detail(image, id, key_of("evicted", broker, key)));
+}
+
+void removal_mark_evicted(struct record_list *records, log_offset id, broker_id broker)
+{
+    char key[KEY_BYTES];
+    event_set_detail(records, id, key_of("evicted", broker, key), SLICE_LIT("yes"));
+}
+
 // ---- the undo
 
 static log_offset last_attempt(const struct image *image, log_offset id)

@@ -9,6 +9,7 @@
 //   undo = ATTEMPT NAME                               the undo that is under way
 //   seed PARTITION = ATTEMPT BROKER EPOCH FIRST REACH END
 //   answered BROKER = ATTEMPT OBSTACLE                the broker has offered all that it can
+//   evicted BROKER = yes                              the broker has erased kept segments to free space
 //   failed = REASON                                   of the last undo
 #ifndef KRAFT_CONTROLLER_REMOVAL_H
 #define KRAFT_CONTROLLER_REMOVAL_H
@@ -60,6 +61,9 @@ void removal_store_partition(struct record_list *records, log_offset id, partiti
                              const struct partition_removal *p);
 // How many partitions the topic has or had.
 int32_t removal_partition_count(const struct image *image, const struct event *e);
+
+bool removal_is_evicted(const struct image *image, log_offset id, broker_id broker);
+void removal_mark_evicted(struct record_list *records, log_offset id, broker_id broker);
 
 // ---- the undo
 

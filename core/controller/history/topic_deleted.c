@@ -5,10 +5,13 @@
 #include "core/controller/history/positions.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/metadata/topic_name.h"
 #include "core/metadata/undo_rule.h"
+#include "core/security/authorize.h"
 
 #define EPOCH_KEY SLICE_LIT("epoch")
 #define CONFIG_PREFIX "config "
+#define IDLE_GROUPS_MAX 1000
 #define RECORDS_OF_BARE_EVENT 3
 #define DETAIL_BYTES_MAX (2U << 20) // of one request; the rest of its batch needs room too
 
@@ -114,6 +117,44 @@ static struct slice describe(struct controller *c, const struct event *e)
     return topic_undo_describe(c, e, arena_printf(c->arena, "%.*s was deleted", SLICE_ARG(e->subject)));
 }
 
+static void add_idle_groups(struct controller *c, log_offset id, struct hmap *seen, struct undo *undo)
+{
+    const struct image_topic *shards = image_topic_named(c->image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    struct positions list = {.arena = c->arena};
+    for (partition_id i = 0; shards && i < topic_partition_count(shards); i++)
+        positions_read(&list, c->image, id, i);
+    for (int32_t i = 0; i < list.count && undo->idle_groups_count < IDLE_GROUPS_MAX; i++) {
+        struct slice group = list.items[i].group;
+        if (!controller__seen(seen, group) &&
+            (!c->caller || authorize_quiet(c->caller, ACL_DESCRIBE, ACL_GROUP, group)))
+            undo->idle_groups[undo->idle_groups_count++] = arena_dup_slice(c->arena, group);
+    }
+}
+
+// Whether another topic has had the name since. A consumer knows a topic by its name, so it would go on at
+// its offset in that one, and commit it. No coordinator can tell that from an offset in the topic that is
+// back.
+static bool find_namesakes(struct controller *c, const struct event *e, struct undo *undo)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    struct hmap seen;
+    hmap_init_for_peers(&seen, HMAP_SLICE);
+    undo->idle_groups = arena_alloc(c->arena, IDLE_GROUPS_MAX * sizeof *undo->idle_groups);
+    bool found = false;
+    for (const struct event *other = events; other < events + count; other++) {
+        if (other->type != EVENT_TOPIC_DELETED || other->id <= e->id ||
+            !slice_equal(other->subject, undo->name))
+            continue;
+        found = true;
+        add_idle_groups(c, other->id, &seen, undo);
+    }
+    if (found)
+        add_idle_groups(c, e->id, &seen, undo);
+    hmap_fini(&seen);
+    return found;
+}
+
 static struct refusal undo(struct controller *c, const struct event *e, struct undo *undo,
                            struct record_list *records)
 {
@@ -133,9 +174,12 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     if (no.code == KE_NONE)
         undo->outcome = slice_str(arena_printf(
             c->arena,
-            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.%s",
+            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.%s%s",
             SLICE_ARG(undo->name), SLICE_ARG(e->subject),
-            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : ""));
+            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : "",
+            find_namesakes(c, e, undo) ? " Another topic had this name meanwhile, so a consumer that has "
+                                         "been running since then can skip records."
+                                       : ""));
     return no;
 }
 

@@ -4,6 +4,7 @@
 
 #include "core/controller/drain.h"
 #include "core/controller/history/positions.h"
+#include "core/controller/history/removal.h"
 #include "core/controller/loss/losses.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_history_request.h"
@@ -231,8 +232,11 @@ bool topic_undo_take_report(struct controller *c, const struct kp_report_history
         return false;
     struct event e;
     struct keeper keeper;
-    if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id) ||
-        !keeper_find(c->image, e.id, in->broker_id, &keeper) ||
+    if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id))
+        return true;
+    if (e.type == EVENT_RECORDS_REMOVED && e.state == EVENT_KEPT) // it has no keepers before its undo
+        removal_mark_evicted(records, e.id, in->broker_id);
+    if (!keeper_find(c->image, e.id, in->broker_id, &keeper) ||
         (e.state != EVENT_KEPT && slice_equal_str(in->details[0].value, event_state_name(EVENT_KEPT))))
         return true;
     keeper_delete(records, e.id, in->broker_id);

@@ -2,9 +2,11 @@
 // Removes, evicts and syncs kept logs, and sends the reports of a keeper.
 #include "core/server/replicas/replica_kept.h"
 
+#include "core/base/hmap.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/controller/history/kept_topic.h"
+#include "core/controller/history/removal.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/scheduler/scheduler.h"
@@ -14,7 +16,7 @@
 #define REVIEW_AGAIN_US 1000000 // while the controller has not taken a report, or a removal fails
 #define STILL_FULL_US 6000000   // twice as long as a directory stays full after its last failed write
 
-// An event of which this broker is a keeper no more.
+// An event of which this broker is a keeper no more, or a removal whose segments it has evicted.
 struct resignation {
     log_offset id;
     enum event_type type;
@@ -35,6 +37,7 @@ struct replica_kept {
     _Atomic mono_us next;     // when a review is due in any case; 0 never
     _Atomic uint64_t process; // 0 until it is needed
     mono_us *full_since;      // of each log directory, for needs_room; only reviews use it
+    struct hmap evicted;      // ids of the events whose eviction may need a report; only reviews use it
     bool sending;             // this and the rest belong to the scheduler's loop
     struct kp_report_history_request report;
     struct kp_report_history_request_detail detail;
@@ -55,6 +58,7 @@ struct replica_kept *replica_kept_create(struct replica_manager *m)
     struct replica_kept *k = mem_zalloc(sizeof *k);
     k->manager = m;
     k->full_since = mem_calloc(m->env->settings->log_dirs_count, sizeof *k->full_since);
+    hmap_init(&k->evicted, HMAP_U64);
     mutex_init(&k->lock, LOCK_LEAF);
     return k;
 }
@@ -65,6 +69,7 @@ void replica_kept_destroy(struct replica_kept *k)
     image_unref(k->applied);
     mem_free(k->due);
     mem_free(k->full_since);
+    hmap_fini(&k->evicted);
     mutex_fini(&k->lock);
     mem_free(k);
 }
@@ -194,6 +199,19 @@ static bool is_settled(struct replica_manager *m, struct uuid topic, partition_i
     return settled;
 }
 
+// Keeps the evictions of removals that the image does not show yet.
+static void forget_evictions(struct review *r)
+{
+    struct hmap *evicted = &r->m->kept->evicted;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(evicted, &at)) != NULL;) {
+        struct event e;
+        if (!event_find(r->applied, (log_offset)slot->key.u64, &e) || !removal_keeps(r->applied, &e) ||
+            removal_is_evicted(r->applied, e.id, r->m->env->settings->id))
+            (void)hmap_remove_u64(evicted, slot->key.u64);
+    }
+}
+
 // Returns whether the controller waits for a report, now or later.
 static bool queue_reports(struct review *r)
 {
@@ -204,8 +222,14 @@ static bool queue_reports(struct review *r)
     struct resignation *due = mem_calloc((size_t)events_count + 1, sizeof *due);
     size_t due_count = 0;
     bool waits = false;
+    forget_evictions(r);
     for (const struct event *e = events; e < events + events_count; e++) {
         struct keeper keeper;
+        if (e->state == EVENT_KEPT && hmap_get_u64(&k->evicted, (uint64_t)e->id)) {
+            due[due_count++] = (struct resignation){e->id, e->type, e->state, e->topic_id};
+            waits = true;
+            continue;
+        }
         if (e->state == EVENT_GONE || !keeper_find(r->applied, e->id, self, &keeper))
             continue;
         int32_t count = 0;
@@ -309,6 +333,7 @@ static bool evict_oldest(struct review *r)
     if (dir == m->dirs_count)
         return false;
     atomic_store(&m->kept->has_evicted, true);
+    hmap_put_u64(&m->kept->evicted, (uint64_t)event, m);
     forget_full(m);
     struct kept_logs *list = &r->lists[dir];
     uint64_t bytes = 0;

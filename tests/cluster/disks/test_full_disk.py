@@ -175,6 +175,18 @@ def test_deleted_topics_make_room_oldest_first_and_the_history_says_so(node, dis
         kraft.wait_for('the eviction', lambda: states() == {'older': 'gone', 'newer': 'kept'}, step=0.1)
 
 
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+def test_the_entry_of_a_trim_says_that_its_records_made_room(node, disk):
+    kraft.admin(node.address, 'topics', 'create', 'trimmed', '--config', 'segment.ms=1', '--config', 'file.delete.delay.ms=0')
+    with wire.Client(node.port) as c:
+        c.create_topics(['live'])
+        for _ in range(3):
+            kraft.wait_for('produce', lambda: c.produce('trimmed', RECORDS)[0] == 0)
+        assert c.delete_records('trimmed', 3) == (3, wire.NONE)
+        assert all(c.produce('live', RECORDS)[0] == 0 for _ in range((disk.free() - (30 << 20)) // len(RECORDS)))
+    kraft.wait_for('the eviction', lambda: 'broker 1 erased records of it' in kraft.admin(node.address, 'history').stdout, 30, 0.1)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
 def test_a_deleted_topic_makes_room_on_a_disk_that_has_bytes_but_no_inodes(node, disk):

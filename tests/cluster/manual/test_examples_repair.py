@@ -63,8 +63,8 @@ def test_undo(site):
     for mistake in 'groups reset-offsets billing --topic orders --to-latest', 'topics trim audit --all-partitions --before 250', 'topics delete orders':
         site.admin(mistake)
     with site.page('undo', {'/var/lib/kraft': site[1].data}) as page:
-        listed = page.until('history', figures=['about 40 records', '200 forward', '250 offsets'])
-        for name, words in ('412', 'was deleted'), ('405', 'was trimmed'), ('398', 'was reset'), ('371-kqzd', 'lost about'):
+        listed = page.until('history', figures=['at least 40 records', '200 forward', '250 offsets'])
+        for name, words in ('412', 'was deleted'), ('405', 'was trimmed'), ('398', 'was reset'), ('371-kqzd', 'lost at least'):
             page.names[f' {name}'] = ' ' + re.search(rf'(?m)^(\S+) .* {words}', listed)[1]
         page.run('undo 412', 'undo 405', 'history 398', 'undo 398', 'history 371')
         page.run('undo 371', figures=['40 records'])
@@ -113,7 +113,7 @@ def test_a_copied_directory_after_a_wrong_retention(site):
         site.start_nodes(*site.nodes)
         page.script('consume orders --from-beginning --exit-eof')
         site.wait_isr('orders', [1, 2, 3])
-        listed = page.until('history', figures=['about 20 records'])
+        listed = page.until('history', figures=['at least 20 records'])
         page.names[' 104-kqzd'] = ' ' + re.search(r'(?m)^(\S+) .* was restored', listed)[1]
         page.until('--dry-run', figures=[r'\Awould accept .*\n\Z'])
         advice = site.admin('losses').stdout

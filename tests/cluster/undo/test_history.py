@@ -54,18 +54,20 @@ def elect_a_replica_that_is_behind(cluster, batches, configs=None, count=2):
 def bring_the_old_leader_back(brokers):
     brokers[11].start()
     brokers.wait_isr('t', [11, 12])
-    return entry_that(brokers[12], 'lost about')
+    return entry_that(brokers[12], 'lost at least')
 
 
 def test_an_unclean_election_is_one_entry_whose_records_come_back_once(cluster):
     brokers, node = elect_a_replica_that_is_behind(cluster, [wire.batch([b'one', b'retried']), wire.batch([bytes(range(33, 127)) * 9000])] * 6,
                                                    {'internal.segment.bytes': 4500000})
     early, = history(node)
+    assert 'a replica that is down' in early['next'] and 'nothing to bring back' not in early['next']
     refused = run(node, 'undo', early['id'], check=False)
     assert refused.returncode == 1 and 'nothing to bring back, but broker 11 is down' in refused.stderr
     brokers.produce('t', wire.batch([b'retried']))
     entry = bring_the_old_leader_back(brokers)
-    assert history(node) == [entry] and entry['what'] == 't-0 lost about 18 records in an unclean election'
+    assert history(node) == [entry] and entry['what'] == 't-0 lost at least 18 records in an unclean election'
+    assert 'groups reset-offsets GROUP --topic=t:0 --to-offset 1' in entry['next']
     shown, = history(node, early['id'])
     assert shown['id'] == entry['id'] and shown['partitions'][0]['offsets'] == '1 to 18' and [file['broker'] for file in shown['files']] == [11, 11]
 
@@ -125,7 +127,7 @@ def test_a_stray_gives_back_only_records_of_its_own_topic_and_a_partial_undo_fai
     test_losses.cut_the_log(node.start())
     node.start()
     brokers.produce('t', wire.batch([b'later']))
-    done = run(node, 'undo', entry_that(node, 'lost about 2 records')['id'], check=False)
+    done = run(node, 'undo', entry_that(node, 'lost at least 2 records')['id'], check=False)
     assert done.returncode == 1 and 'Brought back 1 record ' in done.stdout and 'not all is back' in done.stderr
 
 
@@ -228,9 +230,9 @@ def test_the_console_lists_undoes_and_accepts(cluster):
     assert viewer.act('accept', id=crash['id'].split('-')[0])['error'] == 'changed'
     assert 'erased' in viewer.do('accept', id=deletion['id'], dry_run=True)['destroys'][0]['text']
     assert viewer.do('undo', id=deletion['id'], **{'as': 'back'})['topic'] == 'back'
-    assert 'topic back' in run(node, 'undo', deletion['id']).stdout and values(node, 'back') == ['kept']
+    assert json.loads(run(node, 'undo', deletion['id'], '-o', 'json').stdout)['topic'] == 'back' and values(node, 'back') == ['kept']
     assert run(node, 'undo', deletion['id'], '--as', 'other', check=False).returncode == 1
-    assert 'done earlier' in run(node, 'undo', deletion['id']).stdout
+    assert run(node, 'undo', deletion['id']).stdout == f'Entry {deletion["id"]} was undone earlier, and nothing was done now.\n'
     run(node, 'topics', 'delete', 'back')
     again = run(node, 'undo', deletion['id'], check=False)
     assert again.returncode == 1 and 'has been deleted again' in again.stderr
@@ -257,7 +259,7 @@ def test_release_0_4_has_its_losses_listed_and_accepted(cluster):
     node.program = str(releases.release_tools(releases.FIFTH_RELEASE) / 'kraft-server')
     node.start()
     brokers.produce('t', wire.batch([b'later']))
-    entry = entry_that(node, 'lost about 2 records')
+    entry = entry_that(node, 'lost at least 2 records')
     refused = run(node, 'undo', entry['id'], check=False)
     assert refused.returncode == 1 and 'kraft-admin replay --topic=t' in refused.stderr
     run(node, 'accept', entry['id'])

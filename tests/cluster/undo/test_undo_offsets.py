@@ -17,6 +17,7 @@ from steady_load import Load
 
 SETTINGS = {'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 3}
 TOPIC, GROUP, PARTITIONS = 'events', 'billing', 2
+LEAVE_GROUP = 13
 
 
 def start(cluster, count, controllers=1):
@@ -107,8 +108,10 @@ def test_members_make_the_undo_fail_at_once(cluster):
     with Member(node.port, GROUP) as outsider, Member(node.port, GROUP) as member:
         assert [outsider.commit(TOPIC, offset) for offset in (1, 9, 2)] == [0, 0, 0]
         member.join_alone()
-        refused = admin(brokers, 'undo', entry_of(brokers, GROUP)['id'], check=False)
-        assert refused.returncode != 0 and 'stop its consumers' in refused.stderr and 'go on waiting' not in refused.stderr
+        entry = entry_of(brokers, GROUP)['id']
+        for options in ['--dry-run'], []:
+            refused = admin(brokers, 'undo', entry, *options, check=False)
+            assert refused.returncode != 0 and 'stop its consumers' in refused.stderr and 'go on waiting' not in refused.stderr
         assert [e['state'] for e in history(brokers)] == ['kept']
         assert member.committed(TOPIC) == (0, 2)
 
@@ -188,6 +191,25 @@ def test_a_running_consumer_goes_on_where_it_was_when_its_topic_comes_back(clust
             admin(brokers, 'undo', entry_of(brokers, TOPIC)['id'])
             app.catch_up(consumer, load)
     assert len(app.read) == len(set(app.read))
+
+
+def test_a_topic_does_not_come_back_under_a_consumer_of_its_namesake(cluster):
+    brokers = start(cluster, 1)
+    with Member(coordinator(brokers.nodes, GROUP).port, GROUP) as member:
+        member.join_alone()
+        for offset in 7, 500:
+            kraft.wait_for('the commit', lambda offset=offset: member.commit(TOPIC, offset) == 0)
+            member.delete_topics([TOPIC])
+            kraft.wait_for('end of the offset', lambda: member.committed(TOPIC) == (0, -1))
+            if offset == 7:
+                brokers.create_topic(TOPIC, [[11]])
+        first = history(brokers)[-1]['id']
+        refused = kraft.wait_for('the refusal', lambda: admin(brokers, 'undo', first, '--dry-run', check=False).stderr)
+        assert f'group {GROUP} has members' in refused and admin(brokers, 'undo', first, check=False).returncode == 1
+        admin(brokers, 'undo', first, '--as', 'old', '--dry-run')
+        assert member.call(LEAVE_GROUP, 0, wire.string(GROUP) + wire.string(member.id)).i16() == 0
+        assert 'had this name meanwhile' in admin(brokers, 'undo', first).stdout
+        assert member.committed(TOPIC) == (0, 7)
 
 
 def test_positions_pass_a_namesake_and_a_coordinator_that_was_down(cluster):

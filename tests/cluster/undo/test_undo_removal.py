@@ -231,7 +231,8 @@ def test_ordinary_expiry_compaction_and_a_time_of_zero_keep_nothing(cluster):
         assert client.alter_config(2, 'compacted', 'cleanup.policy', 'delete')[0] == wire.NONE
         entry, = history(brokers)
         assert entry['what'] == 'compacted keeps less: cleanup.policy went from compact to delete'
-        admin(brokers, 'undo', entry['id'])
+        assert admin(brokers, 'undo', entry['id']).stdout.endswith('former retention. No record had been removed, so there is no new topic.\n')
+        assert 'undone earlier' in admin(brokers, 'undo', entry['id']).stdout
         assert 'it had removed no record' in history(brokers)[0]['what']
         assert client.alter_config(2, TOPIC, 'cleanup.policy', 'delete')[0] == client.alter_config(4, '', 'kraft.undo.ms', '0')[0] == wire.NONE
         kraft.wait_for('an empty history', lambda: history(brokers) == [])
@@ -267,6 +268,23 @@ def test_a_retention_that_has_changed_since_stays_and_later_expiry_is_not_kept(c
     assert 'has changed since' in admin(brokers, 'undo', entry_of(brokers, TOPIC)['id'], '--as', 'back').stdout
     assert offsets_in(brokers, 'back') == [0, 1, 2, 3]
     assert '5000' in admin(brokers, 'configs', 'describe', '--topic', TOPIC).stdout
+
+
+def test_a_retention_that_was_lowered_twice_is_undone_newest_first_and_loses_nothing(cluster):
+    brokers = start(cluster, configs=EACH_BATCH)
+    for end, value in (2, 3000), (4, 30):
+        admin(brokers, 'topics', 'alter', TOPIC, '--config', f'retention.ms={value}', '--yes')
+        write(brokers, 2)
+        kraft.wait_for('the removal', lambda end=end: start_of(brokers) == end)
+    newer, older = (entry['id'] for entry in history(brokers))
+    refused = admin(brokers, 'undo', older, check=False)
+    assert refused.returncode == 1 and f'Entry {newer} has lowered' in refused.stderr
+    assert f'by entry {older}: undo that next' in admin(brokers, 'undo', newer, '--as', 'newer').stdout
+    write(brokers, 2)
+    kraft.wait_for('the removal', lambda: start_of(brokers) == 6)
+    assert 'has its former retention' in admin(brokers, 'undo', older, '--as', 'older').stdout
+    assert sorted(offsets_in(brokers, 'older') + offsets_in(brokers, 'newer')) == list(range(6))
+    assert 'retention.ms' not in admin(brokers, 'topics', 'describe', TOPIC).stdout
 
 
 def test_compaction_does_not_take_the_trimmed_records_of_the_first_segment(cluster):

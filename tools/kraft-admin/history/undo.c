@@ -5,6 +5,7 @@
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/gen/describe_history_request.h"
+#include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/history/history.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/waiting.h"
@@ -49,13 +50,14 @@ static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
 }
 
 // A request that was sent twice finds the undo begun.
-static int begin(struct admin *a, const struct entry *e, struct kp_alter_history_response *out)
+static int ask(struct admin *a, const struct entry *e, bool validate_only,
+               struct kp_alter_history_response *out)
 {
     const char *name = args_value(&a->args, "as");
     const struct kp_alter_history_request q = {.id = e->event->id,
                                                .action = HISTORY_UNDO,
                                                .name = name ? slice_str(name) : SLICE_NULL,
-                                               .validate_only = args_flag(&a->args, "dry-run")};
+                                               .validate_only = validate_only};
     int status = admin_call_controller(a, KP_API_ALTER_HISTORY, &q, out);
     if (status == ADMIN_OK && out->error_code != KE_NONE && out->error_code != KE_DUPLICATE_RESOURCE)
         return admin_refusal(a, slice_str(arena_printf(&a->arena, "entry %s", e->id)), out->error_code,
@@ -63,9 +65,53 @@ static int begin(struct admin *a, const struct entry *e, struct kp_alter_history
     return status;
 }
 
+static int check_idle(struct admin *a, const struct entry *e, struct slice id)
+{
+    struct group_client g;
+    json_t *group = NULL;
+    int status = group_open(&g, a);
+    g.id = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(id));
+    if (status == ADMIN_OK && slice_is_utf8(id))
+        status = group_lookup(&g, &group);
+    if (status == ADMIN_OK && field_at(group, "members", 0))
+        status = admin_refused(a, "entry %s: group %s has members; stop its consumers first%s", e->id, g.id,
+                               slice_equal_str(e->event->type, event_type_name(EVENT_TOPIC_DELETED))
+                                   ? ", or choose another name with --as. Another topic had this name "
+                                     "meanwhile, and they would go on at their offsets in that one"
+                                   : "");
+    group_close(&g);
+    return status;
+}
+
+static int begin(struct admin *a, const struct entry *e, bool dry_run, struct kp_alter_history_response *out)
+{
+    int status = ask(a, e, true, out);
+    for (int32_t i = 0; status == ADMIN_OK && i < out->idle_groups_count; i++)
+        status = check_idle(a, e, out->idle_groups[i]);
+    return status != ADMIN_OK || dry_run ? status : ask(a, e, false, out);
+}
+
+// What an undo has done that is over. Only the request that began it gets the controller's words.
+static const char *tell_outcome(struct admin *a, const struct entry *e, const char *topic,
+                                struct slice promised)
+{
+    const char *text = promised.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(promised)) : "";
+    const char *records = strstr(text, OUTCOME_OF_RECORDS);
+    if (!topic[0] && slice_equal_str(e->event->type, event_type_name(EVENT_RECORDS_REMOVED)))
+        return arena_printf(&a->arena, "%.*sNo record had been removed, so there is no new topic.",
+                            records ? (int)(records - text) : 0, text);
+    if (text[0])
+        return text;
+    if (topic[0])
+        return arena_printf(&a->arena, "The records are in topic %s.", topic);
+    return arena_printf(&a->arena, "Group " SLICE_FMT " has its former offsets.",
+                        SLICE_ARG(e->event->subject));
+}
+
 static int undo_event(struct admin *a, const struct entry *e)
 {
     static const struct view view = {.line = "{dry_run?Would undo:Undid} entry {id}. {outcome}"};
+    static const struct view repeated = {.line = "{outcome}"};
     struct kp_alter_history_response begun = {0};
     struct watch w = {.id = e->event->id};
     const char *name = args_value(&a->args, "as");
@@ -76,7 +122,7 @@ static int undo_event(struct admin *a, const struct entry *e)
         return admin_refused(a, "the undo of entry %s has begun already%s" SLICE_FMT, e->id,
                              e->event->new_topic.len > 0 ? ", as the topic " : "",
                              SLICE_ARG(e->event->new_topic.len > 0 ? e->event->new_topic : SLICE_LIT("")));
-    int status = entry_can_be_undone(e) ? begin(a, e, &begun) : ADMIN_OK;
+    int status = entry_can_be_undone(e) ? begin(a, e, dry_run, &begun) : ADMIN_OK;
     if (status != ADMIN_OK)
         return status;
     if (!dry_run && (status = waiting_poll(a, a->timeout_ms, is_undone, &w)) != ADMIN_OK) {
@@ -86,20 +132,19 @@ static int undo_event(struct admin *a, const struct entry *e)
                             e->id, a->said.text);
         return status;
     }
-    struct slice topic = w.topic[0] ? slice_str(w.topic) : begun.topic, outcome = begun.outcome;
-    if (slice_equal_str(e->event->state, event_state_name(EVENT_UNDONE)))
-        outcome = slice_str(arena_printf(&a->arena, "That was done earlier%s%s, and nothing has changed now.",
-                                         w.topic[0] ? ", into topic " : "", w.topic));
-    else if (outcome.len == 0 && topic.len > 0)
-        outcome =
-            slice_str(arena_printf(&a->arena, "The records are in topic " SLICE_FMT ".", SLICE_ARG(topic)));
-    else if (outcome.len == 0)
-        outcome = slice_str(arena_printf(&a->arena, "Group " SLICE_FMT " has its former offsets.",
-                                         SLICE_ARG(e->event->subject)));
+    bool was_undone = slice_equal_str(e->event->state, event_state_name(EVENT_UNDONE));
+    struct slice topic = dry_run ? begun.topic : SLICE_NULL, outcome = begun.outcome;
+    if (w.topic[0])
+        topic = slice_str(w.topic);
+    if (was_undone)
+        outcome = slice_str(
+            arena_printf(&a->arena, "Entry %s was undone earlier, and nothing was done now.", e->id));
+    else if (!dry_run)
+        outcome = slice_str(tell_outcome(a, e, w.topic, begun.outcome));
     return admin_print(a,
                        json_pack("{s:s, s:b, s:o, s:o}", "id", e->id, "dry_run", dry_run, "topic",
                                  admin_text(topic), "outcome", admin_text(outcome)),
-                       &view);
+                       was_undone ? &repeated : &view);
 }
 
 int history_undo(struct admin *a)

@@ -111,7 +111,7 @@ static void an_election_keeps_its_name_but_not_its_id_when_its_files_arrive(void
     assert_false(entry_can_be_undone(k.entries));
     lose("t", 0, 50, HOUR_MS, LOSS_TRUNCATED, 40);
     set_aside(2, "t-0/00000000000000000000.committed-3600000.cutoff", "committed", HOUR_MS);
-    assert_string_equal(list(), "t-0 lost about 40 records in an unclean election (1); ");
+    assert_string_equal(list(), "t-0 lost at least 40 records in an unclean election (1); ");
     assert_ptr_equal(entries_find(k.entries, k.count, shown), k.entries);
     assert_ptr_equal(entries_find(k.entries, k.count, "43"), k.entries);
     assert_null(entries_find(k.entries, k.count, "4"));
@@ -137,7 +137,7 @@ static void accepting_a_later_entry_spares_the_losses_of_an_earlier_one(void **s
     lose("t", 1, 21, HOUR_MS, LOSS_UNCLEAN_SHUTDOWN, -1);
     lose("u", 0, 22, HOUR_MS, LOSS_UNCLEAN_SHUTDOWN, -1);
     assert_string_equal(list(), "2 partitions of 2 topics may have lost unsynced records in a crash (0); "
-                                "t-0 lost about 5 records with a log that is gone or shorter (0); ");
+                                "t-0 lost at least 5 records with a log that is gone or shorter (0); ");
     assert_string_equal(steps_of(&k.entries[0]), "t/1<=21 u/-1<=22 ");
     assert_string_equal(steps_of(&k.entries[1]), "*/-1<=20 ");
 }
@@ -147,7 +147,7 @@ static void a_restore_takes_in_the_loss_that_it_has_caused(void **state)
     lose("t", 0, 10, 0, LOSS_LOG_LOST, 20);
     k.restore = (listed_restore){.topic = SLICE_LIT("t"), .id = 9, .state = SLICE_LIT("held")};
     k.facts.restores.restores_count = 1;
-    assert_string_equal(list(), "t was restored from a copy, and lost about 20 records (0); ");
+    assert_string_equal(list(), "t was restored from a copy, and lost at least 20 records (0); ");
     assert_string_equal(steps_of(k.entries), "restores */-1<=10 ");
 }
 
