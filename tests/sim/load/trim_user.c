@@ -51,7 +51,7 @@ struct trim_user {
     bool has_new_topic;
     bool is_lossy;     // a loss was listed, so offsets may have been given out twice
     bool was_slow;     // a trim, so its event may have come after the segments went
-    log_offset event;  // the oldest whose undo has not ended; -1 none
+    log_offset event;  // the next whose undo has not ended; -1 none
     bool is_undoing;   // that one
     uint64_t next_ms;  // of the next mistake or undo
     uint64_t admin_ms; // of the next creation or deletion
@@ -137,12 +137,17 @@ static void see_events(struct trim_user *u, const struct image *image, struct ar
     int32_t count = 0;
     const struct event *events = events_list(image, arena, &count);
     log_offset former = u->event;
+    bool has_newer_retention = false;
     u->event = -1;
     for (int32_t i = count - 1; i >= 0; i--) {
         if (events[i].type != EVENT_RECORDS_REMOVED || events[i].state >= EVENT_UNDONE ||
             !slice_equal_str(events[i].subject, PLAN_TRIM_TOPIC_NAME) ||
             !uuid_equal(events[i].topic_id, u->topic_id))
             continue;
+        bool is_retention = !removal_is_trim(image, &events[i]);
+        if (is_retention && has_newer_retention && events[i].state == EVENT_KEPT)
+            continue; // the controller undoes those newest first
+        has_newer_retention |= is_retention;
         u->event = events[i].id;
         u->is_undoing = events[i].state == EVENT_UNDOING;
     }
