@@ -31,6 +31,7 @@
 // Kept logs leave a tenth of the file system free, within these bounds.
 #define FREE_BYTES_MIN (32ULL << 20)
 #define FREE_BYTES_MAX (32ULL << 30)
+#define FREEING_US 35000000 // Btrfs frees space at its next commit, every 30 seconds
 
 enum note_field {
     NOTE_EVENT,
@@ -537,10 +538,39 @@ uint64_t kept_logs_bytes(const struct log_dir *d)
     return atomic_load(&d->kept_bytes);
 }
 
+// Takes what the file system has freed since the last look off freed->bytes.
+static int look_at_space(struct log_dir *d, struct kept_freed *freed, int64_t now_us, uint64_t *total)
+{
+    uint64_t available = 0;
+    if (now_us >= freed->until_us)
+        freed->bytes = 0;
+    int rc = log_dir__real_space(d, &available, total);
+    if (rc)
+        return rc;
+    uint64_t shown = available > freed->available ? available - freed->available : 0;
+    freed->bytes -= shown < freed->bytes ? shown : freed->bytes;
+    freed->available = available;
+    return 0;
+}
+
+void kept_freed_add(struct log_dir *d, struct kept_freed *freed, uint64_t bytes, int64_t now_us)
+{
+    uint64_t total = 0;
+    (void)look_at_space(d, freed, now_us, &total);
+    freed->bytes += bytes;
+    freed->until_us = now_us + FREEING_US;
+}
+
+bool kept_logs_still_crowd(struct log_dir *d, struct kept_freed *freed, int64_t now_us)
+{
+    uint64_t total = 0;
+    if (look_at_space(d, freed, now_us, &total) != 0)
+        return freed->bytes == 0 && log_dir_is_full(d);
+    uint64_t available = freed->available + freed->bytes;
+    return available < FREE_BYTES_MIN || (available < total / 10 && available < FREE_BYTES_MAX);
+}
+
 bool kept_logs_crowd(struct log_dir *d)
 {
-    uint64_t available = 0, total = 0;
-    if (log_dir__real_space(d, &available, &total) != 0)
-        return log_dir_is_full(d);
-    return available < FREE_BYTES_MIN || (available < total / 10 && available < FREE_BYTES_MAX);
+    return kept_logs_still_crowd(d, &(struct kept_freed){0}, 0);
 }

@@ -90,4 +90,15 @@ uint64_t kept_logs_bytes(const struct log_dir *d);
 // Whether the file system has so little real free space that kept logs must go.
 bool kept_logs_crowd(struct log_dir *d);
 
+// Bytes of evicted logs that the file system does not show as free yet. Some free space only seconds later.
+struct kept_freed {
+    uint64_t bytes;
+    uint64_t available; // at the last look
+    int64_t until_us;   // when they are given up
+};
+// Counts the bytes of logs that are about to be removed from the directory's file system.
+void kept_freed_add(struct log_dir *d, struct kept_freed *freed, uint64_t bytes, int64_t now_us);
+// Like kept_logs_crowd, but those bytes count as free.
+bool kept_logs_still_crowd(struct log_dir *d, struct kept_freed *freed, int64_t now_us);
+
 #endif

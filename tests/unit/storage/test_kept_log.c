@@ -197,6 +197,28 @@ static void kept_bytes_count_as_free_until_they_crowd_the_disk(void **state)
     store_fini(&s);
 }
 
+static void evicted_bytes_count_as_free_until_the_disk_shows_them(void **state)
+{
+    const uint64_t mib = 1 << 20;
+    const int64_t minute_us = 60000000;
+    struct store s;
+    struct kept_freed freed = {0};
+    store_init(&s, 1);
+    vfs_faulty_set_capacity(s.disk, 20 * mib);
+    kept_freed_add(s.dir, &freed, 10 * mib, 0);
+    assert_true(kept_logs_still_crowd(s.dir, &freed, 0));
+    kept_freed_add(s.dir, &freed, 10 * mib, 0);
+    assert_false(kept_logs_still_crowd(s.dir, &freed, 1));
+    vfs_faulty_set_capacity(s.disk, 40 * mib); // the space shows
+    assert_false(kept_logs_still_crowd(s.dir, &freed, 2));
+    vfs_faulty_set_capacity(s.disk, 20 * mib); // and is used again
+    assert_true(kept_logs_still_crowd(s.dir, &freed, 3));
+    kept_freed_add(s.dir, &freed, 20 * mib, 3); // this never shows
+    assert_false(kept_logs_still_crowd(s.dir, &freed, 4));
+    assert_true(kept_logs_still_crowd(s.dir, &freed, minute_us));
+    store_fini(&s);
+}
+
 TEST_GROUP("kept_log")
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +228,7 @@ TEST_GROUP("kept_log")
         cmocka_unit_test(an_empty_log_and_a_doubt_are_kept_too),
         cmocka_unit_test(kept_logs_are_listed_oldest_first_and_a_discarded_one_cannot_be_taken),
         cmocka_unit_test(kept_bytes_count_as_free_until_they_crowd_the_disk),
+        cmocka_unit_test(evicted_bytes_count_as_free_until_the_disk_shows_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
