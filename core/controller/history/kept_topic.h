@@ -2,9 +2,9 @@
 // What the metadata says about the kept logs of an event (storage/log/kept_log.h), and about the topic that
 // its undo creates from them.
 //
-// A partition's *holders* are the replicas whose kept log has all its committed records. A broker is a
-// *keeper* of the event until it reports that it has none of them left, because they were evicted or taken.
-// Only a keeper counts as a holder. These details of the event store that:
+// A partition's *holders* are the replicas whose kept log has all its committed records. A holder that
+// reports the log missing is one no more. A broker is a *keeper* of the event until it holds nothing, or has
+// taken its logs. Only a keeper counts as a holder. These details of the event store that:
 //
 //   partitions N = REPLICAS/HOLDERS...   KEPT_PARTITIONS_OF_DETAIL words, each with two lists such as 3,1,2
 //   keeper BROKER = EPOCH [stopped]      the broker's registration at the event
@@ -20,6 +20,9 @@
 #define KEPT_NEW_KEY SLICE_LIT("new")
 #define KEPT_GONE_KEY SLICE_LIT("gone")
 // The only detail of a keeper's ReportHistory. Its value is the state in which the broker has seen the event.
+// For EVENT_KEPT a word follows with a character for each partition, KEPT_MISSING where it lacks its log.
+#define KEPT_MISSING '-'
+#define KEPT_NOT_MISSING '.'
 #define KEPT_REPORT_KEY SLICE_LIT("keeper")
 
 struct kept_partition {

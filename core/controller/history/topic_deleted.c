@@ -66,13 +66,17 @@ static const char *store_details(struct controller *c, const struct event *e, co
     int32_t count = topic_partition_count(t);
     struct kept_partition *partitions = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *partitions);
     leader_epoch epoch = 0;
+    bool has_holder = false;
     for (partition_id i = 0; i < count; i++) {
         const struct image_partition *p = topic_partition(t, i);
-        partitions[i] = p ? kept_partition_of(c, t, i) : (struct kept_partition){0};
-        if (!p || partitions[i].holders.count == 0)
-            return arena_printf(c->arena, "no replica of partition %d was known to be whole", i);
+        if (!p)
+            return arena_printf(c->arena, "it had no partition %d", i);
+        partitions[i] = kept_partition_of(c, t, i);
+        has_holder |= partitions[i].holders.count > 0;
         epoch = p->epoch > epoch ? p->epoch : epoch;
     }
+    if (!has_holder)
+        return "no replica was known to be whole";
     uint32_t before = records->count;
     event_set_detail(records, e->id, EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
     store_configs(c, e, records);
@@ -121,8 +125,10 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     const struct image_config_entry *details = event_details(c->image, e->id, &count);
     struct image_config_entry *configs = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *configs);
     struct slice epoch = event_detail(c->image, e->id, EPOCH_KEY);
-    struct kept_topic topic = {
-        .name = e->subject, .epoch = (leader_epoch)private_state_take_number(&epoch), .configs = configs};
+    struct kept_topic topic = {.name = e->subject,
+                               .epoch = (leader_epoch)private_state_take_number(&epoch),
+                               .configs = configs,
+                               .needs_holders = true};
     for (int32_t i = 0; i < count; i++) {
         configs[topic.configs_count] = details[i];
         topic.configs_count +=
@@ -130,11 +136,13 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     }
     topic.partitions = kept_partitions_read(c->image, e->id, c->arena, &topic.partitions_count);
     struct refusal no = topic_undo_begin(c, e, &topic, undo, records);
+    const char *missing = topic_undo_missing(c, e);
     if (no.code == KE_NONE)
         undo->outcome = slice_str(arena_printf(
             c->arena,
-            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.%s",
+            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion%s.%s",
             SLICE_ARG(undo->name), SLICE_ARG(e->subject),
+            missing ? arena_printf(c->arena, ", but %s", missing) : "",
             positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : ""));
     return no;
 }

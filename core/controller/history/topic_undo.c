@@ -4,10 +4,13 @@
 
 #include "core/controller/drain.h"
 #include "core/controller/history/positions.h"
+#include "core/controller/loss/controller_losses.h"
 #include "core/controller/loss/losses.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
+
+#define MISSING_NAMED_MAX 10 // partitions in one text
 
 static void set_state(struct record_list *records, struct event e, enum event_state state)
 {
@@ -85,6 +88,34 @@ static struct broker_list plan_drains(struct controller *c, struct broker_list r
     return broker_list_union(c->arena, target, *removing);
 }
 
+static bool has_registered_holder(const struct controller *c, const struct kept_partition *p)
+{
+    for (int32_t i = 0; i < p->holders.count; i++)
+        if (image_broker(c->image, p->holders.ids[i]))
+            return true;
+    return false;
+}
+
+// A partition that starts empty has nothing to move, so it begins on the brokers that it would move to.
+static struct kept_partition start_empty(struct controller *c, struct broker_list replicas,
+                                         partition_id index)
+{
+    struct broker_list adding, removing, all = plan_drains(c, replicas, index, &adding, &removing);
+    return (struct kept_partition){.replicas = broker_list_minus(c->arena, all, removing)};
+}
+
+static void note_missing(struct controller *c, struct uuid topic, partition_id index, broker_id broker,
+                         struct record_list *records)
+{
+    struct record_loss loss = {.topic_id = topic,
+                               .partition = index,
+                               .cause = SLICE_LIT(LOSS_LOG_LOST),
+                               .broker = broker,
+                               .from = -1,
+                               .to = -1};
+    controller__note_loss(c, loss, records);
+}
+
 static struct refusal add_partition(struct controller *c, struct uuid topic, partition_id index,
                                     const struct kept_partition *p, leader_epoch epoch,
                                     struct record_list *records)
@@ -132,8 +163,16 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
         config_record_add(records, CONFIG_RESOURCE_TOPIC, name, topic->configs[i].key,
                           topic->configs[i].value);
     struct topic_origin origin = {e->id, topic->epoch + 1};
-    for (partition_id i = 0; i < topic->partitions_count && no.code == KE_NONE; i++)
-        no = add_partition(c, id, i, &topic->partitions[i], origin.epoch, records);
+    struct kept_partition *partitions =
+        arena_alloc(c->arena, ((size_t)topic->partitions_count + 1) * sizeof *partitions);
+    for (partition_id i = 0; i < topic->partitions_count && no.code == KE_NONE; i++) {
+        const struct kept_partition *p = &topic->partitions[i];
+        bool is_missing = topic->needs_holders && !has_registered_holder(c, p);
+        partitions[i] = is_missing ? start_empty(c, p->replicas, i) : *p;
+        no = add_partition(c, id, i, &partitions[i], origin.epoch, records);
+        if (is_missing && no.code == KE_NONE)
+            note_missing(c, id, i, p->replicas.ids[0], records);
+    }
     if (no.code != KE_NONE)
         return no;
     char text[UUID_TEXT_BYTES];
@@ -142,7 +181,7 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     event_set_detail(records, e->id, KEPT_NEW_KEY,
                      slice_str(arena_printf(c->arena, "%s %.*s", text, SLICE_ARG(name))));
     set_state(records, *e, EVENT_UNDOING);
-    bool fits = kept_partitions_store(records, c->image, e->id, topic->partitions, topic->partitions_count);
+    bool fits = kept_partitions_store(records, c->image, e->id, partitions, topic->partitions_count);
     return fits && records->count <= CONTROLLER_RECORDS_MAX ? NO_REFUSAL : too_large(c);
 }
 
@@ -186,28 +225,27 @@ void topic_undo_end(struct controller *c, const struct event *e, struct record_l
     set_state(records, *e, EVENT_UNDONE);
 }
 
-// The first partition whose holders are all unregistered, or `except`; -1 none.
-static partition_id find_unheld(struct controller *c, const struct event *e, broker_id except,
-                                bool need_registration)
+const char *topic_undo_missing(struct controller *c, const struct event *e)
 {
-    int32_t count = 0;
+    int32_t count = 0, missing = 0;
     const struct kept_partition *kept = kept_partitions_read(c->image, e->id, c->arena, &count);
-    for (partition_id i = 0; i < count; i++) {
-        int32_t holders = 0;
-        for (int32_t k = 0; k < kept[i].holders.count; k++)
-            holders += kept[i].holders.ids[k] != except &&
-                       (!need_registration || image_broker(c->image, kept[i].holders.ids[k]));
-        if (holders == 0)
-            return i;
-    }
-    return -1;
+    const char *named = "";
+    for (partition_id i = 0; i < count; i++)
+        if (!has_registered_holder(c, &kept[i]) && missing++ < MISSING_NAMED_MAX)
+            named = arena_printf(c->arena, "%s%s%d", named, missing > 1 ? ", " : "", i);
+    if (missing == 0)
+        return NULL;
+    if (missing > MISSING_NAMED_MAX)
+        named = arena_printf(c->arena, "%s and %d more", named, missing - MISSING_NAMED_MAX);
+    return arena_printf(c->arena, "the records of partition%s %s are no longer kept", missing > 1 ? "s" : "",
+                        named);
 }
 
 struct slice topic_undo_describe(struct controller *c, const struct event *e, const char *what)
 {
     struct slice name = event_detail(c->image, e->id, KEPT_NEW_KEY);
     struct slice reason = event_detail(c->image, e->id, KEPT_GONE_KEY);
-    partition_id unheld = e->state == EVENT_KEPT ? find_unheld(c, e, LEADER_NONE, true) : -1;
+    const char *missing = e->state == EVENT_KEPT ? topic_undo_missing(c, e) : NULL;
     if (!slice_is_null(name)) {
         (void)private_state_take_word(&name);
         what = arena_printf(c->arena, "%s; %s back as %.*s", what,
@@ -216,11 +254,34 @@ struct slice topic_undo_describe(struct controller *c, const struct event *e, co
     if (!slice_is_null(reason))
         what = arena_printf(c->arena, "%s%s %.*s", what,
                             slice_is_null(name) ? "; it cannot be undone:" : ", but", SLICE_ARG(reason));
-    else if (unheld >= 0)
-        what = arena_printf(c->arena, "%s; no registered broker has partition %d", what, unheld);
+    else if (missing)
+        what = arena_printf(c->arena, "%s; %s", what, missing);
     if (positions_are_lost(c->image, e->id))
         what = arena_printf(c->arena, "%s; the positions of some groups found no room", what);
     return slice_str(what);
+}
+
+// Takes a broker off the holders of the partitions that `marks` names as missing.
+static void drop_holder(struct controller *c, const struct event *e, broker_id id, struct slice marks,
+                        struct record_list *records)
+{
+    int32_t count = 0;
+    struct kept_partition *kept = kept_partitions_read(c->image, e->id, c->arena, &count);
+    bool has_changed = false, is_keeper = false, has_holder = false;
+    for (partition_id i = 0; i < count; i++) {
+        if ((size_t)i < marks.len && marks.data[i] == KEPT_MISSING && broker_list_has(kept[i].holders, id)) {
+            kept[i].holders = broker_list_minus(c->arena, kept[i].holders, broker_list_of(&id, 1));
+            has_changed = true;
+        }
+        is_keeper |= broker_list_has(kept[i].holders, id);
+        has_holder |= kept[i].holders.count > 0;
+    }
+    if (!is_keeper)
+        keeper_delete(records, e->id, id);
+    else if (has_changed)
+        (void)kept_partitions_store(records, c->image, e->id, kept, count); // no detail grows
+    if (!has_holder)
+        topic_undo_rule_out(records, e, "its records are no longer kept");
 }
 
 // A keeper that has not seen the undo yet is in its ISRs, and must first report what it lacks as lost.
@@ -231,14 +292,15 @@ bool topic_undo_take_report(struct controller *c, const struct kp_report_history
         return false;
     struct event e;
     struct keeper keeper;
+    struct slice text = in->details[0].value;
+    bool saw_kept =
+        !slice_is_null(text) && slice_equal_str(private_state_take_word(&text), event_state_name(EVENT_KEPT));
     if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id) ||
-        !keeper_find(c->image, e.id, in->broker_id, &keeper) ||
-        (e.state != EVENT_KEPT && slice_equal_str(in->details[0].value, event_state_name(EVENT_KEPT))))
+        !keeper_find(c->image, e.id, in->broker_id, &keeper) || saw_kept != (e.state == EVENT_KEPT))
         return true;
-    keeper_delete(records, e.id, in->broker_id);
-    partition_id unheld = e.state == EVENT_KEPT ? find_unheld(c, &e, in->broker_id, false) : -1;
-    if (unheld >= 0)
-        topic_undo_rule_out(records, &e,
-                            arena_printf(c->arena, "the records of partition %d are no longer kept", unheld));
+    if (saw_kept)
+        drop_holder(c, &e, in->broker_id, text, records);
+    else
+        keeper_delete(records, e.id, in->broker_id);
     return true;
 }

@@ -17,6 +17,7 @@ struct kept_topic {
     const struct kept_partition *partitions;  // one without a holder starts empty
     const struct image_config_entry *configs; // of the new topic
     int32_t partitions_count, configs_count;
+    bool needs_holders; // a partition without a registered one is listed as a loss
 };
 
 // Checks the caller's rights and the name.
@@ -25,6 +26,9 @@ struct refusal topic_undo_check(struct controller *c, const struct event *e, str
 // undo->name.
 struct refusal topic_undo_begin(struct controller *c, const struct event *e, const struct kept_topic *topic,
                                 struct undo *undo, struct record_list *records);
+// "the records of partition 3 are no longer kept", of those without a registered holder; NULL if all have
+// one.
+const char *topic_undo_missing(struct controller *c, const struct event *e);
 // Whether the new topic no longer depends on kept logs.
 bool topic_undo_is_through(struct controller *c, const struct event *e);
 // Makes the event EVENT_UNDONE, or EVENT_GONE if a kept log has turned out to lack records.

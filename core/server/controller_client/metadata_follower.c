@@ -205,7 +205,7 @@ static bool lacks_our_end(const struct metadata_follower *mf,
                           const struct kp_fetch_response_partition_data *p)
 {
     return p->snapshot_id.end_offset >= 0 || p->diverging_epoch.end_offset >= 0 ||
-           (p->high_watermark >= 0 && p->high_watermark < metadata_follower__end(mf) &&
+           (p->high_watermark >= 0 && p->high_watermark < metadata_follower_end(mf) &&
             p->current_leader.leader_id >= 0 && p->current_leader.leader_epoch > image_epoch(mf->image));
 }
 
@@ -241,7 +241,7 @@ void metadata_follower__diverge(struct metadata_follower *mf, const char *what)
         return;
     mf->diverged = true;
     (void)err_set(&difference, 0, "its metadata ends at offset %lld in epoch %d, and the controller %s",
-                  (long long)metadata_follower__end(mf), image_epoch(mf->image), what);
+                  (long long)metadata_follower_end(mf), image_epoch(mf->image), what);
     if (mf->opts.on_compared)
         mf->opts.on_compared(mf->opts.data, difference.text);
 }
@@ -293,7 +293,7 @@ static void note_leader_term(struct metadata_follower *mf, const struct kp_fetch
 }
 
 // ---- fetching -------------------------------------------------------------------------------------------
-log_offset metadata_follower__end(const struct metadata_follower *mf)
+log_offset metadata_follower_end(const struct metadata_follower *mf)
 {
     return mf->plog ? plog_end_offset(mf->plog) : image_offset(mf->image) + 1;
 }
@@ -326,12 +326,12 @@ static int encode_fetch(struct channel_request *r, int16_t version, struct arena
     p.current_leader_epoch = mf->quorum_epoch;
     mf->comparing = must_compare(mf);
     leader_epoch epoch_before = mf->comparing ? mf->last.epoch_before : image_epoch(mf->image);
-    p.fetch_offset = mf->comparing ? mf->last.base : metadata_follower__end(mf);
+    p.fetch_offset = mf->comparing ? mf->last.base : metadata_follower_end(mf);
     p.last_fetched_epoch = epoch_before > 0 ? epoch_before : 0;
     if (version >= 17 && q.replica_state.replica_id >= 0)
         p.replica_directory_id = mf->opts.directory_id;
     if (version >= 18)
-        p.high_watermark = metadata_follower__end(mf); // all that we have is committed
+        p.high_watermark = metadata_follower_end(mf); // all that we have is committed
     return kp_fetch_request_encode(&q, out, version);
 }
 
@@ -373,7 +373,7 @@ static bool append(struct metadata_follower *mf, struct slice bytes)
     struct slice batches[APPEND_BATCHES_MAX];
     unsigned count = 0;
     bool any = false, told = false;
-    log_offset next = metadata_follower__end(mf);
+    log_offset next = metadata_follower_end(mf);
     for (struct batch_iter it = batch_iter_of(bytes); batch_iter_next(&it);) {
         struct errmsg msg = {.text = ""};
         if (batch_base_offset(it.batch) < next)
@@ -451,7 +451,7 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
         log_refusal(mf, p->error_code);
         return false;
     }
-    if (p->snapshot_id.end_offset > metadata_follower__end(mf)) {
+    if (p->snapshot_id.end_offset > metadata_follower_end(mf)) {
         metadata_follower__fetch_snapshot(mf, p->snapshot_id.end_offset, p->snapshot_id.epoch);
         return true;
     }

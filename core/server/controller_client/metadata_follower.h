@@ -72,6 +72,7 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
 struct metadata_follower *metadata_follower_start_in_memory(const struct metadata_follower_opts *opts,
                                                             const char *dir, const struct image *from);
 uint64_t metadata_follower_errors(const struct metadata_follower *mf); // records that did not replay
+log_offset metadata_follower_end(const struct metadata_follower *mf);  // offset after what was replayed
 // The voters of a dynamic quorum, valid until the end of the turn. NULL if the quorum is static, or if what
 // was replayed so far does not name them.
 const struct voter_set *metadata_follower_voters(const struct metadata_follower *mf);

@@ -61,8 +61,7 @@ struct metadata_follower {
 
 void metadata_follower__replay(struct metadata_follower *mf, struct slice bytes);
 void metadata_follower__publish(struct metadata_follower *mf);
-void metadata_follower__fetch(struct metadata_follower *mf); // unless one is under way
-log_offset metadata_follower__end(const struct metadata_follower *mf);
+void metadata_follower__fetch(struct metadata_follower *mf);               // unless one is under way
 node_id metadata_follower__replica_id(const struct metadata_follower *mf); // for requests; -1: anonymous
 // Before the log is changed. ERR_NOSPACE, ERR_BUSY or an error of the disk: it must not be.
 int metadata_follower__claim(struct metadata_follower *mf, struct errmsg *msg);

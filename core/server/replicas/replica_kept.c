@@ -14,12 +14,12 @@
 #define REVIEW_AGAIN_US 1000000 // while the controller has not taken a report, or a removal fails
 #define STILL_FULL_US 6000000   // twice as long as a directory stays full after its last failed write
 
-// An event of which this broker is a keeper no more.
+// An event of which this broker lacks logs, or has taken them.
 struct resignation {
     log_offset id;
     enum event_type type;
-    enum event_state state;
     struct uuid topic_id;
+    char *value; // of KEPT_REPORT_KEY
 };
 
 struct replica_kept {
@@ -29,13 +29,16 @@ struct replica_kept {
     const struct image *applied; // the last one that was applied in full
     struct resignation *due;     // the reports to send
     size_t due_count;
-    atomic_bool changed;      // since the last review began
-    atomic_bool has_logs;     // as of that review
-    atomic_bool has_evicted;  // since the start
-    _Atomic mono_us next;     // when a review is due in any case; 0 never
-    _Atomic uint64_t process; // 0 until it is needed
-    mono_us *full_since;      // of each log directory, for needs_room; only reviews use it
-    bool sending;             // this and the rest belong to the scheduler's loop
+    atomic_bool changed;           // since the last review began
+    atomic_bool has_logs;          // as of that review
+    atomic_bool has_evicted;       // since the start
+    _Atomic mono_us next;          // when a review is due in any case; 0 never
+    _Atomic log_offset stored_end; // see replica_kept_set_stored_end
+    _Atomic uint64_t process;      // 0 until it is needed
+    mono_us *full_since;           // of each log directory, for needs_room; only reviews use it
+    struct kept_freed *freed;      // the same
+    bool sending;                  // this and the rest belong to the scheduler's loop
+    char *sent_value;              // that `detail` points to
     struct kp_report_history_request report;
     struct kp_report_history_request_detail detail;
 };
@@ -55,15 +58,25 @@ struct replica_kept *replica_kept_create(struct replica_manager *m)
     struct replica_kept *k = mem_zalloc(sizeof *k);
     k->manager = m;
     k->full_since = mem_calloc(m->env->settings->log_dirs_count, sizeof *k->full_since);
+    k->freed = mem_calloc(m->env->settings->log_dirs_count, sizeof *k->freed);
     mutex_init(&k->lock, LOCK_LEAF);
     return k;
+}
+
+static void free_resignations(struct resignation *all, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        mem_free(all[i].value);
+    mem_free(all);
 }
 
 void replica_kept_destroy(struct replica_kept *k)
 {
     image_unref(k->latest);
     image_unref(k->applied);
-    mem_free(k->due);
+    free_resignations(k->due, k->due_count);
+    mem_free(k->sent_value);
+    mem_free(k->freed);
     mem_free(k->full_since);
     mutex_fini(&k->lock);
     mem_free(k);
@@ -116,6 +129,17 @@ bool replica_kept_has_evicted(struct replica_manager *m)
     return atomic_load(&m->kept->has_evicted);
 }
 
+void replica_kept_set_stored_end(struct replica_manager *m, log_offset end)
+{
+    atomic_store(&m->kept->stored_end, end);
+}
+
+bool replica_kept_is_new_event(struct replica_manager *m, broker_epoch epoch, log_offset event)
+{
+    log_offset end = atomic_load(&m->kept->stored_end);
+    return epoch >= 0 && epoch < end && end <= event;
+}
+
 uint64_t replica_kept_process(struct replica_manager *m)
 {
     uint64_t none = 0;
@@ -148,8 +172,10 @@ static void send_next(struct replica_kept *k)
     mutex_unlock(&k->lock);
     if (!k->sending)
         return;
-    k->detail = (struct kp_report_history_request_detail){.key = KEPT_REPORT_KEY,
-                                                          .value = slice_str(event_state_name(next.state))};
+    mem_free(k->sent_value);
+    k->sent_value = next.value;
+    k->detail =
+        (struct kp_report_history_request_detail){.key = KEPT_REPORT_KEY, .value = slice_str(next.value)};
     k->report = (struct kp_report_history_request){.id = next.id,
                                                    .type = slice_str(event_type_name(next.type)),
                                                    .topic_id = next.topic_id,
@@ -160,21 +186,21 @@ static void send_next(struct replica_kept *k)
     env->ops->report_history(env->broker, env->scheduler->loop, &k->report, k, send_cb);
 }
 
-// Whether one of the broker's kept logs is missing. An offline directory may have it.
-static bool lacks_log(struct review *r, const struct event *e, const struct kept_partition *kept,
-                      int32_t count)
+// The marks of KEPT_REPORT_KEY; NULL if no log is known to be missing. An offline directory may have it.
+static const char *find_missing(struct review *r, const struct event *e, const struct kept_partition *kept,
+                                int32_t count)
 {
-    bool *found = arena_zalloc(&r->arena, (size_t)count + 1);
+    char *marks = arena_zalloc(&r->arena, (size_t)count + 1);
+    for (partition_id i = 0; i < count; i++)
+        marks[i] =
+            broker_list_has(kept[i].holders, r->m->env->settings->id) ? KEPT_MISSING : KEPT_NOT_MISSING;
     for (const struct kept_logs *list = r->lists; list < r->lists + r->m->dirs_count; list++)
         for (size_t i = 0; i < list->count; i++) {
             const struct kept_log *log = &list->items[i];
             if (log->name && kept_log_is_of(log, e->id, e->topic_id) && log->partition < count)
-                found[log->partition] = true;
+                marks[log->partition] = KEPT_NOT_MISSING;
         }
-    for (partition_id i = 0; i < count; i++)
-        if (!found[i] && broker_list_has(kept[i].holders, r->m->env->settings->id))
-            return r->is_complete;
-    return false;
+    return r->is_complete && strchr(marks, KEPT_MISSING) ? marks : NULL;
 }
 
 // Whether the replica has taken its kept log, and the controller knows what that lacks.
@@ -211,19 +237,23 @@ static bool queue_reports(struct review *r)
         int32_t count = 0;
         const struct kept_partition *kept = kept_partitions_read(r->applied, e->id, &r->arena, &count);
         struct uuid topic = event_new_topic(r->applied, e->id);
-        bool resigns = e->state != EVENT_KEPT || lacks_log(r, e, kept, count);
+        const char *marks = e->state == EVENT_KEPT ? find_missing(r, e, kept, count) : "";
+        bool resigns = marks != NULL;
         waits |= resigns;
         for (partition_id i = 0; e->state != EVENT_KEPT && resigns && i < count; i++)
             resigns = !broker_list_has(kept[i].holders, self) || is_settled(r->m, topic, i);
         if (resigns)
-            due[due_count++] = (struct resignation){e->id, e->type, e->state, e->topic_id};
+            due[due_count++] = (struct resignation){
+                e->id, e->type, e->topic_id,
+                mem_strdup(arena_printf(&r->arena, "%s %s", event_state_name(e->state), marks))};
     }
     mutex_lock(&k->lock);
     struct resignation *before = k->due;
+    size_t before_count = k->due_count;
     k->due = due;
     k->due_count = due_count;
     mutex_unlock(&k->lock);
-    mem_free(before);
+    free_resignations(before, before_count);
     return waits;
 }
 
@@ -282,7 +312,8 @@ static bool needs_room(struct replica_manager *m, unsigned dir)
         *since = 0;
     else if (*since == 0)
         *since = now;
-    return kept_logs_crowd(m->dirs[dir].dir) || (*since != 0 && now - *since >= STILL_FULL_US);
+    return kept_logs_still_crowd(m->dirs[dir].dir, &m->kept->freed[dir], now) ||
+           (*since != 0 && now - *since >= STILL_FULL_US);
 }
 
 static void forget_full(struct replica_manager *m)
@@ -320,6 +351,9 @@ static bool evict_oldest(struct review *r)
         bytes += log->name ? 0 : log->bytes;
         all_went &= !log->name;
     }
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (replica_manager_dir_is_online(m, i) && log_dir_shares_disk(m->dirs[i].dir, m->dirs[dir].dir))
+            kept_freed_add(m->dirs[i].dir, &m->kept->freed[i], bytes, node_clock(m->env->node));
     kept_logs_remove_discarded(m->dirs[dir].dir, list);
     if (all_went)
         log_warn(m->env->log, "log", "deleted records that were kept for an undo, to free space",

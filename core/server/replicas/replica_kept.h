@@ -2,7 +2,7 @@
 // Reviews this broker's kept logs (storage/log/kept_log.h) against the history (kept_topic.h).
 //
 // A review removes the logs that no event covers, evicts the oldest while their disk is short of room, syncs
-// the new ones, and tells the controller of each event of which this broker is a keeper no more. It runs when
+// the new ones, and tells the controller which logs this broker lacks or has taken. It runs when
 // an event has changed or a disk is short, and otherwise once a minute.
 #ifndef KRAFT_SERVER_REPLICA_KEPT_H
 #define KRAFT_SERVER_REPLICA_KEPT_H
@@ -26,6 +26,10 @@ void replica_kept_applied(struct replica_manager *m, const struct image_delta *d
 void replica_kept_changed(struct replica_manager *m);     // asks for a review
 bool replica_kept_has_evicted(struct replica_manager *m); // since the start
 uint64_t replica_kept_process(struct replica_manager *m); // the `process` of kept_log.h
+// Notes where this node's own copy of the metadata log ended at the start.
+void replica_kept_set_stored_end(struct replica_manager *m, log_offset end);
+// Whether that copy has a registration but not a later event, which no earlier process has applied then.
+bool replica_kept_is_new_event(struct replica_manager *m, broker_epoch epoch, log_offset event);
 
 bool replica_kept_review_due(struct replica_manager *m); // on the scheduler's loop, where it sends reports
 void replica_kept_review(struct replica_manager *m);     // blocks

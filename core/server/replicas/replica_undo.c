@@ -101,8 +101,10 @@ static void keep_empty_logs(struct applying *a, const struct event *e, bool has_
     struct log_dir *dir = m->dirs[0].dir;
     struct keeper keeper;
     if (e->state == EVENT_GONE || !keeper_find(a->image, e->id, m->env->settings->id, &keeper) ||
-        dir == NULL || replica_kept_has_evicted(m) ||
-        !(has_logs || (keeper.was_stopped && kept_log_dir_has_writes_of(dir, keeper.epoch))))
+        dir == NULL || replica_kept_has_evicted(m))
+        return;
+    bool is_unseen = keeper.was_stopped || replica_kept_is_new_event(m, keeper.epoch, e->id);
+    if (!has_logs && !(is_unseen && kept_log_dir_has_writes_of(dir, keeper.epoch)))
         return;
     char text[TOPIC_BYTES];
     int32_t count = 0;

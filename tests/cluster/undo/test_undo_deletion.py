@@ -155,21 +155,56 @@ def test_a_topic_gets_another_replica_for_a_broker_that_was_unregistered_meanwhi
     assert replicated.log_bytes(brokers[12].data, TOPIC) == written
 
 
+def remove_kept(node, pattern):
+    for directory in list(Path(node.data).glob(f'{pattern}.*-delete')):
+        kraft.wait_for('the review', (directory / 'kept-synced.tmp').exists)
+        shutil.rmtree(directory)
+
+
 @pytest.mark.parametrize('noticed', [True, False])
-def test_an_undo_says_that_the_records_are_gone(cluster, noticed):
-    brokers = start(cluster, 1)
-    write(brokers)
+def test_an_undo_brings_back_what_exists_and_lists_the_rest_as_lost(cluster, noticed):
+    brokers = replicated.start(cluster, 1, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11], [11]])
+    written = write(brokers)
     entry = delete(brokers)
-    directory, = Path(brokers[11].data).glob('events-0.*-delete')
-    kraft.wait_for('the review', (directory / 'kept-synced.tmp').exists)
-    shutil.rmtree(directory)
+    remove_kept(brokers[11], 'events-1')
     if noticed:
         brokers[11].stop()
         brokers[11].start()
-        kraft.wait_for('the new state', lambda: entry_of(brokers, TOPIC)['state'] == 'gone')
-        kraft.wait_for('removal of the rest', lambda: not kept(brokers[11]))
-    assert any(words in refusal(brokers, 'undo', entry) for words in ('partition 0 are no longer kept', 'partition 0 lacks records'))
-    assert not noticed or not replicated.partitions(brokers[11], TOPIC)
+        words = 'the records of partition 1 are no longer kept'
+        kraft.wait_for('the report', lambda: words in admin(brokers, 'history').stdout)
+        assert words in admin(brokers, 'undo', entry, '--dry-run').stdout
+    assert 'partition 1 lacks records' in refusal(brokers, 'undo', entry)
+    assert replicated.log_bytes(brokers[11].data, TOPIC) == written
+    assert [loss['partition'] for loss in json.loads(admin(brokers, 'losses', '-o', 'json', check=False).stdout)] == [1]
+
+
+def test_an_undo_says_that_all_records_are_gone(cluster):
+    brokers = start(cluster, 1)
+    entry = delete(brokers)
+    remove_kept(brokers[11], 'events-*')
+    brokers[11].stop()
+    brokers[11].start()
+    kraft.wait_for('the new state', lambda: entry_of(brokers, TOPIC)['state'] == 'gone')
+    assert 'its records are no longer kept' in refusal(brokers, 'undo', entry)
+    assert not replicated.partitions(brokers[11], TOPIC)
+
+
+@pytest.mark.parametrize('returns', [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_the_broker_of_a_partition_that_was_never_written_crashed_before_the_deletion(cluster, returns):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11], [12]])
+    written = write(brokers)
+    brokers[12].kill()
+    entry = delete(brokers)
+    if returns:
+        brokers[12].start()
+        admin(brokers, 'undo', entry)
+        assert_healthy(brokers)
+    else:
+        kraft.wait_for('its removal', lambda: admin(brokers, 'brokers', 'unregister', '--broker', '12', check=False).returncode == 0, step=0.2)
+        assert 'partition 1 lacks records' in refusal(brokers, 'undo', entry)
+    assert replicated.log_bytes(brokers[11].data, TOPIC) == written
 
 
 def test_an_internal_topic_is_not_kept(cluster):
