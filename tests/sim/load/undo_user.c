@@ -46,10 +46,13 @@ struct undo_user {
     unsigned line;        // counts the topics that were created empty
     struct owed_partition owed[PARTITIONS];
     bool exists;
-    log_offset event;  // of the last deletion, until its undo has ended; -1 none
-    bool cut_an_undo;  // that deletion came before the undo of the one before had ended
-    uint32_t was_full; // brokers whose disk was full since, as bits by id
-    uint64_t next_ms;  // of the next creation, deletion or undo
+    log_offset event;                // of the last deletion, until its undo has ended; -1 none
+    bool cut_an_undo;                // that deletion came before the undo of the one before had ended
+    uint32_t was_full;               // brokers whose disk was full since, as bits by id
+    uint32_t is_full;                // the same at the last look
+    uint32_t was_down;               // brokers that were down or have started anew since
+    uint64_t lives[REPLICA_SET_IDS]; // of each broker at the last look
+    uint64_t next_ms;                // of the next creation, deletion or undo
     bool last_pass;
 
     bool asking;
@@ -71,10 +74,38 @@ static uint32_t hit_brokers(const struct undo_user *u)
     return hit;
 }
 
-static void see_deletion(struct undo_user *u, const struct image *image, struct arena *arena)
+// The brokers that a fault has met between two looks, as bits by id.
+struct recent_faults {
+    uint32_t full, down;
+};
+
+static struct recent_faults see_faults(struct undo_user *u)
+{
+    struct recent_faults recent = {.full = u->is_full};
+    u->is_full = 0;
+    for (unsigned i = 0; i < sim_cluster_count(u->sim->cluster); i++) {
+        const struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
+        if (n->id >= REPLICA_SET_IDS || n->superseded)
+            continue;
+        u->is_full |= (uint32_t)vfs_faulty_is_limited(world_host_disk(n->host)) << n->id;
+        recent.down |= (uint32_t)(!n->running || !sim_node_is_up(n) || n->life != u->lives[n->id]) << n->id;
+        u->lives[n->id] = n->life;
+    }
+    recent.full |= u->is_full;
+    u->was_full |= recent.full;
+    u->was_down |= recent.down;
+    return recent;
+}
+
+static void see_deletion(struct undo_user *u, struct recent_faults recent, const struct image *image,
+                         struct arena *arena)
 {
     u->cut_an_undo = u->event >= 0;
     u->event = -1;
+    if (!u->cut_an_undo) {
+        u->was_full = recent.full;
+        u->was_down = recent.down;
+    }
     int32_t count = 0;
     const struct event *events = events_list(image, arena, &count);
     for (int32_t i = 0; i < count; i++)
@@ -103,11 +134,12 @@ static void see_creation(struct undo_user *u, const struct image *image, struct 
         u->owed[i].served = 0;
 }
 
-// The known gaps of docs/internals/history.md: a broker cannot tell a log that it never wrote, or never took,
-// from an evicted one.
-static bool may_seem_evicted(const struct undo_user *u, partition_id index)
+// The known gaps of docs/internals/history-deleted.md: no holder was known, the holders had not taken their
+// logs yet, or each was hit or went down with a log that it had never written.
+static bool may_be_missing(const struct undo_user *u, partition_id index)
 {
-    return u->cut_an_undo || u->owed[index].count == 0;
+    const struct owed_partition *p = &u->owed[index];
+    return u->cut_an_undo || (p->holders & ~hit_brokers(u) & ~(p->count == 0 ? u->was_down : 0)) == 0;
 }
 
 static void see_losses(struct undo_user *u, const struct image *image, struct arena *arena)
@@ -117,7 +149,7 @@ static void see_losses(struct undo_user *u, const struct image *image, struct ar
     for (const struct record_loss *loss = losses; loss < losses + count; loss++) {
         if (!uuid_equal(loss->topic_id, u->topic_id) || u->owed[loss->partition].is_lossy)
             continue;
-        if (hit_brokers(u) == 0 && !may_seem_evicted(u, loss->partition) &&
+        if (hit_brokers(u) == 0 && !may_be_missing(u, loss->partition) &&
             !slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION))
             sim_fail(u->sim, CHECKER,
                      "partition %d is listed for " SLICE_FMT ", but no disk has lost anything",
@@ -136,10 +168,10 @@ static bool is_lossy(const struct undo_user *u)
 
 static bool may_be_gone(const struct undo_user *u)
 {
-    bool explained = is_lossy(u);
+    bool all_missing = true;
     for (int i = 0; i < PARTITIONS; i++)
-        explained |= (u->owed[i].holders & ~hit_brokers(u)) == 0 || may_seem_evicted(u, i);
-    return explained;
+        all_missing &= may_be_missing(u, i);
+    return all_missing || is_lossy(u);
 }
 
 static void see_event(struct undo_user *u, const struct image *image)
@@ -151,7 +183,7 @@ static void see_event(struct undo_user *u, const struct image *image)
     if (!exists && u->sim->clock_set_ms == 0 && !plan_has_event(u->sim->plan, PLAN_CLOCK_WRONG))
         sim_fail(u->sim, CHECKER, "event %lld has ended before its time", (long long)u->event);
     if (exists && e.state == EVENT_GONE && !may_be_gone(u))
-        sim_fail(u->sim, CHECKER, "each partition has an unharmed holder, but event %lld says: " SLICE_FMT,
+        sim_fail(u->sim, CHECKER, "a partition has an unharmed holder, but event %lld says: " SLICE_FMT,
                  (long long)u->event, SLICE_ARG(event_detail(image, e.id, KEPT_GONE_KEY)));
     sim_trace(u->sim, "undo", "event %lld is %s with %u and %u batches", (long long)u->event,
               exists ? event_state_name(e.state) : "over", u->owed[0].count, u->owed[1].count);
@@ -161,17 +193,14 @@ static void see_event(struct undo_user *u, const struct image *image)
 static void look(struct undo_user *u)
 {
     struct sim_reference *r = sim_checks_reference(u->sim->checks);
-    for (unsigned i = 0; i < sim_cluster_count(u->sim->cluster); i++) {
-        const struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
-        u->was_full |= (uint32_t)vfs_faulty_is_limited(world_host_disk(n->host)) << n->id;
-    }
+    struct recent_faults recent = see_faults(u);
     for (; u->seen < sim_reference_count(r); u->seen++) {
         const struct image *image = sim_reference_batch(r, u->seen)->after;
         const struct image_topic *t = image_topic_named(image, SLICE_LIT(PLAN_UNDO_TOPIC_NAME));
         struct arena arena;
         arena_init(&arena);
         if (u->exists && !image_topic(image, u->topic_id))
-            see_deletion(u, image, &arena);
+            see_deletion(u, recent, image, &arena);
         if (t && !uuid_equal(topic_id(t), u->topic_id))
             see_creation(u, image, topic_id(t));
         if (u->exists != (t != NULL))

@@ -65,6 +65,7 @@ struct run_node {
     bool was_disturbed;         // the same of an earlier life, since it last served
     bool has_failed;            // a log directory has, since its last clean stop
     bool journal_hit;           // a fault has changed its journal
+    bool misread_batches;       // a read of a segment or of its journal has returned wrong bytes
     bool journal_unreported;    // it has a damaged journal, and has not said so
     uint64_t stop_down_ms;      // how long after an orderly stop
     int64_t jumped_ms;          // sum of its clock jumps
