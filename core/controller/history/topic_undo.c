@@ -4,6 +4,7 @@
 
 #include "core/controller/drain.h"
 #include "core/controller/history/positions.h"
+#include "core/controller/history/removal.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/loss/losses.h"
 #include "core/metadata/topic_name.h"
@@ -295,8 +296,11 @@ bool topic_undo_take_report(struct controller *c, const struct kp_report_history
     struct slice text = in->details[0].value;
     bool saw_kept =
         !slice_is_null(text) && slice_equal_str(private_state_take_word(&text), event_state_name(EVENT_KEPT));
-    if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id) ||
-        !keeper_find(c->image, e.id, in->broker_id, &keeper) || saw_kept != (e.state == EVENT_KEPT))
+    if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id))
+        return true;
+    if (e.type == EVENT_RECORDS_REMOVED && e.state == EVENT_KEPT) // it has no keepers before its undo
+        removal_mark_evicted(records, e.id, in->broker_id);
+    if (!keeper_find(c->image, e.id, in->broker_id, &keeper) || saw_kept != (e.state == EVENT_KEPT))
         return true;
     if (saw_kept)
         drop_holder(c, &e, in->broker_id, text, records);
