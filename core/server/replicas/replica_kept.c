@@ -16,7 +16,7 @@
 #define REVIEW_AGAIN_US 1000000 // while the controller has not taken a report, or a removal fails
 #define STILL_FULL_US 6000000   // twice as long as a directory stays full after its last failed write
 
-// An event of which this broker lacks logs, or has taken them.
+// An event of which this broker lacks logs or has taken them, or a removal whose segments it has evicted.
 struct resignation {
     log_offset id;
     enum event_type type;
@@ -61,8 +61,8 @@ struct replica_kept *replica_kept_create(struct replica_manager *m)
     struct replica_kept *k = mem_zalloc(sizeof *k);
     k->manager = m;
     k->full_since = mem_calloc(m->env->settings->log_dirs_count, sizeof *k->full_since);
-    hmap_init(&k->evicted, HMAP_U64);
     k->freed = mem_calloc(m->env->settings->log_dirs_count, sizeof *k->freed);
+    hmap_init(&k->evicted, HMAP_U64);
     mutex_init(&k->lock, LOCK_LEAF);
     return k;
 }
