@@ -5,10 +5,13 @@
 #include "core/controller/history/positions.h"
 #include "core/controller/history/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/metadata/topic_name.h"
 #include "core/metadata/undo_rule.h"
+#include "core/security/authorize.h"
 
 #define EPOCH_KEY SLICE_LIT("epoch")
 #define CONFIG_PREFIX "config "
+#define IDLE_GROUPS_MAX 1000
 #define RECORDS_OF_BARE_EVENT 3
 #define DETAIL_BYTES_MAX (2U << 20) // of one request; the rest of its batch needs room too
 
@@ -66,13 +69,17 @@ static const char *store_details(struct controller *c, const struct event *e, co
     int32_t count = topic_partition_count(t);
     struct kept_partition *partitions = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *partitions);
     leader_epoch epoch = 0;
+    bool has_holder = false;
     for (partition_id i = 0; i < count; i++) {
         const struct image_partition *p = topic_partition(t, i);
-        partitions[i] = p ? kept_partition_of(c, t, i) : (struct kept_partition){0};
-        if (!p || partitions[i].holders.count == 0)
-            return arena_printf(c->arena, "no replica of partition %d was known to be whole", i);
+        if (!p)
+            return arena_printf(c->arena, "it had no partition %d", i);
+        partitions[i] = kept_partition_of(c, t, i);
+        has_holder |= partitions[i].holders.count > 0;
         epoch = p->epoch > epoch ? p->epoch : epoch;
     }
+    if (!has_holder)
+        return "no replica was known to be whole";
     uint32_t before = records->count;
     event_set_detail(records, e->id, EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
     store_configs(c, e, records);
@@ -114,6 +121,44 @@ static struct slice describe(struct controller *c, const struct event *e)
     return topic_undo_describe(c, e, arena_printf(c->arena, "%.*s was deleted", SLICE_ARG(e->subject)));
 }
 
+static void add_idle_groups(struct controller *c, log_offset id, struct hmap *seen, struct undo *undo)
+{
+    const struct image_topic *shards = image_topic_named(c->image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    struct positions list = {.arena = c->arena};
+    for (partition_id i = 0; shards && i < topic_partition_count(shards); i++)
+        positions_read(&list, c->image, id, i);
+    for (int32_t i = 0; i < list.count && undo->idle_groups_count < IDLE_GROUPS_MAX; i++) {
+        struct slice group = list.items[i].group;
+        if (!controller__seen(seen, group) &&
+            (!c->caller || authorize_quiet(c->caller, ACL_DESCRIBE, ACL_GROUP, group)))
+            undo->idle_groups[undo->idle_groups_count++] = arena_dup_slice(c->arena, group);
+    }
+}
+
+// Whether another topic has had the name since. A consumer knows a topic by its name, so it would go on at
+// its offset in that one, and commit it. No coordinator can tell that from an offset in the topic that is
+// back.
+static bool find_namesakes(struct controller *c, const struct event *e, struct undo *undo)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    struct hmap seen;
+    hmap_init_for_peers(&seen, HMAP_SLICE);
+    undo->idle_groups = arena_alloc(c->arena, IDLE_GROUPS_MAX * sizeof *undo->idle_groups);
+    bool found = false;
+    for (const struct event *other = events; other < events + count; other++) {
+        if (other->type != EVENT_TOPIC_DELETED || other->id <= e->id ||
+            !slice_equal(other->subject, undo->name))
+            continue;
+        found = true;
+        add_idle_groups(c, other->id, &seen, undo);
+    }
+    if (found)
+        add_idle_groups(c, e->id, &seen, undo);
+    hmap_fini(&seen);
+    return found;
+}
+
 static struct refusal undo(struct controller *c, const struct event *e, struct undo *undo,
                            struct record_list *records)
 {
@@ -121,8 +166,10 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     const struct image_config_entry *details = event_details(c->image, e->id, &count);
     struct image_config_entry *configs = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *configs);
     struct slice epoch = event_detail(c->image, e->id, EPOCH_KEY);
-    struct kept_topic topic = {
-        .name = e->subject, .epoch = (leader_epoch)private_state_take_number(&epoch), .configs = configs};
+    struct kept_topic topic = {.name = e->subject,
+                               .epoch = (leader_epoch)private_state_take_number(&epoch),
+                               .configs = configs,
+                               .needs_holders = true};
     for (int32_t i = 0; i < count; i++) {
         configs[topic.configs_count] = details[i];
         topic.configs_count +=
@@ -130,12 +177,17 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     }
     topic.partitions = kept_partitions_read(c->image, e->id, c->arena, &topic.partitions_count);
     struct refusal no = topic_undo_begin(c, e, &topic, undo, records);
+    const char *missing = topic_undo_missing(c, e);
     if (no.code == KE_NONE)
         undo->outcome = slice_str(arena_printf(
             c->arena,
-            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion.%s",
+            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion%s.%s%s",
             SLICE_ARG(undo->name), SLICE_ARG(e->subject),
-            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : ""));
+            missing ? arena_printf(c->arena, ", but %s", missing) : "",
+            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : "",
+            find_namesakes(c, e, undo) ? " Another topic had this name meanwhile, so a consumer that has "
+                                         "been running since then can skip records."
+                                       : ""));
     return no;
 }
 
