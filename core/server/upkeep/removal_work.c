@@ -123,19 +123,22 @@ static log_offset log_start_of(const struct removal_work *w, struct uuid topic, 
     return start;
 }
 
-static bool is_in_force(const struct removal_work *w, const struct event *e)
+// By the applied image. A newer one may have ended a retention that the replicas still obey.
+static bool is_in_force(const struct removals *all, const struct event *e)
 {
-    struct removals of_topic = replica_removals_of(w->manager->env, e->topic_id);
-    const struct event *in_force = removals_in_force(&of_topic);
-    bool is = in_force != NULL && in_force->id == e->id;
-    replica_removals_fini(&of_topic);
-    return is;
+    for (int32_t i = all->count - 1; i >= 0 && all->events[i].id >= e->id; i--) {
+        struct removals one = {all->image, &all->events[i], 1};
+        if (uuid_equal(one.events->topic_id, e->topic_id) && removals_in_force(&one) != NULL)
+            return one.events->id == e->id;
+    }
+    return false;
 }
 
 // A trim's range stays open until something else moves the log start, or its undo begins.
-static bool prepare_ranges(struct removal_work *w, const struct image *image, const struct event *e)
+static bool prepare_ranges(struct removal_work *w, const struct removals *all, const struct event *e)
 {
-    bool is_trim = removal_is_trim(image, e), opens = !is_trim && is_in_force(w, e);
+    const struct image *image = all->image;
+    bool is_trim = removal_is_trim(image, e), opens = !is_trim && is_in_force(all, e);
     bool may_stay_open = is_trim && e->state == EVENT_KEPT;
     int32_t count = removal_partition_count(image, e);
     begin_report(w, e, count < REMOVAL_DETAILS_MAX ? count : REMOVAL_DETAILS_MAX);
@@ -345,7 +348,7 @@ static const struct event *find_undo(struct removal_work *w, const struct remova
 static struct task_next next_work(struct removal_work *w, const struct removals *all)
 {
     for (int32_t i = 0; i < all->count; i++) {
-        if (all->events[i].id > w->reported && prepare_ranges(w, all->image, &all->events[i])) {
+        if (all->events[i].id > w->reported && prepare_ranges(w, all, &all->events[i])) {
             w->reported = all->events[i].id;
             return task_next(TASK_WAIT);
         }

@@ -70,7 +70,8 @@ def test_documents_files_and_folders_add_up_and_are_pruned_as_one(folder):
     sources = ('kafka', 'kafka/a.yaml', '-f', 'more', '-f', '-')
     folder.changes('-', text=topic('old'))
     done = folder.apply(*sources, '--prune', 'topics', text=topic('f'))
-    assert (done.returncode, done.stderr) == (0, '') and folder.topics() == list('abcdef')
+    assert done.returncode == 0 and folder.topics() == list('abcdef')
+    assert done.stderr.count('\n') == 1 and 'This can be undone' in done.stderr
     assert folder.changes(*sources, '--prune', 'topics', text=topic('f')) == []
 
 
