@@ -277,22 +277,26 @@ static int32_t first_sequence(const struct producer_batch_meta *m)
     return (int32_t)(first < 0 ? first + INT32_MAX + 1 : first);
 }
 
+static bool follows(int32_t last, int32_t next)
+{
+    return (int64_t)last + 1 == next || (last == INT32_MAX && next == 0);
+}
+
+// Sequences can go back after an undo. The batches before that point are repeated by none.
 static const struct producer_batch_meta *find_duplicate(const struct producer_entry *e,
                                                         const struct producer_batch *b)
 {
     if (e->producer_epoch != b->producer_epoch)
         return NULL;
-    for (int i = 0; i < e->batches_count; i++) {
+    for (int i = e->batches_count - 1; i >= 0; i--) {
         const struct producer_batch_meta *m = &e->batches[i];
         if (m->last_sequence == b->last_sequence && first_sequence(m) == b->base_sequence)
             return m;
+        if (i > 0 && first_sequence(m) <= m[-1].last_sequence &&
+            !follows(m[-1].last_sequence, first_sequence(m)))
+            break;
     }
     return NULL;
-}
-
-static bool follows(int32_t last, int32_t next)
-{
-    return (int64_t)last + 1 == next || (last == INT32_MAX && next == 0);
 }
 
 #define NO_EPOCH (-1) // of a producer that was given none
@@ -347,9 +351,6 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
     struct producer_slot *known = hmap_get_u64(&p->by_id, (uint64_t)b->producer_id);
     struct producer_entry *e = known ? &known->e : add_producer(p, b);
     set_epoch(e, b->producer_epoch);
-    int32_t last = e->batches_count > 0 ? e->batches[e->batches_count - 1].last_sequence : -1;
-    if (b->base_sequence >= 0 && b->base_sequence <= last && !follows(last, b->base_sequence))
-        e->batches_count = 0; // its sequences have gone back, so its next batches repeat none of these
     if (e->batches_count == PRODUCER_BATCHES) {
         memmove(e->batches, e->batches + 1, (PRODUCER_BATCHES - 1) * sizeof(e->batches[0]));
         e->batches_count--;
