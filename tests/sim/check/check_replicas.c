@@ -84,8 +84,9 @@ static struct slice find_batch(struct replica_files *f, const struct remote_log 
     return slice_is_null(batch) ? disk_log_search(f->disk, f->dir, offset, &f->cursor) : batch;
 }
 
-static void compare(struct sim *s, const struct remote_log *remote, struct replica_files leader,
-                    struct replica_files follower)
+// The topic of an undone removal has no records between that event's ranges.
+static void compare(struct sim *s, const struct remote_log *remote, bool has_gaps,
+                    struct replica_files leader, struct replica_files follower)
 {
     log_offset at = leader.state->log_start;
     if (follower.state->log_start > at)
@@ -93,11 +94,11 @@ static void compare(struct sim *s, const struct remote_log *remote, struct repli
     while (at < leader.state->high_watermark) {
         struct slice want = find_batch(&leader, remote, at);
         struct slice have = find_batch(&follower, remote, at);
-        if (slice_is_null(want) || !slice_equal(want, have))
+        if (slice_is_null(want) ? !has_gaps || !slice_is_null(have) : !slice_equal(want, have))
             sim_fail(s, EQUAL,
                      "%s of broker %d differs from leader %d at offset %lld (batches of %zu and %zu bytes)",
                      follower.dir, follower.id, leader.id, (long long)at, have.len, want.len);
-        at = batch_next_offset(want.data);
+        at = slice_is_null(want) ? at + 1 : batch_next_offset(want.data);
     }
 }
 
@@ -116,7 +117,8 @@ static void at_end(void *state)
         remote_log_open(&remote, s, p->topic_id, p->partition);
         for (unsigned k = 0; k < ip->isr_count; k++)
             if (partition_isr(ip)[k] != ip->leader)
-                compare(s, &remote, files_of(s, p, ip->leader), files_of(s, p, partition_isr(ip)[k]));
+                compare(s, &remote, strcmp(p->topic, PLAN_UNTRIMMED_TOPIC_NAME) == 0,
+                        files_of(s, p, ip->leader), files_of(s, p, partition_isr(ip)[k]));
         remote_log_close(&remote);
     }
 }

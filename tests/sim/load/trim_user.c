@@ -48,6 +48,7 @@ struct trim_user {
     size_t seen;            // committed batches that were looked at
     struct uuid topic_id;   // zero: there is none
     struct uuid checked_id; // of the new topic that is being read; zero none
+    struct uuid lossy_id; // of the last new topic that had a loss, which may be accepted before its undo ends
     bool has_new_topic;
     bool is_lossy;     // a loss was listed, so offsets may have been given out twice
     bool was_slow;     // a trim, so its event may have come after the segments went
@@ -175,12 +176,15 @@ static void look(struct trim_user *u)
         }
         struct arena arena;
         arena_init(&arena);
-        u->has_new_topic = image_topic_named(image, SLICE_LIT(PLAN_UNTRIMMED_TOPIC_NAME)) != NULL;
+        const struct image_topic *fresh = image_topic_named(image, SLICE_LIT(PLAN_UNTRIMMED_TOPIC_NAME));
+        u->has_new_topic = fresh != NULL;
+        if (fresh && has_loss(image, topic_id(fresh), &arena))
+            u->lossy_id = topic_id(fresh);
         u->is_lossy |= has_loss(image, id, &arena);
         see_events(u, image, &arena);
         for (partition_id i = 0; i < PARTITIONS; i++)
             u->partitions[i].witnesses &= unchanged_in_sync(before, image, id, i);
-        if (!image_topic(image, u->checked_id) || has_loss(image, u->checked_id, &arena))
+        if (!image_topic(image, u->checked_id) || uuid_equal(u->checked_id, u->lossy_id))
             u->checked_id = UUID_ZERO;
         arena_fini(&arena);
     }
