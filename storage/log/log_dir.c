@@ -347,7 +347,7 @@ static int take_mark(struct log_dir *d, bool must_scan, struct errmsg *msg)
         else if (rc == 0 && !must_scan)
             d->origin = ORIGIN_OTHER_STOPPED;
         d->previous = mark.epoch;
-        d->intact = d->last_epoch = mark.epoch >= 0 ? mark.epoch : mark.last_epoch;
+        d->last_epoch = d->intact = mark.epoch >= 0 ? mark.epoch : mark.last_epoch;
         if (rc == 0 && !d->metadata_only)
             shm_checkpoint__take_over_mark(d);
         if (rc)
@@ -448,7 +448,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->id = opts->id;
     d->metadata_only = opts->metadata_only;
     d->origin = ORIGIN_KRAFT_CRASHED; // until the checkpoints, the mark and the manifest say otherwise
-    d->intact = d->last_epoch = -1;
+    d->last_epoch = d->intact = -1;
     d->offline = opts->offline;
     d->space_changed = opts->space_changed;
     d->set_aside = opts->set_aside;

@@ -203,7 +203,7 @@ int shm_checkpoint_start(struct log_dir *d, struct errmsg *why)
     int rc = log_dir_was_clean(d) ? 0 : check(d, memory, why);
     (void)log_synced__settle_flags(d, NULL); // an error takes the directory offline
     if (!log_dir_was_clean(d) && rc == 0)
-        d->intact = d->last_epoch = t->epoch;
+        d->last_epoch = d->intact = atomic_load(&t->epoch);
     empty_table(t, d->intact);
     atomic_store(&d->shm, memory);
     if (log_dir__has_failed(d))
