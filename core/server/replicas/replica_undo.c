@@ -59,6 +59,8 @@ bool replica_keep_log(struct applying *a, struct uuid topic, struct partition_lo
         return false;
     char text[TOPIC_BYTES];
     struct kept_log_name name = name_of(&e, plog_partition(log), text);
+    if (kept_log_exists(plog_dir(log), &name)) // the journal has replayed a part of it after a crash
+        return false;
     log_offset former_end = former_end_of(a, &e, plog_dir(log), plog_end_offset(log), lost_end);
     struct errmsg why = {""};
     if (kept_log_retire(log, &name, watermark, former_end, replica_kept_process(m), &why) != 0)
