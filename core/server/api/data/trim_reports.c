@@ -2,6 +2,7 @@
 // Finds the trims that an event does not cover yet, and sends them topic by topic.
 #include "core/server/api/data/trim_reports.h"
 
+#include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/metadata/protection.h"
 #include "core/protocol/gen/delete_records_request.h"
@@ -28,6 +29,13 @@ struct reporting {
     struct trim_reports *reports; // NULL before the first
     struct slice principal;
     struct kp_report_history_request *report; // that is being filled; NULL none
+    struct hmap topics;                       // id -> struct trimmed_topic
+};
+
+// A request may name a topic or a partition many times.
+struct trimmed_topic {
+    bool is_kept;
+    log_offset reported[]; // for each partition, where its longest trim ends
 };
 
 static void stop_waiting(struct trim_reports *r)
@@ -103,20 +111,34 @@ static struct removed_range range_of(struct partition *p, log_offset offset)
     return (struct removed_range){now.log_start, is_allowed ? to : now.log_start};
 }
 
+static struct trimmed_topic *trimmed_topic_of(struct reporting *s, const struct image_topic *t)
+{
+    const struct image *image = request_image(s->rq);
+    struct trimmed_topic *known = hmap_get_uuid(&s->topics, topic_id(t));
+    if (known != NULL)
+        return known;
+    size_t bytes = (size_t)topic_partition_count(t) * sizeof *known->reported;
+    known = arena_zalloc(&s->rq->arena, sizeof *known + bytes);
+    known->is_kept = authorize_quiet(s->rq->ctx, ACL_DELETE, ACL_TOPIC, topic_name(t)) &&
+                     !topic_is_protected(image, topic_name(t)) && removal_is_possible(image, t);
+    (void)hmap_put_uuid(&s->topics, topic_id(t), known);
+    return known;
+}
+
 static void report_topic(struct reporting *s, struct kp_delete_records_request_delete_records_topic *in,
                          int64_t undo_ms)
 {
     struct broker *b = request_broker(s->rq);
-    const struct image *image = request_image(s->rq);
-    const struct image_topic *t = image_topic_named(image, in->name);
-    if (t == NULL || !authorize_quiet(s->rq->ctx, ACL_DELETE, ACL_TOPIC, in->name) ||
-        topic_is_protected(image, in->name) || !removal_is_possible(image, t))
+    const struct image_topic *t = image_topic_named(request_image(s->rq), in->name);
+    struct trimmed_topic *trimmed = t != NULL ? trimmed_topic_of(s, t) : NULL;
+    if (trimmed == NULL || !trimmed->is_kept)
         return;
     struct removals all = replica_removals_of(&b->env, topic_id(t));
     const struct event *joined = removals_to_join(&all, s->principal, node_wall(b->node), undo_ms);
     for (int32_t i = 0; i < in->partitions_count; i++) {
         partition_id index = in->partitions[i].partition_index;
-        struct partition *p = index >= 0 ? request_partition(s->rq, topic_id(t), index) : NULL;
+        bool exists = index >= 0 && index < topic_partition_count(t);
+        struct partition *p = exists ? request_partition(s->rq, topic_id(t), index) : NULL;
         if (p == NULL)
             continue;
         struct removed_range range = range_of(p, in->partitions[i].offset);
@@ -126,6 +148,9 @@ static void report_topic(struct reporting *s, struct kp_delete_records_request_d
         if (range.to <= range.from || removed_ranges_are_open(&covered))
             continue;
         in->partitions[i].offset = range.to;
+        if (range.to <= trimmed->reported[index])
+            continue;
+        trimmed->reported[index] = range.to;
         add_trim(s, t, in->partitions_count - i, index, range);
     }
     send_report(s);
@@ -141,8 +166,10 @@ void trim_reports_send(struct request *rq, struct kp_delete_records_request *in,
     if (undo_ms > 0)
         s.principal = slice_str(arena_printf(&rq->arena, "%.*s:%.*s", SLICE_ARG(rq->ctx->principal_type),
                                              SLICE_ARG(rq->ctx->principal_name)));
+    hmap_init(&s.topics, HMAP_UUID);
     for (int32_t i = 0; undo_ms > 0 && i < in->topics_count; i++)
         report_topic(&s, &in->topics[i], undo_ms);
+    hmap_fini(&s.topics);
     if (s.reports == NULL) {
         done(data);
         return;
