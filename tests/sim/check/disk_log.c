@@ -97,8 +97,11 @@ bool disk_log_is_durable_below(const struct vfs_faulty *disk, const char *dir, l
     if (slice_is_null(is))
         return true;
     struct disk_log_cursor at;
+    struct slice last; // a failed sync may have taken the batch at `offset` out of the cache
     if (!slice_is_null(disk_log_search(disk, dir, offset, &at)) && at.segment == p.base)
         is.len = at.pos;
+    else if (!slice_is_null(last = disk_log_search(disk, dir, offset - 1, &at)))
+        is.len = at.pos + last.len;
     struct slice kept = vfs_faulty_peek(disk, p.path, true);
     return !slice_is_null(kept) && kept.len >= is.len && slice_equal(is, slice_of(kept.data, is.len));
 }
