@@ -262,7 +262,7 @@ BUGS = [
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
     Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', SYNCED),
-    Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'survey->checks_flags = true;', '',
+    Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'log_mark_uncompared(records, b->topic, b->index, survey_epoch(b));', '',
         'tests/unit/core/controller/test_controller promises'),
     Bug('replay-of-what-the-leader-has', 'core/recovery/replay_offers.c', 'higher(fork, s->first)', 's->first',
         'tests/unit/core/recovery/test_recovery replay_offers'),
