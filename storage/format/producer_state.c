@@ -277,26 +277,22 @@ static int32_t first_sequence(const struct producer_batch_meta *m)
     return (int32_t)(first < 0 ? first + INT32_MAX + 1 : first);
 }
 
-static bool follows(int32_t last, int32_t next)
-{
-    return (int64_t)last + 1 == next || (last == INT32_MAX && next == 0);
-}
-
-// Sequences can go back after an undo. The batches before that point are repeated by none.
 static const struct producer_batch_meta *find_duplicate(const struct producer_entry *e,
                                                         const struct producer_batch *b)
 {
     if (e->producer_epoch != b->producer_epoch)
         return NULL;
-    for (int i = e->batches_count - 1; i >= 0; i--) {
+    for (int i = 0; i < e->batches_count; i++) {
         const struct producer_batch_meta *m = &e->batches[i];
         if (m->last_sequence == b->last_sequence && first_sequence(m) == b->base_sequence)
             return m;
-        if (i > 0 && first_sequence(m) <= m[-1].last_sequence &&
-            !follows(m[-1].last_sequence, first_sequence(m)))
-            break;
     }
     return NULL;
+}
+
+static bool follows(int32_t last, int32_t next)
+{
+    return (int64_t)last + 1 == next || (last == INT32_MAX && next == 0);
 }
 
 #define NO_EPOCH (-1) // of a producer that was given none

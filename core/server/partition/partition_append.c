@@ -109,6 +109,15 @@ static bool is_first_since_undo(const struct partition *p, const struct producer
            partition_precedes_undo_locked(p, e->batches[e->batches_count - 1].last_offset);
 }
 
+// Sequences that have gone back after an undo meet those of the batches from before it.
+static bool goes_on_since_undo(const struct partition *p, const struct producer_states *states,
+                               const struct producer_batch *b, const struct producer_duplicate *dup)
+{
+    const struct producer_entry *e = producer_states_find(states, b->producer_id);
+    return partition_precedes_undo_locked(p, dup->last_offset) &&
+           (int64_t)e->batches[e->batches_count - 1].last_sequence + 1 == b->base_sequence;
+}
+
 // True: append it. False: the entry has its outcome.
 static bool check_producer(struct stretch *s, struct append_entry *e)
 {
@@ -144,10 +153,12 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     if (verdict == PRODUCER_NO_ROOM && producer_states_make_room(states, s->now)) {
         verdict = producer_states_admit(states, &b, e->guard, &dup);
     }
+    bool goes_on = false;
     if (verdict == PRODUCER_DUPLICATE && !partition_is_retry_locked(s->p, e->batch, &dup)) {
         verdict = PRODUCER_OUT_OF_ORDER;
+        goes_on = goes_on_since_undo(s->p, states, &b, &dup);
     }
-    if (verdict == PRODUCER_OUT_OF_ORDER && is_first_since_undo(s->p, states, b.producer_id)) {
+    if (verdict == PRODUCER_OUT_OF_ORDER && (goes_on || is_first_since_undo(s->p, states, b.producer_id))) {
         b.control = true; // so it need not follow the stored sequences, while the rules of transactions hold
         verdict = producer_states_admit(states, &b, e->guard, &dup);
     }

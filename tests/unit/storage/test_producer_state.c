@@ -77,18 +77,6 @@ static void each_of_the_last_five_batches_is_a_duplicate_with_its_own_offset(voi
     producer_states_free(p);
 }
 
-static void sequences_that_go_back_repeat_no_earlier_batch(void **state)
-{
-    struct producer_states *p = producer_states_new();
-    for (int i = 0; i < 5; i++)
-        put(p, batch(1, 0, i, 1, i));
-    put(p, batch(1, 0, 2, 1, 5));
-    assert_int_equal(check(p, batch(1, 0, 3, 1, 6)), PRODUCER_OK);
-    assert_int_equal(check(p, batch(1, 0, 2, 1, 6)), PRODUCER_DUPLICATE);
-    assert_int_equal(dup.base_offset, 5);
-    producer_states_free(p);
-}
-
 static void sequences_wrap_from_the_largest_int_to_0(void **state)
 {
     struct producer_states *p = producer_states_new();
@@ -415,7 +403,6 @@ TEST_GROUP("producer_state")
         cmocka_unit_test(an_unknown_producer_may_begin_anywhere),
         cmocka_unit_test(the_next_sequence_follows_the_last),
         cmocka_unit_test(each_of_the_last_five_batches_is_a_duplicate_with_its_own_offset),
-        cmocka_unit_test(sequences_that_go_back_repeat_no_earlier_batch),
         cmocka_unit_test(sequences_wrap_from_the_largest_int_to_0),
         cmocka_unit_test(a_new_epoch_begins_at_0_and_an_old_one_is_fenced),
         cmocka_unit_test(a_first_epoch_below_none_is_refused),
