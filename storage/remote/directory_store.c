@@ -118,7 +118,8 @@ static int write_staged(struct directory_store *d, struct vfs_file *file, const 
                         const struct store_call *call, struct errmsg *msg)
 {
     bool is_flat = body->count == 1 && !body->pieces[0].file;
-    uint8_t *buf = is_flat ? NULL : mem_alloc(body->len < COPY_BYTES ? body->len : COPY_BYTES);
+    size_t buf_bytes = body->len < COPY_BYTES ? body->len : COPY_BYTES;
+    uint8_t *buf = is_flat ? NULL : mem_alloc(buf_bytes);
     int err = 0;
     for (uint64_t pos = 0; err == 0 && pos < body->len; pos += COPY_BYTES) {
         struct iovec piece = {buf, body->len - pos < COPY_BYTES ? body->len - pos : COPY_BYTES};
