@@ -222,7 +222,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The data loops of {{ $labels.instance }} are almost saturated'
-          description: The data loops have been over 70% busy for 5 minutes.
+          description: A broker's threads that serve requests have been over 70% busy for 5 minutes.
           runbook: Check the spread with `kraft-admin rebalance --plan`. If it is even, have producers send larger batches or add a broker.
 
       - alert: KraftProduceSlow

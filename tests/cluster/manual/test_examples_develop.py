@@ -100,7 +100,6 @@ def test_users_acls_and_quotas(site):
         (page.folder / 'alice.txt').write_text('alice-secret\n')
         page.run('users set')
         page.until('users list')
-        page.take('users delete node')  # the security tests have clusters whose nodes log in
     with site.page('authorization') as page:
         page.run('User:shop', 'User:billing', 'User:etl', 'User:etl')
         page.until('acls explain')

@@ -30,6 +30,7 @@ def test_setting_up_and_growing(site):
         page.until('health')
         page.until('brokers list')
         page.until('quorum describe')
+        page.run('quorum backup')
     site.add_broker(4)
     with site.page('brokers') as page:
         page.until('--plan')

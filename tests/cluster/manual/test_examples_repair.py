@@ -151,4 +151,3 @@ def test_recovery(cluster):
         disaster.rejoin(third, brokers[11])
         page.until('quorum describe')
         page.until('health')
-        page.run('quorum backup')

@@ -20,7 +20,7 @@ static const char *const without_excuse[] = {
     "A [restore]",
     "Creating a topic again",
     "Adding partitions to an internal topic",
-    "[Upgrading from the first release]",
+    "Skipping a step before an [upgrade]",
     "The source deletes records before they are copied",
     "A bucket rule",
     "A cluster's first upload",
