@@ -202,11 +202,25 @@ int kept_log_retire(struct partition_log *log, const struct kept_log_name *name,
 }
 
 // ---- syncing ----------------------------------------------------------------------------------------------
-static int sync_files(struct log_dir *d, const char *folder)
+// Makes a kept log an ordinary deleted directory.
+static int rename_to_discarded(struct log_dir *d, const char *folder)
+{
+    char to[LAYOUT_PATH_BYTES];
+    (void)snprintf(to, sizeof to, "%s", folder);
+    memcpy(strrchr(to, '.') + 1, DISCARDED_PREFIX, PREFIX_DIGITS);
+    int rc = d->fs->ops->rename(d->fs, folder, to);
+    if (rc && rc != ERR_NOTFOUND)
+        return rc;
+    atomic_fetch_add(&d->retired, 1);
+    return 0;
+}
+
+// A failed sync has lost pages, and the next one would not say so. Only this log has lost them, so it goes.
+static int sync_or_discard(struct log_dir *d, const char *folder)
 {
     int rc = log_dir__sync_files(d, strrchr(folder, '/') + 1);
-    if (rc && rc != ERR_BUSY)
-        log_dir_offline(d, "cannot sync %s: %s", folder, err_text(rc));
+    if (rc && rc != ERR_BUSY && rename_to_discarded(d, folder) != 0)
+        log_dir_offline(d, "can neither sync nor remove %s: %s", folder, err_text(rc));
     return rc;
 }
 
@@ -241,7 +255,7 @@ int kept_logs_sync(struct log_dir *d, const struct kept_logs *list, uint64_t pro
     for (size_t i = 0; due > 0 && i < list->count && rc == 0; i++) {
         if (!needs_sync(d, &list->items[i], process, folder, &note))
             continue;
-        rc = together == 0 ? 0 : sync_files(d, folder);
+        rc = together == 0 ? 0 : sync_or_discard(d, folder);
         if (rc == 0)
             (void)write_note(d->fs, folder, SYNCED_NAME, &note, NULL);
     }
@@ -293,7 +307,7 @@ int kept_log_fill(struct partition_log *future, const struct kept_log_name *name
     if (rc == 0)
         rc = write_note(d->fs, to, NOTE_NAME, &note, NULL);
     if (rc == 0)
-        rc = sync_files(d, to);
+        rc = log_dir__sync_files(d, strrchr(to, '/') + 1);
     if (rc)
         return err_set(msg, rc, "cannot move a log into %s: %s", to, err_text(rc));
     (void)write_note(d->fs, to, SYNCED_NAME, &note, NULL);
@@ -392,8 +406,6 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
     char kept[LAYOUT_PATH_BYTES], plain[LOG_DIR_NAME_BYTES];
     kept_log_path(d, name, kept);
     (void)snprintf(plain, sizeof plain, "%s-%d", args->topic, args->partition);
-    if (!kept_log_exists(d, name))
-        return err_set(msg, ERR_NOTFOUND, "%s is missing", kept);
     struct note note;
     bool has_note = read_note(d->fs, kept, NOTE_NAME, name->event, &note);
     if (!has_note)
@@ -402,8 +414,10 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
     struct plog_open_args open = *args;
     open.existing = true;
     open.clean =
-        of[NOTE_PROCESS] != 0 &&
-        (is_synced(d, kept, &note) || (of[NOTE_PROCESS] == (int64_t)process && sync_files(d, kept) == 0));
+        of[NOTE_PROCESS] != 0 && (is_synced(d, kept, &note) ||
+                                  (of[NOTE_PROCESS] == (int64_t)process && sync_or_discard(d, kept) == 0));
+    if (!kept_log_exists(d, name))
+        return err_set(msg, ERR_NOTFOUND, "%s is missing", kept);
     log_offset had = of[NOTE_FORMER_END] > of[NOTE_END] ? of[NOTE_FORMER_END] : of[NOTE_END];
     log_dir_clear_loss(d, args->topic, args->partition);
     if (had > 0 && (!open.clean || of[NOTE_FORMER_END] > 0)) { // until the log is known to be whole
@@ -502,14 +516,10 @@ void kept_logs_fini(struct kept_logs *list)
 
 void kept_log_discard(struct log_dir *d, struct kept_logs *list, struct kept_log *log)
 {
-    char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
-    log_dir__path(d, log->name, from);
-    log_dir__path(d, log->name, to);
-    memcpy(strrchr(to, '.') + 1, DISCARDED_PREFIX, PREFIX_DIGITS);
-    int rc = d->fs->ops->rename(d->fs, from, to);
-    if (rc && rc != ERR_NOTFOUND)
+    char folder[LAYOUT_PATH_BYTES];
+    log_dir__path(d, log->name, folder);
+    if (rename_to_discarded(d, folder) != 0)
         return;
-    atomic_fetch_add(&d->retired, 1);
     list->has_discarded = true;
     mem_free(log->name);
     log->name = NULL;

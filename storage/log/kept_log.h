@@ -78,7 +78,8 @@ void kept_logs_fini(struct kept_logs *list);
 // An event's id can return after the metadata was recovered, so the topic is compared too.
 bool kept_log_is_of(const struct kept_log *log, log_offset event, struct uuid topic_id);
 bool kept_log_has_name(const char *directory);
-// Syncs the logs that `process` has kept, after which any process opens them without a recovery.
+// Syncs the logs that `process` has kept, after which any process opens them without a recovery. One whose
+// sync fails is discarded, here and when it is taken.
 int kept_logs_sync(struct log_dir *d, const struct kept_logs *list, uint64_t process);
 // Makes one of the list an ordinary deleted directory.
 void kept_log_discard(struct log_dir *d, struct kept_logs *list, struct kept_log *log);

@@ -209,15 +209,6 @@ static int make_folder(struct log_dir *d, const struct kept_log_name *name, char
     return rc ? rc : log_dir_sync_retired(d, NULL);
 }
 
-// A failed sync has lost pages, and so takes the directory offline.
-static int sync_file(struct log_dir *d, struct vfs_file *file, const char *path)
-{
-    int rc = file->fs->ops->sync(file);
-    if (rc)
-        log_dir_offline(d, "cannot sync %s: %s", path, err_text(rc));
-    return rc;
-}
-
 static int put_in_place(struct vfs *fs, const char *from, const char *folder, const struct segment_file *s)
 {
     char name[NAME_BYTES], to[LAYOUT_PATH_BYTES];
@@ -237,7 +228,7 @@ int kept_segment_move(struct log_dir *d, const struct kept_log_name *name, const
     int rc = fs->ops->open(fs, s->path, VFS_WRITE, &file, NULL);
     if (rc)
         return rc;
-    rc = sync_file(d, file, s->path);
+    rc = fs->ops->sync(file);
     vfs_file_unref(file);
     if (rc == 0)
         rc = make_folder(d, name, folder);
@@ -312,7 +303,7 @@ int kept_segment_copy(struct log_dir *d, const struct kept_log_name *name, const
     segment_reader_fini(&r);
     strbuf_fini(&c.batches);
     if (rc == 0)
-        rc = c.part.end > from ? sync_file(d, c.to, path) : ERR_CORRUPT;
+        rc = c.part.end > from ? fs->ops->sync(c.to) : ERR_CORRUPT;
     vfs_file_unref(c.to);
     if (rc == 0)
         rc = put_in_place(fs, path, folder, &c.part);

@@ -37,7 +37,7 @@ static int remove_files(const struct partition_log *log, struct errmsg *msg)
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
-struct partition_log *plog_future_open(struct log_dir *dir, const struct plog_open_args *args)
+static struct partition_log *create(struct log_dir *dir, const struct plog_open_args *args)
 {
     struct partition_log *future = plog__new(dir, args);
     future->future = true;
@@ -51,7 +51,14 @@ struct partition_log *plog_future_new(const struct partition_log *source, struct
                                   .partition = source->partition,
                                   .topic_id = source->topic_id,
                                   .config = source->config};
-    return plog_future_open(dir, &args);
+    return create(dir, &args);
+}
+
+struct partition_log *plog_future_open(struct log_dir *dir, const struct plog_open_args *args)
+{
+    struct partition_log *future = create(dir, args);
+    future->expendable = true;
+    return future;
 }
 
 int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *msg)

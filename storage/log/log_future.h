@@ -10,7 +10,8 @@
 
 // An empty copy of `source` in memory only. With the source's lock; does not block.
 struct partition_log *plog_future_new(const struct partition_log *source, struct log_dir *dir);
-// The same for a log that is no move's.
+// The same for a log that is no move's, and is never promoted. Its failed writes and syncs leave the
+// directory as it is, so discard it after any error.
 struct partition_log *plog_future_open(struct log_dir *dir, const struct plog_open_args *args);
 // Creates its directory durably, in place of what an interrupted move left there.
 int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *msg);

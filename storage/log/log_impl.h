@@ -146,6 +146,7 @@ struct partition_log {
     bool may_set_flag;      // the log has led or followed in this process, or has a valid flag
     bool has_valid_flag;    // see log_synced_has_valid_flag; constant once all logs are open
     bool future;            // the incomplete target of a move (log_future.h)
+    bool expendable;        // its failures say nothing about the log directory (plog_future_open)
     bool no_producers;      // metadata log: no producer ids
     bool changed;           // differs from what the manifest or the last close said
 };

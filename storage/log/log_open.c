@@ -363,6 +363,8 @@ int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const ch
     struct errmsg reason;
     (void)err_set(&reason, rc, "%s", msg && msg->text[0] ? msg->text : err_text(rc));
     err_prefix(&reason, "%s-%d: %s", log->topic, (int)log->partition, what);
+    if (log->expendable)
+        return err_set(msg, rc, "%s", reason.text);
     if (rc == ERR_NOSPACE)
         log_dir__note_full(log->dir);
     // Without a descriptor, or after somebody has deleted the partition, nothing is wrong with the disk.

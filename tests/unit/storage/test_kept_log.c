@@ -141,6 +141,27 @@ static void a_crash_while_a_log_is_taken_loses_nothing(void **state)
     }
 }
 
+// A second sync would succeed without the lost pages, so the log must not be taken either.
+static void a_failed_sync_costs_the_kept_log_and_not_the_directory(void **state)
+{
+    for (int is_reviewed = 0; is_reviewed < 2; is_reviewed++) {
+        struct store s;
+        store_init(&s, 1);
+        keep(&s, EVENT, END, 0);
+        struct kept_logs list;
+        assert_int_equal(kept_logs_list(s.dir, &list), 0);
+        vfs_faulty_fail(s.disk, VFS_CALL_SYNC, 1, ERR_NOSPACE, false, false);
+        if (is_reviewed)
+            assert_int_equal(kept_logs_sync(s.dir, &list, PROCESS), ERR_NOSPACE);
+        struct partition_log *log;
+        log_offset former_end;
+        assert_int_equal(take(&s, PROCESS, &log, &former_end), ERR_NOTFOUND);
+        assert_false(log_dir_is_offline(s.dir));
+        kept_logs_fini(&list);
+        store_fini(&s);
+    }
+}
+
 static void an_empty_log_and_a_doubt_are_kept_too(void **state)
 {
     for (log_offset doubt = 0; doubt < 2; doubt++) {
@@ -225,6 +246,7 @@ TEST_GROUP("kept_log")
         cmocka_unit_test(a_log_that_is_on_the_disk_comes_back_unread),
         cmocka_unit_test(a_log_is_whole_or_says_that_it_is_not_after_a_power_failure),
         cmocka_unit_test(a_crash_while_a_log_is_taken_loses_nothing),
+        cmocka_unit_test(a_failed_sync_costs_the_kept_log_and_not_the_directory),
         cmocka_unit_test(an_empty_log_and_a_doubt_are_kept_too),
         cmocka_unit_test(kept_logs_are_listed_oldest_first_and_a_discarded_one_cannot_be_taken),
         cmocka_unit_test(kept_bytes_count_as_free_until_they_crowd_the_disk),

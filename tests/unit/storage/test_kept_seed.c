@@ -144,6 +144,48 @@ static void a_seed_has_the_first_run_that_its_files_have(void **state)
     expect_records(&s, "1 2", 0);
 }
 
+// Copies a segment, and builds a seed from that copy and the live segments.
+static int copy_and_build(struct scene *s, struct removed_ranges ranges)
+{
+    struct vfs *fs = log_dir_fs(s->store.dir);
+    struct segment_files files = live_files(s);
+    struct vfs_file *file = NULL;
+    assert_int_equal(fs->ops->open(fs, files.items[0].path, VFS_READ, &file, NULL), 0);
+    (void)kept_segment_copy(s->store.dir, &s->name, &files.items[0], file, &ranges, false);
+    vfs_file_unref(file);
+    assert_int_equal(segment_files_kept(s->store.dir, &s->name, &files), 0);
+    struct seed_offsets built;
+    struct kept_seed *seed = kept_seed_create(s->store.dir, &s->name, &files, &ranges);
+    int rc = ERR_AGAIN;
+    while (rc == ERR_AGAIN)
+        rc = kept_seed_step(seed, PROCESS, s->store.now, &built, NULL);
+    kept_seed_destroy(seed);
+    return rc;
+}
+
+// Whichever write or sync finds no space, the live log goes on, and a seed that is offered is whole.
+static void a_failed_copy_leaves_the_directory_working(void **state)
+{
+    static const enum vfs_call kinds[] = {VFS_CALL_WRITE, VFS_CALL_SYNC};
+    const struct removed_ranges ranges = {1, {{0, 3}}};
+    for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
+        bool has_failed = true;
+        for (uint64_t call = 1; has_failed; call++) {
+            struct scene s;
+            scene_init(&s, transactions, 6);
+            vfs_faulty_fail(s.store.disk, kinds[k], call, ERR_NOSPACE, false, false);
+            int rc = copy_and_build(&s, ranges);
+            has_failed = vfs_faulty_failed(s.store.disk) > 0;
+            vfs_faulty_heal(s.store.disk);
+            assert_false(log_dir_is_offline(s.store.dir));
+            assert_false(log_dir_is_full(s.store.dir));
+            if (rc != 0)
+                assert_int_equal(copy_and_build(&s, ranges), 0);
+            expect_records(&s, "0 1 2 3M 4M", 1);
+        }
+    }
+}
+
 static void beyond_the_limit_the_shortest_range_is_forgotten(void **state)
 {
     struct removed_ranges r = {0};
@@ -162,6 +204,7 @@ TEST_GROUP("kept_seed")
         cmocka_unit_test(later_markers_follow_the_records),
         cmocka_unit_test(a_seed_ends_in_front_of_a_transaction_without_its_marker),
         cmocka_unit_test(a_seed_has_the_first_run_that_its_files_have),
+        cmocka_unit_test(a_failed_copy_leaves_the_directory_working),
         cmocka_unit_test(beyond_the_limit_the_shortest_range_is_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
