@@ -54,7 +54,10 @@ def batch(values=(b'v',), records=None, count=None, magic=2, attributes=0, crc=N
 
 
 def string(s):
-    return struct.pack('>h', len(s.encode())) + s.encode() if s is not None else b'\xff\xff'
+    if s is None:
+        return b'\xff\xff'
+    encoded = s.encode(errors='surrogateescape')
+    return struct.pack('>h', len(encoded)) + encoded
 
 
 def array(items):

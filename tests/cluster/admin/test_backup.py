@@ -130,6 +130,27 @@ def test_another_cluster_gets_records_offsets_configs_and_positions(backup, shar
     assert 'warning' not in other.admin('health').stdout
 
 
+def test_a_group_goes_on_where_it_was_in_a_deleted_topic_that_is_restored(backup, shared):
+    filled(shared, 'night', b'a', b'b', b'c')
+    monitoring.commit(shared.nodes, 'night', 'night', 1)
+    backup.create('night', groups=['night'])
+    shared.admin('topics', 'delete', 'night')
+    kraft.wait_for('the end of the offset', lambda: shared.committed('night', 'night') == -1)
+    assert [row['result'] for row in backup.run('restore', 'night')] == ['restored']
+    assert shared.admin('consume', 'night', '--group', 'night', '-n', '2').stdout.split() == ['b', 'c']
+
+
+def test_a_group_whose_name_is_not_text_is_named_and_fails_the_command_but_not_the_backup(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    filled(site, 'odd', b'a')
+    for group in 'caf\ufffd', 'caf\udce9', 'caf\0':
+        monitoring.commit(site.nodes, group, 'odd', 1)
+    backup = Backup(site, tmp_path / 'backup')
+    row, = backup.run('create', 'odd', status=1)
+    assert (row['records'], row['groups']) == (1, ['caf\ufffd'])
+    assert 'group caf\\xe9 are left out' in backup.said and 'group caf\\x00 are left out' in backup.said
+
+
 def test_a_second_backup_adds_only_what_is_new(backup, shared):
     filled(shared, 'grows', b'a', b'b')
     backup.create('grows', new_records=2)

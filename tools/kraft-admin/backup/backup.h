@@ -51,8 +51,9 @@ int64_t live_topic_limit(const json_t *configs, const char *key); // -1 if it is
 
 // ---- positions.c: the committed offsets of groups
 
-// `by_topic` has an empty object for each topic. Fills them as `groups` of a series.
-int positions_read(struct admin *a, json_t *by_topic);
+// `by_topic` has an empty object for each topic. Fills them as `groups` of a series. Sets *is_partial if a
+// group cannot be backed up.
+int positions_read(struct admin *a, json_t *by_topic, bool *is_partial);
 void positions_limit(struct series *s); // to the ends of its partitions
 // These two leave out the groups of --skip-group. The first refuses a group with members.
 int positions_check(struct admin *a, const struct series *s);

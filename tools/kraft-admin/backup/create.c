@@ -217,7 +217,8 @@ static int back_up_topics(struct backup *b, const json_t *names)
         int one = find_topic(b->a, &topics[i]);
         status = one != ADMIN_OK ? one : status;
     }
-    int ready = status == ADMIN_UNREACHABLE ? status : positions_read(b->a, b->positions);
+    bool lacks_groups = false;
+    int ready = status == ADMIN_UNREACHABLE ? status : positions_read(b->a, b->positions, &lacks_groups);
     for (size_t i = 0; i < count && ready == ADMIN_OK; i++)
         if (topics[i].partitions)
             set_goals(b->a, &topics[i]);
@@ -233,7 +234,7 @@ static int back_up_topics(struct backup *b, const json_t *names)
         (void)admin_refused(b->a, "%zu of %s not backed up; earlier backups are as they were", failed,
                             arena_printf(&b->a->arena, "%zu topic%s %s", count, count == 1 ? "" : "s",
                                          failed == 1 ? "was" : "were"));
-    return status;
+    return status == ADMIN_OK && lacks_groups ? ADMIN_REFUSED : status;
 }
 
 int backup_create(struct admin *a)

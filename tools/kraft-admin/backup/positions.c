@@ -3,11 +3,14 @@
 #include <fnmatch.h>
 #include <strings.h>
 
+#include "core/base/strbuf.h"
+#include "core/protocol/gen/list_groups_response.h"
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/session/group_client.h"
 
 #define OFFSET_FETCH_VERSION 7  // one group, topics by name
 #define OFFSET_COMMIT_VERSION 8 // topics by name
+#define TYPE_NOT_TEXT "not text"
 
 // *out has a row with "type" and "state" for each name, and is the caller's.
 static int list_groups(struct group_client *g, json_t **out)
@@ -60,17 +63,47 @@ static int read_group(struct group_client *g, json_t *by_topic)
     return group_check(g, r);
 }
 
-int positions_read(struct admin *a, json_t *by_topic)
+// JSON has no place for a name that is not text. Such a group gets TYPE_NOT_TEXT, and its bytes are spelled
+// out.
+static void mark_names(const void *response, json_t *json)
+{
+    const struct kp_list_groups_response *r = response;
+    for (int32_t i = 0; i < r->groups_count; i++) {
+        struct slice id = r->groups[i].group_id;
+        bool is_text = id.len == 0 || (slice_is_utf8(id) && !memchr(id.data, 0, id.len));
+        if (is_text || slice_equal_str(r->groups[i].group_type, "share"))
+            continue;
+        struct strbuf name = {0};
+        for (size_t k = 0; k < id.len; k++)
+            strbuf_printf(&name, id.data[k] >= ' ' && id.data[k] <= '~' ? "%c" : "\\x%02x", id.data[k]);
+        json_object_update_new(
+            field_at(json, "groups", (size_t)i),
+            json_pack("{s:s, s:s}", "groupId", strbuf_text(&name), "groupType", TYPE_NOT_TEXT));
+        strbuf_fini(&name);
+    }
+}
+
+int positions_read(struct admin *a, json_t *by_topic, bool *is_partial)
 {
     struct group_client g;
     json_t *groups = NULL;
     int status = group_open(&g, a);
+    g.take_tags = mark_names;
     status = status != ADMIN_OK ? status : list_groups(&g, &groups);
+    g.take_tags = NULL;
     for (void *it = json_object_iter(groups); it && status == ADMIN_OK;
          it = json_object_iter_next(groups, it)) {
         choose_group(&g, json_object_iter_key(it));
-        if (strcasecmp(field_text(json_object_iter_value(it), "type"), "share") != 0)
+        const char *type = field_text(json_object_iter_value(it), "type");
+        if (strcmp(type, TYPE_NOT_TEXT) == 0) {
+            (void)admin_refused(a,
+                                "the offsets of group %s are left out, since its name is not UTF-8 text. "
+                                "Give its consumers another group.id, and delete it",
+                                g.id);
+            *is_partial = true;
+        } else if (strcasecmp(type, "share") != 0) {
             status = read_group(&g, by_topic);
+        }
     }
     json_decref(groups);
     group_close(&g);
