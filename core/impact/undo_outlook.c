@@ -55,6 +55,18 @@ static json_t *outlook(json_t *ms, json_t *sentence)
     return json_pack("{s:o, s:o*}", "undo_ms", ms, "undo", sentence);
 }
 
+_Static_assert(EVENTS_OF_TYPE_MAX == 1000, "early_end names the limit");
+
+// What ends an entry before its time.
+static const char *early_end(enum impact_kind kind)
+{
+    if (kind == IMPACT_OFFSETS || kind == IMPACT_DELETE_GROUP)
+        return "1,000 more such changes have followed";
+    if (kind == IMPACT_DELETE_TOPIC)
+        return "a disk needs the room or 1,000 more topics are deleted";
+    return "a disk needs the room";
+}
+
 json_t *undo_outlook(const struct impact_change *change, bool only_stops)
 {
     const struct impact_undo *undo = &change->undo;
@@ -67,13 +79,12 @@ json_t *undo_outlook(const struct impact_change *change, bool only_stops)
     if (undo->ms == 0)
         return outlook(json_integer(0),
                        json_string("This cannot be undone: kraft.undo.ms is 0, or not every node knows it."));
-    bool of_group = change->kind == IMPACT_OFFSETS || change->kind == IMPACT_DELETE_GROUP;
     bool as_new = change->kind == IMPACT_TRIM || change->kind == IMPACT_CONFIGS;
-    return outlook(
-        json_integer(undo->ms),
-        json_sprintf("This can be undone%s for %s%s: see 'kraft-admin history', then 'kraft-admin undo ID'.",
-                     as_new ? " into a new topic" : "", units_period(undo->ms).text,
-                     of_group ? "" : ", or until a disk needs the room"));
+    return outlook(json_integer(undo->ms),
+                   json_sprintf("This can be undone%s for %s, or until %s: see 'kraft-admin history', then "
+                                "'kraft-admin undo ID'.",
+                                as_new ? " into a new topic" : "", units_period(undo->ms).text,
+                                early_end(change->kind)));
 }
 
 json_t *undo_outlook_of_reset(struct impact_undo undo, int64_t replaced)

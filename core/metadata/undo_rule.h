@@ -6,6 +6,9 @@
 #include "core/metadata/image.h"
 
 #define UNDO_PARTITIONS_MAX 9000 // an undo creates them in one batch, with the topic's configs
+// Beyond so many events of a type, the oldest end early. The removals of a topic that exists count as a type
+// of their own, so the routine trims of other topics take nothing from them.
+#define EVENTS_OF_TYPE_MAX 1000
 
 struct undo_facts {
     struct slice topic;

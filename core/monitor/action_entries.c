@@ -1,19 +1,86 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that undo and accept an entry of the history.
+#include "core/base/broker_list.h"
 #include "core/config/check.h"
 #include "core/controller/history/controller_history.h"
+#include "core/controller/history/positions.h"
 #include "core/monitor/action.h"
 #include "core/monitor/entries_query.h"
 #include "core/protocol/gen/alter_history_request.h"
+#include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/json.h"
 #include "core/recovery/entry_accept.h"
 #include "core/recovery/entry_text.h"
+
+// ---- undo: a trial, a look at the groups that it names, and the undo itself
+
+struct undoing {
+    struct kp_alter_history_request request;
+    struct kp_alter_history_response trial;
+};
+
+// Decodes the first response. False: the action was refused.
+static bool read_response(struct action *a, int api, void *response)
+{
+    struct errmsg why;
+    int err = kp_message_from_json(kp_message_of_api(api, KP_RESPONSE), response,
+                                   json_array_get(a->responses, 0), 0, KP_JSON_LOOSE, &a->arena, &why);
+    if (err != 0)
+        action_refuse(a, 409, kafka_error_name(KE_UNKNOWN_SERVER_ERROR), "The response cannot be read.");
+    return err == 0;
+}
 
 static void report_undo(struct action *a)
 {
     json_t *response = json_array_get(a->responses, 0);
     action_finish(a, json_pack("{s:O?, s:O?}", "topic", json_object_get(response, "topic"), "outcome",
                                json_object_get(response, "outcome")));
+}
+
+static bool must_be_idle(const struct kp_alter_history_response *trial, const char *group)
+{
+    for (int32_t i = 0; group && i < trial->idle_groups_count; i++)
+        if (slice_equal_str(trial->idle_groups[i], group))
+            return true;
+    return false;
+}
+
+static void begin_undo(struct action *a)
+{
+    struct undoing *u = a->state;
+    const json_t *response, *group;
+    for (size_t n = 0; (response = json_array_get(a->responses, n)); n++) {
+        for (size_t i = 0; (group = json_item(response, "groups", i)); i++) {
+            const char *id = json_string_value(json_object_get(group, "groupId"));
+            struct slice state = slice_str(json_string_value(json_object_get(group, "groupState")));
+            if (slice_equal_str(state, "Empty") || slice_equal_str(state, "Dead") ||
+                !must_be_idle(&u->trial, id))
+                continue;
+            action_refuse(a, 409, kafka_error_name(KE_NON_EMPTY_GROUP),
+                          "Group %s has members; " SLICE_FMT ".", id, SLICE_ARG(u->trial.advice));
+            return;
+        }
+    }
+    u->request.validate_only = a->dry_run;
+    action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, &u->request);
+    action_then(a, report_undo);
+}
+
+// A group without a coordinator fails the action, since nobody knows its members.
+static void list_groups(struct action *a)
+{
+    struct undoing *u = a->state;
+    if (!read_response(a, KP_API_ALTER_HISTORY, &u->trial))
+        return;
+    struct broker_list asked = broker_list_create(&a->arena, u->trial.idle_groups_count);
+    for (int32_t i = 0; i < u->trial.idle_groups_count; i++) {
+        broker_id id = positions_coordinator_of(a->image, u->trial.idle_groups[i]);
+        if (broker_list_has(asked, id))
+            continue;
+        asked.ids[asked.count++] = id;
+        action_send_json(a, id, KP_API_LIST_GROUPS, 4, json_object());
+    }
+    action_then(a, begin_undo);
 }
 
 // It ends when the undo has begun.
@@ -28,11 +95,14 @@ void action_undo(struct action *a)
                       "Records that were set aside come back only with kraft-admin undo ID.");
         return;
     }
-    const struct kp_alter_history_request q = {
-        .id = id, .action = HISTORY_UNDO, .name = slice_str(name), .validate_only = a->dry_run};
-    action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, arena_dup(&a->arena, &q, sizeof q));
-    action_then(a, report_undo);
+    struct undoing *u = a->state = arena_zalloc(&a->arena, sizeof *u);
+    u->request = (struct kp_alter_history_request){
+        .id = id, .action = HISTORY_UNDO, .name = slice_str(name), .validate_only = true};
+    action_send(a, ANY_BROKER, KP_API_ALTER_HISTORY, 0, &u->request);
+    action_then(a, list_groups);
 }
+
+// ---- accept
 
 struct acceptance {
     struct entries_query query;
@@ -63,14 +133,11 @@ static void take_step(struct action *a);
 static void judge_step(struct action *a)
 {
     struct acceptance *s = a->state;
-    const struct kp_message_type *type = kp_message_of_api(s->step->api, KP_RESPONSE);
-    void *response = arena_alloc(&a->arena, type->size);
-    struct accept_failure failure = {KE_UNKNOWN_SERVER_ERROR, SLICE_LIT("The response cannot be read.")};
-    struct errmsg why;
-    enum accept_outcome outcome = ACCEPT_FAILED;
-    if (kp_message_from_json(type, response, json_array_get(a->responses, 0), 0, KP_JSON_LOOSE, &a->arena,
-                             &why) == 0)
-        outcome = entry_accept_judge(s->step, response, &failure);
+    void *response = arena_alloc(&a->arena, kp_message_of_api(s->step->api, KP_RESPONSE)->size);
+    if (!read_response(a, s->step->api, response))
+        return;
+    struct accept_failure failure = {0};
+    enum accept_outcome outcome = entry_accept_judge(s->step, response, &failure);
     s->step += outcome == ACCEPT_DONE;
     if (outcome == ACCEPT_FAILED)
         action_refuse(a, 409, kafka_error_name(failure.error), SLICE_FMT, SLICE_ARG(failure.message));

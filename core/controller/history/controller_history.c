@@ -2,10 +2,10 @@
 // DescribeHistory, AlterHistory and ReportHistory, and the sweep of old events.
 #include "core/controller/history/controller_history.h"
 
-#include "core/controller/history/change_preview.h"
 #include "core/controller/history/event_kind.h"
 #include "core/controller/history/event_parts.h"
 #include "core/controller/history/topic_undo.h"
+#include "core/metadata/undo_rule.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/gen/describe_history_request.h"
@@ -84,18 +84,37 @@ static struct refusal no_entry(struct controller *c, log_offset id)
                               "The history has no entry %lld that this user may see.", (long long)id);
 }
 
+// What decides whether a change of the topic would be kept (core/impact). An empty name stands for no topic.
+static void describe_for_preview(struct controller *c, struct slice topic,
+                                 struct kp_describe_history_response *out)
+{
+    const struct image_topic *t = image_topic_named(c->image, topic);
+    if (topic.len == 0)
+        return;
+    if (c->caller && !authorize_quiet(c->caller, ACL_DESCRIBE, ACL_TOPIC, topic)) {
+        out->error_code = KE_TOPIC_AUTHORIZATION_FAILED;
+    } else if (!t) {
+        out->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
+    } else {
+        struct undo_facts facts = undo_facts_of(c->image, t);
+        out->is_tiered = facts.tiered;
+        out->is_copy = facts.copy;
+        out->was_mirrored = facts.mirrored;
+    }
+}
+
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
                                  struct kp_describe_history_response *out)
 {
-    int32_t count = 0;
-    const struct event *events = events_list(c->image, c->arena, &count);
-    int64_t undo_ms = configured_undo_ms(c);
     kp_describe_history_response_init(out);
     out->undo_ms = controller__undo_ms(c);
     if (in->for_preview) {
-        change_preview_topic(c, in->topic, out);
+        describe_for_preview(c, in->topic, out);
         return;
     }
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    int64_t undo_ms = configured_undo_ms(c);
     out->entries = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *out->entries);
     for (const struct event *e = events; e < events + count; e++) { // the response outlives the image
         if ((in->id >= 0 && in->id != e->id) || !may_see(c, e))
@@ -123,6 +142,11 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
     out->error_message = no.text;
 }
 
+static bool is_under_way(struct controller *c, const struct event *e)
+{
+    return e->state == EVENT_UNDOING && !topic_undo_is_stalled(c, e);
+}
+
 // Erasing needs the right that the event itself needed.
 static struct refusal accept_event(struct controller *c, const struct event *e, struct record_list *records)
 {
@@ -131,7 +155,7 @@ static struct refusal accept_event(struct controller *c, const struct event *e, 
         return controller__refuse(
             c, resource_of(e) == ACL_GROUP ? KE_GROUP_AUTHORIZATION_FAILED : KE_TOPIC_AUTHORIZATION_FAILED,
             "Accepting this entry needs DELETE on '%.*s', or ALTER on the cluster.", SLICE_ARG(e->subject));
-    if (e->state == EVENT_UNDOING)
+    if (is_under_way(c, e))
         return controller__refuse(c, KE_INVALID_REQUEST, "The entry is being undone.");
     event_delete(records, c->image, e->id);
     return NO_REFUSAL;
@@ -148,7 +172,7 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
         return controller__refuse(c, KE_INVALID_REQUEST, "The entry has changed since it was shown.");
     if (in->action == HISTORY_ACCEPT)
         return accept_event(c, &e, records);
-    if (in->action != HISTORY_UNDO || !kinds[e.type]->undo)
+    if (in->action != HISTORY_UNDO)
         return controller__refuse(c, KE_INVALID_REQUEST, "The action is not known.");
     if (e.state == EVENT_GONE)
         return controller__refuse(c, KE_INVALID_REQUEST, "%.*s.", SLICE_ARG(kinds[e.type]->describe(c, &e)));
@@ -163,7 +187,7 @@ void controller_alter_history(struct controller *c, const struct kp_alter_histor
                               struct kp_alter_history_response *out, struct record_list *records)
 {
     uint32_t before = records->count;
-    struct undo undo = {.name = in->name, .outcome = SLICE_NULL};
+    struct undo undo = {.name = in->name, .outcome = SLICE_NULL, .advice = SLICE_NULL};
     struct refusal no = alter(c, in, &undo, records);
     if (no.code != KE_NONE || in->validate_only)
         records->count = before;
@@ -172,6 +196,7 @@ void controller_alter_history(struct controller *c, const struct kp_alter_histor
     out->error_message = no.text;
     out->topic = arena_dup_slice(c->arena, undo.name);
     out->outcome = undo.outcome;
+    out->advice = undo.advice;
     out->idle_groups = undo.idle_groups;
     out->idle_groups_count = undo.idle_groups_count;
 }
@@ -190,20 +215,42 @@ void controller_report_history(struct controller *c, const struct kp_report_hist
         out->error_code = (int16_t)kinds[type]->report(c, in, records).code;
 }
 
+// For each of the events, how many newer ones count against it (EVENTS_OF_TYPE_MAX).
+static int32_t *count_newer(struct controller *c, const struct event *events, int32_t count)
+{
+    int32_t *newer = arena_zalloc(c->arena, ((size_t)count + 1) * sizeof *newer);
+    int32_t of_type[EVENT_TYPES] = {0};
+    struct hmap of_topic; // id -> the element of `newer` for its next newer removal
+    hmap_init(&of_topic, HMAP_UUID);
+    for (int32_t i = count - 1; i >= 0; i--) {
+        const struct event *e = &events[i];
+        if (e->type == EVENT_RECORDS_REMOVED && image_topic(c->image, e->topic_id)) {
+            const int32_t *next = hmap_put_uuid(&of_topic, e->topic_id, &newer[i]);
+            newer[i] = next ? *next + 1 : 0;
+        } else {
+            newer[i] = of_type[e->type]++;
+        }
+    }
+    hmap_fini(&of_topic);
+    return newer;
+}
+
 bool controller_sweep_history(struct controller *c, struct record_list *records)
 {
-    int32_t count = 0, newer[EVENT_TYPES] = {0};
+    int32_t count = 0;
     const struct event *events = events_list(c->image, c->arena, &count);
+    const int32_t *newer = count_newer(c, events, count);
     int64_t undo_ms = count > 0 ? configured_undo_ms(c) : 0;
     bool is_undoing = false;
     for (int32_t i = count - 1; i >= 0; i--) {
         const struct event *e = &events[i];
         if (records->count >= CONTROLLER_ELECTIONS_MAX)
             return true;
-        is_undoing |= e->state == EVENT_UNDOING;
-        if (e->state == EVENT_UNDOING && kinds[e->type]->go_on)
+        bool goes_on = is_under_way(c, e);
+        is_undoing |= goes_on;
+        if (goes_on && kinds[e->type]->go_on)
             kinds[e->type]->go_on(c, e, records);
-        else if (++newer[e->type] > EVENTS_OF_TYPE_MAX || undo_ms == 0 || c->wall - e->time >= undo_ms)
+        else if (newer[i] >= EVENTS_OF_TYPE_MAX || undo_ms == 0 || c->wall - e->time >= undo_ms)
             event_delete(records, c->image, e->id);
     }
     if (records->count == 0)

@@ -5,19 +5,19 @@
 
 #include "core/controller/controller_priv.h"
 #include "core/controller/history/history.h"
+#include "core/metadata/undo_rule.h"
 
 struct kp_report_history_request;
-
-#define EVENTS_OF_TYPE_MAX 1000 // beyond that, the oldest end early
 
 struct undo {
     struct slice name;         // in: of the topic to create, null for the default. out: the topic, if any
     struct slice outcome;      // out: what comes back, as a sentence
     struct slice *idle_groups; // out: they should have no members during the undo
     int32_t idle_groups_count;
+    struct slice advice; // out: if one of them has members
 };
 
-// A function that a kind does not need is NULL.
+// `report` and `go_on` are NULL if a kind does not need them.
 struct event_kind {
     // What has happened, without time and principal: "orders was deleted".
     struct slice (*describe)(struct controller *c, const struct event *e);
@@ -38,5 +38,11 @@ int64_t controller__undo_ms(const struct controller *c);
 // An event of this moment and of c->caller, whose first record would be the next of `records`.
 struct event controller__event(struct controller *c, enum event_type type, struct uuid topic_id,
                                struct slice subject, const struct record_list *records);
+
+static inline void event_set_state(struct record_list *records, struct event e, enum event_state state)
+{
+    e.state = state;
+    event_store(records, &e);
+}
 
 #endif

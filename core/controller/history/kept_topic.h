@@ -9,7 +9,7 @@
 //   partitions N = REPLICAS/HOLDERS...   KEPT_PARTITIONS_OF_DETAIL words, each with two lists such as 3,1,2
 //   keeper BROKER = EPOCH [stopped]      the broker's registration at the event
 //   new = TOPIC-ID NAME                  the topic that the undo has created
-//   gone = REASON                        with EVENT_GONE
+//   gone = REASON                        the event is EVENT_GONE, or its undo will end so
 #ifndef KRAFT_CONTROLLER_KEPT_TOPIC_H
 #define KRAFT_CONTROLLER_KEPT_TOPIC_H
 

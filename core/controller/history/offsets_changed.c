@@ -11,7 +11,6 @@
 #include "core/controller/history/kept_topic.h"
 #include "core/controller/history/position_reports.h"
 #include "core/metadata/mirrors.h"
-#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
 
@@ -232,14 +231,6 @@ static enum kafka_error note_change(struct controller *c, const struct kp_report
 
 // ---- the undo
 
-// LEADER_NONE if the group has no coordinator.
-static broker_id coordinator_of(const struct controller *c, struct slice group)
-{
-    const struct image_topic *t = image_topic_named(c->image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
-    const struct image_partition *p = t ? topic_partition(t, positions_shard_of(c->image, group)) : NULL;
-    return p ? p->leader : LEADER_NONE;
-}
-
 // The topic, or the one in which undos have brought it back. NULL: it is gone.
 static const struct image_topic *successor_of(const struct controller *c, const struct event *events,
                                               int32_t count, struct uuid topic)
@@ -279,7 +270,7 @@ static struct refusal admit_group(struct controller *c, const struct event *e, c
         return controller__refuse(c, KE_GROUP_AUTHORIZATION_FAILED,
                                   "Undoing this entry needs READ on the group '%.*s'.",
                                   SLICE_ARG(e->subject));
-    if (coordinator_of(c, e->subject) == LEADER_NONE)
+    if (positions_coordinator_of(c->image, e->subject) == LEADER_NONE)
         return controller__refuse(c, KE_COORDINATOR_NOT_AVAILABLE,
                                   "The group has no coordinator; see 'kraft-admin health'.");
     for (int32_t i = 0; i < count; i++)
@@ -313,14 +304,13 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     if (gone == former.count)
         return controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION,
                                   "The topics of these offsets have been deleted since; undo that first.");
-    struct event undoing = *e;
-    undoing.state = EVENT_UNDOING;
-    event_store(records, &undoing);
+    event_set_state(records, *e, EVENT_UNDOING);
     event_set_detail(records, e->id, DETAIL_REFUSED, SLICE_NULL);
     event_set_detail(records, e->id, SLICE_LIT(DETAIL_ATTEMPT),
                      slice_str(arena_printf(c->arena, "%lld", (long long)c->next_offset)));
     undo->idle_groups = arena_alloc(c->arena, sizeof *undo->idle_groups);
     undo->idle_groups[undo->idle_groups_count++] = arena_dup_slice(c->arena, e->subject);
+    undo->advice = SLICE_LIT("stop its consumers first");
     undo->outcome = slice_str(arena_printf(
         c->arena, "Group %.*s has its former offsets in %s%s.", SLICE_ARG(e->subject),
         count_partitions(c, former.count - gone),
@@ -337,10 +327,9 @@ static enum kafka_error note_undone(struct controller *c, const struct kp_report
     struct event e;
     if (attempt < 0 || !event_find(c->image, in->id, &e) || offsets_undo_attempt(c->image, &e) != attempt)
         return KE_NONE;
-    if (coordinator_of(c, e.subject) != in->broker_id) // its successor may decide otherwise
+    if (positions_coordinator_of(c->image, e.subject) != in->broker_id) // its successor may decide otherwise
         return KE_NOT_COORDINATOR;
-    e.state = refusal.len > 0 ? EVENT_KEPT : EVENT_UNDONE;
-    event_store(records, &e);
+    event_set_state(records, e, refusal.len > 0 ? EVENT_KEPT : EVENT_UNDONE);
     if (refusal.len > 0)
         event_set_detail(records, e.id, DETAIL_REFUSED, private_state_take_word(&refusal));
     return KE_NONE;

@@ -281,6 +281,22 @@ bool positions_are_restored(const struct image *image, const struct event *e)
     return true;
 }
 
+partition_id positions_leaderless_shard(const struct image *image, const struct event *e)
+{
+    const struct image_topic *shards = image_topic_named(image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    partition_id found = -1;
+    if (!shards || !image_topic(image, event_new_topic(image, e->id)))
+        return -1;
+    for (partition_id shard = 0; shard < topic_partition_count(shards); shard++) {
+        if (positions_are_restored_by(image, e->id, shard))
+            continue;
+        if (topic_partition(shards, shard)->leader != LEADER_NONE)
+            return -1;
+        found = shard;
+    }
+    return found;
+}
+
 // ---- the event of a group
 
 static const char *const change_names[] = {"reset", "offsets_deleted", "group_deleted", "several"};
@@ -309,6 +325,13 @@ partition_id positions_shard_of(const struct image *image, struct slice group)
 {
     int32_t count = count_shards(image);
     return count > 0 ? hash_coordinator_partition(group, count) : -1;
+}
+
+broker_id positions_coordinator_of(const struct image *image, struct slice group)
+{
+    const struct image_topic *t = image_topic_named(image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    const struct image_partition *p = t ? topic_partition(t, positions_shard_of(image, group)) : NULL;
+    return p ? p->leader : LEADER_NONE;
 }
 
 log_offset offsets_undo_attempt(const struct image *image, const struct event *e)

@@ -69,6 +69,8 @@ void positions_mark_restored(struct record_list *records, log_offset id, partiti
 bool positions_are_restored_by(const struct image *image, log_offset id, partition_id shard);
 // Whether every shard has stored its positions for the new topic, or that topic is gone again.
 bool positions_are_restored(const struct image *image, const struct event *e);
+// A shard that has yet to store them, if none of those has a leader; else -1.
+partition_id positions_leaderless_shard(const struct image *image, const struct event *e);
 
 // ---- the event of a group
 
@@ -88,6 +90,7 @@ bool offsets_change_parse(struct slice text, struct offsets_change *out);
 
 // The shard of a group; -1 without __consumer_offsets.
 partition_id positions_shard_of(const struct image *image, struct slice group);
+broker_id positions_coordinator_of(const struct image *image, struct slice group); // LEADER_NONE none
 // Identifies the undo that is under way; -1 none.
 log_offset offsets_undo_attempt(const struct image *image, const struct event *e);
 // Where that undo puts the offsets of a topic: there, or where an undo has brought it back. NULL: nowhere.

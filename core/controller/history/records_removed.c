@@ -33,14 +33,14 @@ static void store_config(struct record_list *records, log_offset id, const char 
         event_set_detail(records, id, slice_str(arena_printf(records->arena, "%s %s", when, key)), value);
 }
 
-static bool store_if_lowered(struct controller *c, const struct image_topic *t,
+static void store_if_lowered(struct controller *c, const struct image_topic *t,
                              const struct config_edits *edits, struct record_list *records)
 {
     if (!cleanup_change_is_possible(edits) || !removal_is_possible(c->image, t))
-        return false;
+        return;
     struct cleanup_change change = protected_topics__change_of(c, t, edits);
     if (change.tiered || (!change.age.lowered && !change.size.lowered))
-        return false;
+        return;
     struct event e = begin_event(c, t, "retention", SLICE_NULL, records);
     for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
         struct slice value = image_config_value(c->image, CONFIG_RESOURCE_TOPIC, e.subject, slice_str(*key));
@@ -49,7 +49,6 @@ static bool store_if_lowered(struct controller *c, const struct image_topic *t,
             value = slice_equal_str(edits->pairs[i].name, *key) ? edits->pairs[i].value : value;
         store_config(records, e.id, "after", *key, value);
     }
-    return true;
 }
 
 // The name of the topic whose config the record changes; null if it is another record.
@@ -61,9 +60,9 @@ static struct slice topic_of(const struct metadata_record *r)
 
 void records_removed_store_events(struct controller *c, uint32_t first, struct record_list *records)
 {
-    uint32_t end = first < records->count && controller__undo_ms(c) > 0 ? records->count : first, stored = 0;
+    uint32_t end = first < records->count && controller__undo_ms(c) > 0 ? records->count : first;
     struct config_pair *pairs = arena_alloc(c->arena, (end - first + 1) * sizeof *pairs);
-    for (uint32_t i = first; i < end && stored < EVENTS_OF_TYPE_MAX;) {
+    for (uint32_t i = first; i < end;) {
         struct slice name = topic_of(&records->items[i]);
         struct config_edits edits = {.layer = CONFIG_SOURCE_TOPIC, .pairs = pairs};
         const struct image_topic *t = slice_is_null(name) ? NULL : image_topic_named(c->image, name);
@@ -73,7 +72,7 @@ void records_removed_store_events(struct controller *c, uint32_t first, struct r
         if (!t)
             i++;
         else if (records->count + RECORDS_OF_EVENT <= CONTROLLER_RECORDS_MAX)
-            stored += store_if_lowered(c, t, &edits, records);
+            store_if_lowered(c, t, &edits, records);
     }
 }
 

@@ -22,18 +22,11 @@
 
 #define UNDO_KEY SLICE_LIT("undo")
 #define FAILED_KEY SLICE_LIT("failed")
-#define MISSING_KEY SLICE_LIT("missing")
 #define MISSING_BYTES_MAX 16000 // of the text; it counts the partitions beyond that
 #define OPERATION_DELETE 1      // of IncrementalAlterConfigs
 
 // Nothing of what has come back expires or is compacted.
 static const char *const new_configs[RETENTION_KEYS] = {"-1", "-1", "delete"};
-
-static void set_state(struct record_list *records, struct event e, enum event_state state)
-{
-    e.state = state;
-    event_store(records, &e);
-}
 
 static void begin_attempt(struct controller *c, const struct event *e, struct slice name,
                           struct record_list *records)
@@ -143,7 +136,7 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
         return no;
     begin_attempt(c, e, undo->name, records);
     event_set_detail(records, e->id, FAILED_KEY, SLICE_NULL);
-    set_state(records, *e, EVENT_UNDOING);
+    event_set_state(records, *e, EVENT_UNDOING);
     const char *retention = "";
     if (!removal_is_trim(c->image, e))
         retention = arena_printf(c->arena,
@@ -175,7 +168,7 @@ static void take_seed(struct controller *c, const struct event *e, struct seed o
     offer.first = private_state_take_number(&text);
     offer.reach = private_state_take_number(&text);
     offer.end = private_state_take_number(&text);
-    if (attempt != removal_attempt(c->image, e) || index < 0 || index >= REMOVAL_PARTITIONS_MAX ||
+    if (attempt != removal_attempt(c->image, e) || index < 0 || index >= UNDO_PARTITIONS_MAX ||
         offer.first < 0 || offer.end < offer.first)
         return;
     struct removed_ranges ranges = removal_of_partition(c->image, e->id, (partition_id)index).ranges;
@@ -341,7 +334,7 @@ static struct refusal create_topic(const struct survey *s, struct slice name, st
 static void fail(const struct survey *s, const char *reason, struct record_list *records)
 {
     event_set_detail(records, s->e->id, FAILED_KEY, slice_str(reason));
-    set_state(records, *s->e, EVENT_KEPT);
+    event_set_state(records, *s->e, EVENT_KEPT);
 }
 
 static void conclude(struct survey *s, struct slice name, struct record_list *records)
@@ -359,14 +352,14 @@ static void conclude(struct survey *s, struct slice name, struct record_list *re
     } else if (s->seeds_count == 0 && missing) {
         topic_undo_rule_out(records, s->e, missing);
     } else if (s->seeds_count == 0) {
-        set_state(records, *s->e, EVENT_UNDONE);
+        event_set_state(records, *s->e, EVENT_UNDONE);
     } else {
         struct refusal no = create_topic(s, name, records);
         if (no.code != KE_NONE) {
             record_list_cut(records, 0);
             fail(s, arena_printf(c->arena, "%.*s", SLICE_ARG(no.text)), records);
         } else if (missing) {
-            event_set_detail(records, s->e->id, MISSING_KEY, slice_str(missing));
+            event_set_detail(records, s->e->id, KEPT_GONE_KEY, slice_str(missing));
         }
     }
 }
@@ -410,16 +403,12 @@ static bool is_replicated(const struct image *image, const struct image_topic *t
 void records_undo_go_on(struct controller *c, const struct event *e, struct record_list *records)
 {
     struct uuid topic = event_new_topic(c->image, e->id);
-    struct slice missing = event_detail(c->image, e->id, MISSING_KEY);
     if (uuid_is_zero(topic)) {
         if (records->count == 0) // a topic may need a whole batch, and its name must be free
             await_seeds(c, e, records);
     } else if (topic_undo_is_through(c, e) && positions_are_restored(c->image, e) &&
                is_replicated(c->image, image_topic(c->image, topic))) {
-        if (slice_is_null(missing))
-            topic_undo_end(c, e, records);
-        else
-            topic_undo_rule_out(records, e, arena_printf(c->arena, "%.*s", SLICE_ARG(missing)));
+        topic_undo_end(c, e, records);
     }
 }
 

@@ -6,11 +6,8 @@
 
 #include "core/base/strbuf.h"
 #include "core/controller/history/kept_topic.h"
-#include "core/metadata/undo_rule.h"
 
 #define KEY_BYTES 40
-
-_Static_assert(UNDO_PARTITIONS_MAX <= REMOVAL_PARTITIONS_MAX, "a removal has room for each partition");
 
 const char *const retention_keys[RETENTION_KEYS] = {"retention.ms", "retention.bytes", "cleanup.policy"};
 
@@ -117,7 +114,7 @@ int32_t removal_partition_count(const struct image *image, const struct event *e
             private_state_take_prefix(&key, SLICE_LIT("range ")) ? private_state_take_number(&key) : -1;
         count = index >= count ? index + 1 : count;
     }
-    return count < REMOVAL_PARTITIONS_MAX ? (int32_t)count : REMOVAL_PARTITIONS_MAX;
+    return count < UNDO_PARTITIONS_MAX ? (int32_t)count : UNDO_PARTITIONS_MAX;
 }
 
 bool removal_is_evicted(const struct image *image, log_offset id, broker_id broker)

@@ -16,6 +16,7 @@
 
 #include "core/controller/history/history.h"
 #include "core/base/removed_ranges.h"
+#include "core/metadata/undo_rule.h"
 
 // The keys of a report's details. The first two make or extend ranges, and the last two belong to an undo.
 #define REMOVAL_TRIM "trim"         // PARTITION FROM TO
@@ -24,8 +25,7 @@
 #define REMOVAL_SEED "seed"         // PARTITION ATTEMPT FIRST REACH END
 #define REMOVAL_ANSWERED "answered" // ATTEMPT OBSTACLE
 
-#define REMOVAL_PARTITIONS_MAX 9000 // of a topic; an undo creates them in one batch
-#define REMOVAL_DETAILS_MAX 2000    // of a report
+#define REMOVAL_DETAILS_MAX 2000 // of a report
 
 #define RETENTION_KEYS 3
 extern const char *const retention_keys[RETENTION_KEYS];

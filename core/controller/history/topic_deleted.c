@@ -145,6 +145,8 @@ static bool find_namesakes(struct controller *c, const struct event *e, struct u
     struct hmap seen;
     hmap_init_for_peers(&seen, HMAP_SLICE);
     undo->idle_groups = arena_alloc(c->arena, IDLE_GROUPS_MAX * sizeof *undo->idle_groups);
+    undo->advice = SLICE_LIT("stop its consumers first, or choose another name with --as. Another topic had "
+                             "this name meanwhile, and they would go on at their offsets in that one");
     bool found = false;
     for (const struct event *other = events; other < events + count; other++) {
         if (other->type != EVENT_TOPIC_DELETED || other->id <= e->id ||

@@ -13,12 +13,6 @@
 
 #define MISSING_NAMED_MAX 10 // partitions in one text
 
-static void set_state(struct record_list *records, struct event e, enum event_state state)
-{
-    e.state = state;
-    event_store(records, &e);
-}
-
 // ---- the beginning ----------------------------------------------------------------------------------------
 // Without the right to read the old topic, an undo would be a way to read it under another name.
 static struct refusal check_rights(struct controller *c, const struct event *e, struct slice name)
@@ -181,7 +175,7 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     topic_origin_store(records, id, origin);
     event_set_detail(records, e->id, KEPT_NEW_KEY,
                      slice_str(arena_printf(c->arena, "%s %.*s", text, SLICE_ARG(name))));
-    set_state(records, *e, EVENT_UNDOING);
+    event_set_state(records, *e, EVENT_UNDOING);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, topic->partitions_count);
     return fits && records->count <= CONTROLLER_RECORDS_MAX ? NO_REFUSAL : too_large(c);
 }
@@ -208,22 +202,50 @@ bool topic_undo_is_through(struct controller *c, const struct event *e)
 void topic_undo_rule_out(struct record_list *records, const struct event *e, const char *reason)
 {
     event_set_detail(records, e->id, KEPT_GONE_KEY, slice_str(reason));
-    set_state(records, *e, EVENT_GONE);
+    event_set_state(records, *e, EVENT_GONE);
+}
+
+bool topic_undo_is_stalled(struct controller *c, const struct event *e)
+{
+    return e->state == EVENT_UNDOING && positions_leaderless_shard(c->image, e) >= 0 &&
+           topic_undo_is_through(c, e);
+}
+
+// Notes in the event that its new topic lacks records. False: the loss does not concern it.
+static bool note_loss(struct controller *c, const struct event *e, const struct record_loss *loss,
+                      struct record_list *records)
+{
+    if (!uuid_equal(loss->topic_id, event_new_topic(c->image, e->id)) || loss_is_doubt(loss->cause, loss->to))
+        return false;
+    if (slice_is_null(event_detail(c->image, e->id, KEPT_GONE_KEY)))
+        event_set_detail(records, e->id, KEPT_GONE_KEY,
+                         slice_str(arena_printf(c->arena, "partition %d lacks records", loss->partition)));
+    return true;
+}
+
+void topic_undo_remember_loss(struct controller *c, const struct record_loss *loss,
+                              struct record_list *records)
+{
+    struct topic_origin origin;
+    struct event e;
+    if (topic_origin_find(c->image, loss->topic_id, &origin) && event_find(c->image, origin.event, &e) &&
+        e.state == EVENT_UNDOING)
+        (void)note_loss(c, &e, loss, records);
 }
 
 void topic_undo_end(struct controller *c, const struct event *e, struct record_list *records)
 {
-    struct uuid topic = event_new_topic(c->image, e->id);
+    bool is_short =
+        positions_are_lost(c->image, e->id) || !slice_is_null(event_detail(c->image, e->id, KEPT_GONE_KEY));
     int32_t count = 0;
     const struct record_loss *losses = losses_list(c->image, c->arena, &count);
-    for (const struct record_loss *loss = losses; loss < losses + count; loss++) {
-        if (!uuid_equal(loss->topic_id, topic) || loss_is_doubt(loss->cause, loss->to))
-            continue;
-        topic_undo_rule_out(records, e,
-                            arena_printf(c->arena, "partition %d lacks records", loss->partition));
-        return;
+    for (int32_t i = 0; i < count; i++) {
+        if (note_loss(c, e, &losses[i], records)) {
+            is_short = true;
+            break;
+        }
     }
-    set_state(records, *e, EVENT_UNDONE);
+    event_set_state(records, *e, is_short ? EVENT_GONE : EVENT_UNDONE);
 }
 
 const char *topic_undo_missing(struct controller *c, const struct event *e)
@@ -259,6 +281,10 @@ struct slice topic_undo_describe(struct controller *c, const struct event *e, co
         what = arena_printf(c->arena, "%s; %s", what, missing);
     if (positions_are_lost(c->image, e->id))
         what = arena_printf(c->arena, "%s; the positions of some groups found no room", what);
+    if (topic_undo_is_stalled(c, e))
+        what = arena_printf(c->arena,
+                            "%s; groups' positions wait until " TOPIC_CONSUMER_OFFSETS "-%d has a leader",
+                            what, positions_leaderless_shard(c->image, e));
     return slice_str(what);
 }
 

@@ -11,6 +11,8 @@
 #include "core/controller/history/event_kind.h"
 #include "core/controller/history/kept_topic.h"
 
+struct record_loss;
+
 struct kept_topic {
     struct slice name;                        // unless the caller has given one
     leader_epoch epoch;                       // no kept log has a higher one
@@ -22,8 +24,7 @@ struct kept_topic {
 
 // Checks the caller's rights and the name.
 struct refusal topic_undo_check(struct controller *c, const struct event *e, struct slice name);
-// Does that too, creates the topic, and makes the event EVENT_UNDOING. Sets
-// undo->name.
+// Does that too, creates the topic, and makes the event EVENT_UNDOING. Sets undo->name.
 struct refusal topic_undo_begin(struct controller *c, const struct event *e, const struct kept_topic *topic,
                                 struct undo *undo, struct record_list *records);
 // "the records of partition 3 are no longer kept", of those without a registered holder; NULL if all have
@@ -31,7 +32,14 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
 const char *topic_undo_missing(struct controller *c, const struct event *e);
 // Whether the new topic no longer depends on kept logs.
 bool topic_undo_is_through(struct controller *c, const struct event *e);
-// Makes the event EVENT_UNDONE, or EVENT_GONE if a kept log has turned out to lack records.
+// Whether it is through, and waits only for groups that have no coordinator. Such an event may end like one
+// that is kept.
+bool topic_undo_is_stalled(struct controller *c, const struct event *e);
+// Call it before a loss is deleted: an undo of its topic that is under way must still end as EVENT_GONE. It
+// appends one record at most.
+void topic_undo_remember_loss(struct controller *c, const struct record_loss *loss,
+                              struct record_list *records);
+// Makes the event EVENT_UNDONE, or EVENT_GONE if records or positions have not come back.
 void topic_undo_end(struct controller *c, const struct event *e, struct record_list *records);
 // Makes the event EVENT_GONE. `reason` completes "it cannot be undone: ".
 void topic_undo_rule_out(struct record_list *records, const struct event *e, const char *reason);

@@ -3,6 +3,7 @@
 #include "core/controller/loss/controller_losses.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/history/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/loss/restores.h"
 #include "core/protocol/gen/confirm_losses_request.h"
@@ -104,9 +105,10 @@ void controller_confirm_losses(struct controller *c, const struct kp_confirm_los
     for (int32_t i = 0; i < s.count; i++) {
         if (s.losses[i].id > in->up_to_id) {
             out->newer++;
-        } else if (records->count >= CONTROLLER_RECORDS_MAX) {
+        } else if (records->count + 2 > CONTROLLER_RECORDS_MAX) {
             out->more = true;
         } else {
+            topic_undo_remember_loss(c, &s.losses[i], records);
             loss_delete(records, &s.losses[i]);
             out->confirmed++;
         }

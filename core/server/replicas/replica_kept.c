@@ -2,6 +2,8 @@
 // Removes, evicts and syncs kept logs, and sends the reports of a keeper.
 #include "core/server/replicas/replica_kept.h"
 
+#include <stdio.h>
+
 #include "core/base/hmap.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
@@ -10,7 +12,6 @@
 #include "core/protocol/gen/report_history_request.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/scheduler/scheduler.h"
-#include "storage/log/kept_log.h"
 
 #define REVIEW_US 60000000      // an operator may have removed directories
 #define REVIEW_AGAIN_US 1000000 // while the controller has not taken a report, or a removal fails
@@ -122,6 +123,13 @@ void replica_kept_applied(struct replica_manager *m, const struct image_delta *d
     set_image(k, &k->applied, delta->to);
     if (changed)
         replica_kept_changed(m);
+}
+
+struct kept_log_name replica_kept_name(const struct event *e, partition_id index,
+                                       char topic[KEPT_TOPIC_BYTES])
+{
+    (void)snprintf(topic, KEPT_TOPIC_BYTES, SLICE_FMT, SLICE_ARG(e->subject));
+    return (struct kept_log_name){e->id, e->topic_id, topic, index};
 }
 
 void replica_kept_changed(struct replica_manager *m)
@@ -462,8 +470,12 @@ void replica_kept_review(struct replica_manager *m)
     bool again = r.applied && queue_reports(&r);
     for (unsigned i = 0; i < m->dirs_count; i++) {
         const struct kept_logs *list = &r.lists[i];
-        again |= list->has_discarded || (has_logs && list->count > 0 &&
-                                         kept_logs_sync(m->dirs[i].dir, list, atomic_load(&k->process)) != 0);
+        int err =
+            has_logs && list->count > 0 ? kept_logs_sync(m->dirs[i].dir, list, atomic_load(&k->process)) : 0;
+        if (err != 0 && err != ERR_BUSY)
+            log_warn(m->env->log, "log", "records that were kept for an undo could not be synced",
+                     "dir=%s reason=%s", log_dir_path(m->dirs[i].dir), err_text(err));
+        again |= list->has_discarded || err != 0;
     }
     mono_us pause = again ? REVIEW_AGAIN_US : REVIEW_US;
     atomic_store(&k->next, again || has_logs || !r.is_complete ? node_clock(m->env->node) + pause : 0);

@@ -8,10 +8,13 @@
 #define KRAFT_SERVER_REPLICA_KEPT_H
 
 #include "core/metadata/delta.h"
+#include "storage/log/kept_log.h"
 
+struct event;
 struct replica_manager;
 
 #define REPLICA_KEPT_REVIEW_MS 250
+#define KEPT_TOPIC_BYTES 250
 
 struct replica_kept *replica_kept_create(struct replica_manager *m);
 void replica_kept_destroy(struct replica_kept *k);
@@ -23,6 +26,9 @@ void replica_kept_applying(struct replica_manager *m, const struct image *image)
 void replica_kept_applied(struct replica_manager *m, const struct image_delta *delta);
 
 // Any thread.
+// The name of an event's kept log, which points to `topic`.
+struct kept_log_name replica_kept_name(const struct event *e, partition_id index,
+                                       char topic[KEPT_TOPIC_BYTES]);
 void replica_kept_changed(struct replica_manager *m);     // asks for a review
 bool replica_kept_has_evicted(struct replica_manager *m); // since the start
 uint64_t replica_kept_process(struct replica_manager *m); // the `process` of kept_log.h

@@ -2,8 +2,6 @@
 // Follows the removals in the image, and chooses the segments that they need.
 #include "core/server/replicas/replica_removed.h"
 
-#include <stdio.h>
-
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
@@ -15,7 +13,6 @@
 #include "storage/log/log_visit.h"
 
 #define COPIES_MAX 256 // each holds a descriptor
-#define TOPIC_BYTES 250
 
 struct known_removal {
     log_offset id;
@@ -66,7 +63,7 @@ static void wake(const struct replica_removed *r)
 // ---- the history ------------------------------------------------------------------------------------------
 static uint64_t key_of(log_offset event, partition_id index)
 {
-    return ((uint64_t)event * REMOVAL_PARTITIONS_MAX) + (uint64_t)index;
+    return ((uint64_t)event * UNDO_PARTITIONS_MAX) + (uint64_t)index;
 }
 
 static bool is_known(const struct replica_removed *r, log_offset id)
@@ -263,12 +260,6 @@ static void report_failure(const struct broker_env *env, const struct kept_log_n
                  err_text(err));
 }
 
-static struct kept_log_name name_of(const struct event *e, partition_id index, char topic[TOPIC_BYTES])
-{
-    (void)snprintf(topic, TOPIC_BYTES, SLICE_FMT, SLICE_ARG(e->subject));
-    return (struct kept_log_name){e->id, e->topic_id, topic, index};
-}
-
 static int queue_copy(const struct broker_env *env, struct waiting_copy copy)
 {
     struct replica_removed *r = env->removed_records;
@@ -322,8 +313,8 @@ static void keep_segment(const struct broker_env *env, const struct removals *al
             copies[i].dir = NULL;
     }
     for (int32_t i = 0; i <= last; i++) {
-        char topic[TOPIC_BYTES];
-        struct kept_log_name name = name_of(&all->events[i], owner->index, topic);
+        char topic[KEPT_TOPIC_BYTES];
+        struct kept_log_name name = replica_kept_name(&all->events[i], owner->index, topic);
         if (i == last && !s->is_live) {
             report_failure(env, &name, kept_segment_move(owner->dir, &name, s, &copies[i].ranges));
             replica_kept_changed(env->removed_records->manager);
@@ -401,8 +392,8 @@ bool replica_removed_copy(const struct broker_env *env)
     for (int32_t i = 0; i < all.count; i++) {
         if (all.events[i].id != c->event || log_dir_is_offline(c->dir))
             continue;
-        char topic[TOPIC_BYTES];
-        struct kept_log_name name = name_of(&all.events[i], c->index, topic);
+        char topic[KEPT_TOPIC_BYTES];
+        struct kept_log_name name = replica_kept_name(&all.events[i], c->index, topic);
         report_failure(env, &name,
                        kept_segment_copy(c->dir, &name, &c->segment, c->file, &c->ranges, c->to_the_end));
         replica_kept_changed(env->removed_records->manager);

@@ -12,14 +12,6 @@
 #include "storage/log/kept_log.h"
 #include "storage/log/log_dir_losses.h"
 
-#define TOPIC_BYTES 250
-
-static struct kept_log_name name_of(const struct event *e, partition_id index, char topic[TOPIC_BYTES])
-{
-    (void)snprintf(topic, TOPIC_BYTES, SLICE_FMT, SLICE_ARG(e->subject));
-    return (struct kept_log_name){e->id, e->topic_id, topic, index};
-}
-
 // ---- keeping ----------------------------------------------------------------------------------------------
 void replica_find_deletions(struct applying *a)
 {
@@ -57,8 +49,8 @@ bool replica_keep_log(struct applying *a, struct uuid topic, struct partition_lo
     if (lost_end == LOG_LOST_WHOLE || !find_deletion(a, topic, &e) ||
         !event_covers(a->image, &e, plog_partition(log), m->env->settings->id))
         return false;
-    char text[TOPIC_BYTES];
-    struct kept_log_name name = name_of(&e, plog_partition(log), text);
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(&e, plog_partition(log), text);
     if (kept_log_exists(plog_dir(log), &name)) // the journal has replayed a part of it after a crash
         return false;
     log_offset former_end = former_end_of(a, &e, plog_dir(log), plog_end_offset(log), lost_end);
@@ -72,7 +64,7 @@ bool replica_keep_log(struct applying *a, struct uuid topic, struct partition_lo
 // ---- topics that were deleted while the broker was away ---------------------------------------------------
 static bool is_stored(const struct replica_manager *m, const struct kept_log_name *name)
 {
-    char key[TOPIC_BYTES + 16];
+    char key[KEPT_TOPIC_BYTES + 16];
     (void)snprintf(key, sizeof key, "%s-%d", name->topic, name->partition);
     return hmap_get(&m->stored, slice_str(key)) != NULL;
 }
@@ -108,10 +100,10 @@ static void keep_empty_logs(struct applying *a, const struct event *e, bool has_
     bool is_unseen = keeper.was_stopped || replica_kept_is_new_event(m, keeper.epoch, e->id);
     if (!has_logs && !(is_unseen && kept_log_dir_has_writes_of(dir, keeper.epoch)))
         return;
-    char text[TOPIC_BYTES];
+    char text[KEPT_TOPIC_BYTES];
     int32_t count = 0;
     const struct kept_partition *kept = kept_partitions_read(a->image, e->id, arena, &count);
-    struct kept_log_name name = name_of(e, 0, text);
+    struct kept_log_name name = replica_kept_name(e, 0, text);
     for (; name.partition < count; name.partition++)
         if (is_kept(m, &name))
             return;
@@ -127,7 +119,7 @@ static void retire_stored(struct applying *a, struct stored_log *s)
 {
     struct replica_manager *m = a->m;
     struct log_dir *dir = m->dirs[s->dir].dir;
-    char topic[TOPIC_BYTES], hex[33];
+    char topic[KEPT_TOPIC_BYTES], hex[33];
     (void)snprintf(topic, sizeof topic, "%s", plog_topic(s->log));
     partition_id index = plog_partition(s->log);
     log_offset lost_end = log_dir_loss(dir, topic, index), cut_end = journal_replay_missed_end(s->log);
@@ -213,8 +205,8 @@ struct taken_log replica_take_log(struct applying *a, const struct delta_partiti
     struct event e;
     if (!find_undo(a, d, &e))
         return taken;
-    char text[TOPIC_BYTES];
-    struct kept_log_name name = name_of(&e, d->index, text);
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(&e, d->index, text);
     struct plog_open_args args = {.topic = topic,
                                   .partition = d->index,
                                   .topic_id = topic_id(d->topic),

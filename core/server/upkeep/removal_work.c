@@ -6,8 +6,6 @@
 // and skips those for which another broker has offered a whole seed.
 #include "core/server/upkeep/removal_work.h"
 
-#include <stdio.h>
-
 #include "core/base/mem.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/server/broker/broker.h"
@@ -22,13 +20,12 @@
 #define SEGMENTS_WAIT_US ((REMOVED_GRACE_MS + 2000) * 1000ULL) // for those on their way into a kept log
 #define TRANSACTION_WAIT_US 10000000
 #define TRIES_MAX 5 // for a seed whose files keep moving
-#define TOPIC_BYTES 250
 
 // This broker's part in one attempt of an undo.
 struct seeding {
     log_offset event, attempt; // -1: none
     mono_us began;
-    int32_t turn; // a partition that it leads, or REMOVAL_PARTITIONS_MAX plus any partition
+    int32_t turn; // a partition that it leads, or UNDO_PARTITIONS_MAX plus any partition
     unsigned tries;
     struct kept_seed *seed;      // that is being built; NULL none
     enum seed_obstacle reason;   // why that may turn out short
@@ -223,9 +220,8 @@ static bool begin_seed(struct removal_work *w, const struct event *e, partition_
                        const struct removed_ranges *ranges)
 {
     struct seeding *s = &w->seeding;
-    char topic[TOPIC_BYTES];
-    (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(e->subject));
-    struct kept_log_name name = {e->id, e->topic_id, topic, index};
+    char topic[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(e, index, topic);
     struct sources found = {0};
     find_live(w, &name, removed_ranges_end(ranges), &found);
     find_kept(w, &name, &found);
@@ -301,9 +297,9 @@ static struct task_next go_on_seeding(struct removal_work *w, const struct image
                                 (long long)s->offer.end));
         return task_next(TASK_WAIT);
     }
-    for (; s->turn < 2 * REMOVAL_PARTITIONS_MAX; end_turn(s)) {
-        partition_id index = s->turn % REMOVAL_PARTITIONS_MAX;
-        bool is_own_turn = s->turn < REMOVAL_PARTITIONS_MAX;
+    for (; s->turn < 2 * UNDO_PARTITIONS_MAX; end_turn(s)) {
+        partition_id index = s->turn % UNDO_PARTITIONS_MAX;
+        bool is_own_turn = s->turn < UNDO_PARTITIONS_MAX;
         if (index >= count || (is_own_turn && !leads(w, image, e->topic_id, index)))
             continue;
         struct removed_ranges ranges = removal_of_partition(image, e->id, index).ranges;

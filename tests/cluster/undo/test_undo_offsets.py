@@ -6,9 +6,11 @@ import json
 import group_wire
 import guarded
 import kraft
+import monitoring
 import pytest
 import quorum
 import replicated
+import viewing
 import wire
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -194,7 +196,9 @@ def test_a_running_consumer_goes_on_where_it_was_when_its_topic_comes_back(clust
 
 
 def test_a_topic_does_not_come_back_under_a_consumer_of_its_namesake(cluster):
-    brokers = start(cluster, 1)
+    node = monitoring.single(cluster, viewing.ACTIONS_ON)
+    brokers, viewer = replicated.Brokers([node]), viewing.Viewer(node)
+    brokers.create_topic(TOPIC, [[1]])
     with Member(coordinator(brokers.nodes, GROUP).port, GROUP) as member:
         member.join_alone()
         for offset in 7, 500:
@@ -202,12 +206,15 @@ def test_a_topic_does_not_come_back_under_a_consumer_of_its_namesake(cluster):
             member.delete_topics([TOPIC])
             kraft.wait_for('end of the offset', lambda: member.committed(TOPIC) == (0, -1))
             if offset == 7:
-                brokers.create_topic(TOPIC, [[11]])
+                brokers.create_topic(TOPIC, [[1]])
         first = history(brokers)[-1]['id']
         refused = kraft.wait_for('the refusal', lambda: admin(brokers, 'undo', first, '--dry-run', check=False).stderr)
         assert f'group {GROUP} has members' in refused and admin(brokers, 'undo', first, check=False).returncode == 1
+        assert viewer.act('undo', id=first)['message'].removeprefix('Group').rstrip('.') in refused
         admin(brokers, 'undo', first, '--as', 'old', '--dry-run')
+        viewer.do('undo', id=first, dry_run=True, **{'as': 'old'})
         assert member.call(LEAVE_GROUP, 0, wire.string(GROUP) + wire.string(member.id)).i16() == 0
+        viewer.do('undo', id=first, dry_run=True)
         assert 'had this name meanwhile' in admin(brokers, 'undo', first).stdout
         assert member.committed(TOPIC) == (0, 7)
 

@@ -41,11 +41,10 @@ static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
     if (slice_equal_str(r.entries->state, event_state_name(EVENT_UNDONE)))
         return WAITING_DONE;
     w->is_over = !slice_equal_str(r.entries->state, event_state_name(EVENT_UNDOING));
-    *status =
-        w->is_over
-            ? admin_refused(a, SLICE_FMT, SLICE_ARG(r.entries->what))
-            : admin_refused(
-                  a, "the brokers are bringing it back; 'kraft-admin health' names any that is missing");
+    *status = w->is_over
+                  ? admin_refused(a, SLICE_FMT, SLICE_ARG(r.entries->what))
+                  : admin_refused(a, SLICE_FMT ". 'kraft-admin health' names any broker that is missing",
+                                  SLICE_ARG(r.entries->what));
     return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
 }
 
@@ -65,7 +64,7 @@ static int ask(struct admin *a, const struct entry *e, bool validate_only,
     return status;
 }
 
-static int check_idle(struct admin *a, const struct entry *e, struct slice id)
+static int check_idle(struct admin *a, const struct entry *e, struct slice id, struct slice advice)
 {
     struct group_client g;
     json_t *group = NULL;
@@ -74,11 +73,8 @@ static int check_idle(struct admin *a, const struct entry *e, struct slice id)
     if (status == ADMIN_OK && slice_is_utf8(id))
         status = group_lookup(&g, &group);
     if (status == ADMIN_OK && field_at(group, "members", 0))
-        status = admin_refused(a, "entry %s: group %s has members; stop its consumers first%s", e->id, g.id,
-                               slice_equal_str(e->event->type, event_type_name(EVENT_TOPIC_DELETED))
-                                   ? ", or choose another name with --as. Another topic had this name "
-                                     "meanwhile, and they would go on at their offsets in that one"
-                                   : "");
+        status =
+            admin_refused(a, "entry %s: group %s has members; " SLICE_FMT, e->id, g.id, SLICE_ARG(advice));
     group_close(&g);
     return status;
 }
@@ -87,7 +83,7 @@ static int begin(struct admin *a, const struct entry *e, bool dry_run, struct kp
 {
     int status = ask(a, e, true, out);
     for (int32_t i = 0; status == ADMIN_OK && i < out->idle_groups_count; i++)
-        status = check_idle(a, e, out->idle_groups[i]);
+        status = check_idle(a, e, out->idle_groups[i], out->advice);
     return status != ADMIN_OK || dry_run ? status : ask(a, e, false, out);
 }
 

@@ -31,6 +31,7 @@ groups = [
   'tier_store',
   'tokens',
   'topics',
+  'undo',
 ]
 sources = []
 foreach group : groups
