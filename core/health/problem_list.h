@@ -34,13 +34,14 @@ PROBLEM(UNDER_MIN_ISR, "under_min_isr_partitions", CRITICAL, "partitions",
     "bring a replica back; 'kraft-admin partitions explain {topic} {partition}' says what each one needs")
 PROBLEM(WRONG_LISTENERS, "wrong_listeners", CRITICAL, "brokers",
     "{detail}", "clients cannot reach {count} brokers",
-    "give each broker that listener, with an address of its own in advertised.listeners, and restart it; "
-    "'kraft-admin cluster' shows the addresses of the listener that you ask")
+    "give each broker the listener that the clients use, with an address of its own in "
+    "advertised.listeners, and restart it; 'kraft-admin cluster' shows the addresses that clients of your "
+    "bootstrap server get")
 PROBLEM(UNREADABLE_RECORDS, "unreadable_records", CRITICAL, "brokers",
     "a replica on broker {node} is damaged and has no good copy",
     "{count} replicas are damaged and have no good copy",
-    "start every replica of the partition; if the records are gone for good, run "
-    "'kraft-admin partitions give-up {topic} {partition}'")
+    "do not delete the damaged files. Start every replica of the partition; if the records are gone for "
+    "good, run 'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(RECORDS_LOST, "records_lost", CRITICAL, "partitions",
     "1 partition has, or may have, lost records", "{count} partitions have, or may have, lost records",
     "'kraft-admin history' says what happened. Bring back what is kept with kraft-admin undo ID, then close the "
@@ -191,7 +192,8 @@ PROBLEM(BROKEN_LINK, "broken_link", FAILING, "brokers",
     "open that port in the firewall, or correct the address that the node advertises")
 PROBLEM(UNDER_REPLICATED, "under_replicated_partitions", FAILING, "partitions",
     "1 partition is under-replicated", "{count} partitions are under-replicated",
-    "'kraft-admin partitions explain {topic} {partition}' says what each replica needs")
+    "restart no other broker; 'kraft-admin partitions explain {topic} {partition}' says what each replica "
+    "needs")
 PROBLEM(TIER_FAILING, "tier_failing", FAILING, "tiers",
     "tiered storage fails for 1 partition", "tiered storage fails for {count} partitions",
     "remove the cause that 'kraft-admin tier status {topic}' names; the broker keeps trying")
@@ -243,7 +245,8 @@ PROBLEM(GIVE_UP_UNFINISHED, "give_up_unfinished", WARNING, "partitions",
     "start every replica of the partition, then run 'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
     "a replica on broker {node} is damaged and awaits repair", "{count} replicas are damaged and await repair",
-    "keep the other replicas running until it is repaired, and check the disk")
+    "do not delete the damaged files. Keep the other replicas running until it is repaired, and check "
+    "the disk")
 PROBLEM(JOURNAL_DAMAGED, "journal_damaged", WARNING, "disks",
     "a journal of broker {node} was damaged or deleted", "{count} journals were damaged or deleted",
     "'kraft-admin history' lists what is known or feared to be lost. Check the disk and what deletes files on it; "

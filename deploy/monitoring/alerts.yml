@@ -97,7 +97,7 @@ groups:
           summary: '{{ $value }} partitions have a replica out of sync'
           description: A replica has been out of sync for 5 minutes.
           problems: under_replicated_partitions
-          runbook: "Run `kraft-admin health`. For `under_replicated_partitions`: `kraft-admin partitions explain TOPIC PARTITION` says what each replica needs."
+          runbook: "Run `kraft-admin health`. For `under_replicated_partitions`: Restart no other broker; `kraft-admin partitions explain TOPIC PARTITION` says what each replica needs."
 
       - alert: KraftAutopilotBlocked
         expr: max by (kafka_cluster) (kraft_autopilot_blocked) > 0
@@ -186,7 +186,7 @@ groups:
           summary: '{{ $value }} replicas on {{ $labels.instance }} are damaged and not repaired'
           description: A replica has been damaged for 5 minutes.
           problems: damaged_replicas, unreadable_records
-          runbook: "Run `kraft-admin health`. For `damaged_replicas`: Keep the other replicas running until it is repaired, and check the disk. See docs/damage.md. For `unreadable_records`: Start every replica of the partition; if the records are gone for good, run `kraft-admin partitions give-up TOPIC PARTITION`. See docs/damage.md."
+          runbook: "Run `kraft-admin health`. For `damaged_replicas`: Do not delete the damaged files. Keep the other replicas running until it is repaired, and check the disk. See docs/damage.md. For `unreadable_records`: Do not delete the damaged files. Start every replica of the partition; if the records are gone for good, run `kraft-admin partitions give-up TOPIC PARTITION`. See docs/damage.md."
 
       - alert: KraftDamageFound
         # The second half catches damage that was found before the first scrape.

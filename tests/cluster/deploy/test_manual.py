@@ -65,6 +65,13 @@ def test_the_pages_that_the_alert_rules_name_exist():
     assert [(page, anchor) for page, anchor in named if anchor not in anchors(DOCS / page) | {''}] == []
 
 
+@pytest.mark.parametrize(('alert', 'warning'), [
+    ('KraftReplicaDamaged', 'Do not delete the damaged files'), ('KraftUnderReplicated', 'Restart no other broker')])
+def test_an_alert_warns_of_the_step_that_would_make_it_worse(alert, warning):
+    (rule,) = [rule for rule in (TOP / 'deploy/monitoring/alerts.yml').read_text().split('- alert: ') if rule.startswith(f'{alert}\n')]
+    assert warning in re.search(r'runbook: .*', rule)[0]
+
+
 def earlier_releases_in(text):
     """The versions below the first heading of the release notes, with or without a patch level. A time or a size is no version."""
     _, *earlier = re.findall(r'^## (\d+\.\d+)', (DOCS / 'releases.md').read_text(), re.M)
