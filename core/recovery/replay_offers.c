@@ -22,6 +22,20 @@ static log_offset higher(log_offset a, log_offset b)
     return a > b ? a : b;
 }
 
+log_offset replay_find_fork(const struct replay_source *s, replay_ask_leader *ask, void *data)
+{
+    struct aside_epoch leader = {.epoch = INT32_MAX, .end = -1};
+    for (size_t i = s->epochs_count; i > 0; i--) {
+        const struct aside_epoch *own = &s->epochs[i - 1];
+        if (own->epoch <= leader.epoch && !ask(data, own->epoch, &leader))
+            return -1;
+        if (own->epoch == leader.epoch)
+            return lower(own->end, leader.end);
+    }
+    // A stray's earlier epochs are not known, so the leader may have those.
+    return s->reason == ASIDE_STRAY ? leader.end : lower(leader.end, s->first);
+}
+
 static struct lost sum_up(const struct record_loss *losses, size_t count, log_offset log_start)
 {
     struct lost lost = {.from = -1, .last_from = -1, .since = INT64_MAX};
@@ -74,26 +88,32 @@ static struct lack lack_of(const struct lost *lost, const struct replay_source *
     if (!is_truncation(s) && s->reason != ASIDE_RECOVERY && s->reason != ASIDE_REPLACED &&
         s->reason != ASIDE_STRAY)
         return (struct lack){0};
-    // If the leader never had the last epoch, its answer only bounds the fork. A truncation begins there.
     log_offset fork = s->fork;
-    if (fork < 0 || (is_truncation(s) && s->fork_epoch != s->last_epoch))
+    if (fork < 0)
         fork = is_truncation(s) ? s->first : lost->from;
     if (fork >= 0 && fork < s->end && is_of_these_losses(lost, s, fork))
         return (struct lack){fork, higher(fork, s->first), s->end};
     return (struct lack){lost->front, higher(lost->front, s->first), lower(lost->start, s->end)};
 }
 
-// For sources with the same fork. Only a truncation is known to begin there.
-static bool may_be_copies(const struct replay_source *a, const struct replay_source *b)
+static bool has_all_epochs(const struct replay_source *s)
 {
-    return !is_truncation(a) || !is_truncation(b) || a->first != b->first || a->first_epoch < 0 ||
-           b->first_epoch < 0 || a->first_epoch == b->first_epoch;
+    return s->reason != ASIDE_STRAY && s->epochs_count > 0;
 }
 
-// One leader wrote the last batches of both, so they agree at every offset that both have.
-static bool are_copies(const struct replay_source *a, const struct replay_source *b)
+// Up to which offset two sources have the same records. One leader wrote the batches of an epoch, so they
+// agree as far as both have it. Without their epochs, the same fork must do.
+static log_offset agree_until(const struct replay_source *a, const struct replay_source *b,
+                              bool has_same_fork)
 {
-    return is_truncation(a) && is_truncation(b) && a->last_epoch >= 0 && a->last_epoch == b->last_epoch;
+    if (has_same_fork && !(has_all_epochs(a) && has_all_epochs(b)))
+        return INT64_MAX;
+    log_offset until = 0;
+    for (size_t i = 0; i < a->epochs_count; i++)
+        for (size_t k = 0; k < b->epochs_count; k++)
+            if (a->epochs[i].epoch == b->epochs[k].epoch)
+                until = higher(until, lower(a->epochs[i].end, b->epochs[k].end));
+    return until;
 }
 
 static bool is_before(const struct lack *a, const struct lack *b)
@@ -120,10 +140,11 @@ void replay_offers_make(const struct record_loss *losses, size_t losses_count, l
         struct lack offer = lacks[next];
         sources[next].from = offer.from;
         sources[next].to = offer.to;
-        for (size_t i = 0; i < count; i++)
-            if (are_copies(&sources[i], &sources[next]) ||
-                (lacks[i].fork == offer.fork && may_be_copies(&sources[i], &sources[next])))
-                lacks[i].from = higher(lacks[i].from, offer.to);
+        lacks[next].from = offer.to;
+        for (size_t i = 0; i < count; i++) {
+            log_offset same = agree_until(&sources[i], &sources[next], lacks[i].fork == offer.fork);
+            lacks[i].from = higher(lacks[i].from, lower(same, offer.to));
+        }
     }
     mem_free(lacks);
 }

@@ -6,19 +6,25 @@
 #define KRAFT_RECOVERY_REPLAY_OFFERS_H
 
 #include "core/controller/loss/losses.h"
-#include "storage/log/cutoff.h"
+#include "storage/log/log_aside.h"
 
 // A stray directory, a cutoff file, or all files of one truncation.
 struct replay_source {
     enum aside_reason reason;
-    time_ms time;                         // when it was set aside
-    log_offset first, end;                // of its batches; 0 and INT64_MAX where that is not known
-    leader_epoch first_epoch, last_epoch; // the same; -1 not known
-    leader_epoch fork_epoch;              // the leader's highest epoch up to that last one
-    log_offset fork;                      // where that ends in the leader's log; -1 not known
-    log_offset from, to;                  // the offer, without `to`; both 0: none
-    void *data;                           // the caller's
+    time_ms time;                     // when it was set aside
+    log_offset first, end;            // of its batches; 0 and INT64_MAX where that is not known
+    const struct aside_epoch *epochs; // the last ones of its batches, in order
+    size_t epochs_count;
+    log_offset fork;     // where its log leaves the leader's; -1 not known
+    log_offset from, to; // the offer, without `to`; both 0: none
+    void *data;          // the caller's
 };
+
+// Tells the leader's highest epoch up to `epoch`, and where that ends in its log. False: no answer.
+typedef bool replay_ask_leader(void *data, leader_epoch epoch, struct aside_epoch *answer);
+// The fork of a source: the end of the last epoch that it shares with the leader. Where they share none, that
+// is only a bound.
+log_offset replay_find_fork(const struct replay_source *s, replay_ask_leader *ask, void *data);
 
 // For one partition, whose leader's log begins at `log_start` (-1 not known). Doubts get no offer: nothing
 // says that their records were acknowledged, so producers may have sent them again.

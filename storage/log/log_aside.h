@@ -48,9 +48,17 @@ int log_aside_find_end(struct log_dir *d, const struct aside_item *stray, leader
 typedef int aside_batch_visitor(void *data, struct slice batch);
 int log_aside_each_batch(struct log_dir *d, const struct aside_item *cutoff, aside_batch_visitor *visit,
                          void *data);
+
+// Where the batches of one leader epoch end in an item.
+struct aside_epoch {
+    leader_epoch epoch;
+    log_offset end;
+};
+#define ASIDE_EPOCHS_MAX 64 // a log leaves its leader's within its last few epochs
 struct aside_extent {
-    log_offset end;                       // behind the item's last intact batch; 0 none, -1 not known
-    leader_epoch first_epoch, last_epoch; // of the batches that were read; -1 not known
+    log_offset end;                              // behind the item's last intact batch; 0 none, -1 not known
+    struct aside_epoch epochs[ASIDE_EPOCHS_MAX]; // the last ones, in order; of a stray only the very last
+    int32_t epochs_count;
 };
 struct aside_extent log_aside_extent(struct log_dir *d, const struct aside_item *item); // slow
 

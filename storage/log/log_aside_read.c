@@ -42,22 +42,41 @@ int log_aside_each_batch(struct log_dir *d, const struct aside_item *cutoff, asi
     return rc;
 }
 
-static int extend(void *data, struct slice batch)
+static void extend_to(struct aside_extent *extent, struct aside_epoch last)
 {
-    struct aside_extent *extent = data;
-    extent->last_epoch = batch_leader_epoch(batch.data);
-    if (extent->end == 0)
-        extent->first_epoch = extent->last_epoch;
-    extent->end = batch_next_offset(batch.data);
+    extent->end = last.end;
+    if (last.epoch < 0)
+        return;
+    if (extent->epochs_count > 0 && extent->epochs[extent->epochs_count - 1].epoch == last.epoch)
+        extent->epochs_count--;
+    if (extent->epochs_count == ASIDE_EPOCHS_MAX) {
+        extent->epochs_count--;
+        memmove(extent->epochs, extent->epochs + 1, sizeof extent->epochs - sizeof *extent->epochs);
+    }
+    extent->epochs[extent->epochs_count++] = last;
+}
+
+static int extend(void *extent, struct slice batch)
+{
+    extend_to(extent, (struct aside_epoch){batch_leader_epoch(batch.data), batch_next_offset(batch.data)});
     return 0;
+}
+
+static int extend_by_stray(struct log_dir *d, const struct aside_item *stray, struct aside_extent *extent)
+{
+    struct aside_epoch last;
+    int rc = log_aside_find_end(d, stray, &last.epoch, &last.end);
+    if (rc == 0)
+        extend_to(extent, last);
+    return rc;
 }
 
 struct aside_extent log_aside_extent(struct log_dir *d, const struct aside_item *item)
 {
-    struct aside_extent extent = {.end = 0, .first_epoch = -1, .last_epoch = -1};
-    int rc = item->reason == ASIDE_STRAY ? log_aside_find_end(d, item, &extent.last_epoch, &extent.end)
+    struct aside_extent extent = {0};
+    int rc = item->reason == ASIDE_STRAY ? extend_by_stray(d, item, &extent)
                                          : log_aside_each_batch(d, item, extend, &extent);
     if (rc != 0 && rc != ERR_NOTFOUND)
-        extent.end = -1;
+        return (struct aside_extent){.end = -1};
     return extent;
 }

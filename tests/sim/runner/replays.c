@@ -24,6 +24,7 @@ struct search {
     bool is_stray;
     struct replay_source sources[SOURCES_MAX];
     struct slice files[SOURCES_MAX];
+    struct aside_epoch epochs[SOURCES_MAX][ASIDE_EPOCHS_MAX];
     size_t count;
 };
 
@@ -40,6 +41,12 @@ static const uint8_t *next_batch(struct slice *rest)
     return NULL;
 }
 
+static bool ask_leader(void *data, leader_epoch epoch, struct aside_epoch *answer)
+{
+    const struct search *s = data;
+    return plog_end_of_epoch(s->leader->log, epoch, &answer->epoch, &answer->end);
+}
+
 static void add_file(void *data, const char *name)
 {
     struct search *s = data;
@@ -51,17 +58,21 @@ static void add_file(void *data, const char *name)
     char path[PATH_BYTES];
     (void)snprintf(path, sizeof path, "%s/%s/%s", s->root, s->folder, name);
     struct slice rest = s->files[s->count] = vfs_faulty_peek(s->disk, path, false);
+    struct aside_epoch *epochs = s->epochs[s->count];
     struct replay_source *source = &s->sources[s->count++];
     *source = (struct replay_source){
-        .reason = cutoff.reason, .time = cutoff.time, .first = cutoff.offset, .fork = -1};
-    source->first_epoch = source->last_epoch = -1;
+        .reason = cutoff.reason, .time = cutoff.time, .first = cutoff.offset, .epochs = epochs};
     for (const uint8_t *batch; (batch = next_batch(&rest)) != NULL;) {
-        source->last_epoch = batch_leader_epoch(batch);
-        source->first_epoch = source->end == 0 ? source->last_epoch : source->first_epoch;
+        leader_epoch epoch = batch_leader_epoch(batch);
         source->end = batch_next_offset(batch);
+        if (epoch < 0)
+            continue;
+        if (source->epochs_count == 0 || epochs[source->epochs_count - 1].epoch != epoch)
+            source->epochs_count++;
+        MUST(source->epochs_count <= ASIDE_EPOCHS_MAX);
+        epochs[source->epochs_count - 1] = (struct aside_epoch){epoch, source->end};
     }
-    if (source->last_epoch >= 0)
-        (void)plog_end_of_epoch(s->leader->log, source->last_epoch, &source->fork_epoch, &source->fork);
+    source->fork = replay_find_fork(source, ask_leader, s);
 }
 
 static void add_folder(void *data, const char *name)

@@ -298,10 +298,34 @@ static void a_stray_ends_with_its_last_batch_unless_that_segment_is_damaged(void
     store_fini(&s);
 }
 
+static void the_extent_of_a_cutoff_file_has_the_ends_of_its_last_epochs(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    struct partition_log *log = store_create(&s, "t");
+    for (int i = 0; i < 2 * (ASIDE_EPOCHS_MAX + 2); i++)
+        store_append_ok(&s, log, &(struct batch_spec){.base = i, .epoch = 1 + i / 2});
+    assert_int_equal(cut(log, &(struct plog_keep){.reason = ASIDE_COMMITTED, .now = 5}), 0);
+    struct aside_list list;
+    assert_int_equal(log_aside_list(s.dir, &list, NULL), 0);
+    assert_int_equal(list.count, 1);
+    struct aside_extent extent = log_aside_extent(s.dir, list.items);
+    assert_int_equal(extent.end, 2 * (ASIDE_EPOCHS_MAX + 2));
+    assert_int_equal(extent.epochs_count, ASIDE_EPOCHS_MAX);
+    for (int i = 0; i < ASIDE_EPOCHS_MAX; i++) {
+        assert_int_equal(extent.epochs[i].epoch, i + 3);
+        assert_int_equal(extent.epochs[i].end, 2 * (i + 3));
+    }
+    aside_list_fini(&list);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 TEST_GROUP("aside")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cut_at_any_offset_keeps_exactly_the_records_behind_it),
+        cmocka_unit_test(the_extent_of_a_cutoff_file_has_the_ends_of_its_last_epochs),
         cmocka_unit_test(a_restart_keeps_the_segments_that_the_new_start_has_not_passed),
         cmocka_unit_test(a_tail_begins_at_its_fork_wherever_the_log_is_cut_and_is_never_evicted),
         cmocka_unit_test(a_leader_without_room_for_the_tail_cuts_nothing),

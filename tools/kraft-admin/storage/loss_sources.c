@@ -124,7 +124,7 @@ static json_t *offer_json(const struct lossy *p, const struct replay_source *s)
     return row;
 }
 
-// ---- questions to the leader, whose answers are -1 after any error ----------------------------------------
+// ---- questions to the leader ------------------------------------------------------------------------------
 static broker_id find_leader(struct lossy *p)
 {
     struct kp_metadata_response r;
@@ -152,9 +152,9 @@ static log_offset ask_log_start(const struct lossy *p)
     return r.topics->partitions->error_code == KE_NONE ? r.topics->partitions->offset : -1;
 }
 
-static void ask_fork(const struct lossy *p, struct replay_source *s)
+static bool ask_end_of_epoch(void *data, leader_epoch epoch, struct aside_epoch *answer)
 {
-    leader_epoch epoch = s->last_epoch;
+    const struct lossy *p = data;
     struct kp_offset_for_leader_epoch_request_offset_for_leader_partition partition = {
         .partition = p->index, .current_leader_epoch = -1, .leader_epoch = epoch};
     struct kp_offset_for_leader_epoch_request_offset_for_leader_topic topic = {
@@ -162,15 +162,28 @@ static void ask_fork(const struct lossy *p, struct replay_source *s)
     const struct kp_offset_for_leader_epoch_request q = {
         .replica_id = -1, .topics = &topic, .topics_count = 1};
     struct kp_offset_for_leader_epoch_response r;
-    if (p->leader < 0 || epoch < 0 ||
-        admin_call_node(p->a, p->leader, KP_API_OFFSET_FOR_LEADER_EPOCH, -1, &q, &r) != 0 ||
+    if (p->leader < 0 || admin_call_node(p->a, p->leader, KP_API_OFFSET_FOR_LEADER_EPOCH, -1, &q, &r) != 0 ||
         r.topics_count != 1 || r.topics->partitions_count != 1 || r.topics->partitions->error_code != KE_NONE)
-        return;
-    s->fork = r.topics->partitions->end_offset;
-    s->fork_epoch = r.topics->partitions->leader_epoch;
+        return false;
+    *answer = (struct aside_epoch){r.topics->partitions->leader_epoch, r.topics->partitions->end_offset};
+    return answer->end >= 0;
 }
 
 // ---- the offers -------------------------------------------------------------------------------------------
+// The epochs of all its files.
+static void list_epochs(struct arena *arena, struct place at, struct replay_source *s)
+{
+    size_t count = 0;
+    for (const aside_item *item = at.first; item; item = next_file(at.dir, at.first, item))
+        count += (size_t)item->epochs_count;
+    struct aside_epoch *epochs = arena_alloc(arena, (count + 1) * sizeof *epochs);
+    for (const aside_item *item = at.first; item; item = next_file(at.dir, at.first, item))
+        for (int32_t i = 0; i < item->epochs_count; i++)
+            epochs[s->epochs_count++] =
+                (struct aside_epoch){item->epochs[i].epoch, item->epochs[i].end_offset};
+    s->epochs = epochs;
+}
+
 // A stray may be of an earlier topic of the same name.
 static void add_source(struct lossy *p, struct place at)
 {
@@ -185,16 +198,14 @@ static void add_source(struct lossy *p, struct place at)
     for (const aside_item *item = at.first; (item = next_file(at.dir, at.first, item)) != NULL;)
         last = item->end_offset != 0 ? item : last;
     p->sources = mem_realloc(p->sources, (p->count + 1) * sizeof *p->sources);
-    p->sources[p->count++] =
-        (struct replay_source){.reason = reason_of(at.first),
-                               .time = at.first->time_ms,
-                               .first = at.first->offset > 0 ? at.first->offset : 0,
-                               .end = last->end_offset >= 0 ? last->end_offset : INT64_MAX,
-                               .first_epoch = at.first->first_epoch,
-                               .last_epoch = last->last_epoch,
-                               .fork = -1,
-                               .data = arena_dup(&p->a->arena, &at, sizeof at)};
-    ask_fork(p, &p->sources[p->count - 1]);
+    struct replay_source *s = &p->sources[p->count++];
+    *s = (struct replay_source){.reason = reason_of(at.first),
+                                .time = at.first->time_ms,
+                                .first = at.first->offset > 0 ? at.first->offset : 0,
+                                .end = last->end_offset >= 0 ? last->end_offset : INT64_MAX,
+                                .data = arena_dup(&p->a->arena, &at, sizeof at)};
+    list_epochs(&p->a->arena, at, s);
+    s->fork = replay_find_fork(s, ask_end_of_epoch, p);
 }
 
 static void add_sources(struct lossy *p, const char *name, broker_id broker, const aside_dir *d)

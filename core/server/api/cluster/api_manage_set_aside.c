@@ -75,25 +75,36 @@ static void accept_disk(struct aside_op *op, struct log_dir *dir, dir_answer *d)
             arena_printf(&op->rq->arena, "cannot remove " KNOWN_DIRS_NEW_DISK ": %s", err_text(err)));
 }
 
+static void add_extent(struct aside_op *op, struct log_dir *dir, const struct aside_item *item,
+                       item_answer *a)
+{
+    struct aside_extent extent = log_aside_extent(dir, item);
+    a->end_offset = extent.end;
+    a->epochs_count = extent.epochs_count;
+    a->epochs = arena_alloc(&op->rq->arena, ((size_t)extent.epochs_count + 1) * sizeof *a->epochs);
+    for (int32_t i = 0; i < extent.epochs_count; i++)
+        a->epochs[i] = (struct kp_manage_set_aside_response_set_aside_epoch){
+            .epoch = extent.epochs[i].epoch, .end_offset = extent.epochs[i].end};
+    if (item->reason == ASIDE_STRAY)
+        a->topic_id = log_aside_topic_id(dir, item);
+}
+
 static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item *item, dir_answer *d)
 {
     struct errmsg why;
     bool removes = op->in->remove && !op->in->validate_only;
-    struct aside_extent extent =
-        op->in->with_extents ? log_aside_extent(dir, item) : (struct aside_extent){-1, -1, -1};
-    bool failed = removes && log_aside_remove(dir, item, &why) != 0;
     item_answer *a = &d->items[d->items_count++];
     *a = (item_answer){.name = copy_text(op, item->name),
                        .reason = slice_str(aside_reason_name(item->reason)),
                        .bytes = (int64_t)item->bytes,
                        .offset = item->offset,
                        .time_ms = item->time,
-                       .end_offset = extent.end,
-                       .first_epoch = extent.first_epoch,
-                       .last_epoch = extent.last_epoch,
-                       .problem = failed ? copy_text(op, why.text) : SLICE_NULL};
-    if (op->in->with_extents && item->reason == ASIDE_STRAY)
-        a->topic_id = log_aside_topic_id(dir, item);
+                       .end_offset = -1,
+                       .problem = SLICE_NULL};
+    if (op->in->with_extents)
+        add_extent(op, dir, item, a);
+    if (removes && log_aside_remove(dir, item, &why) != 0)
+        a->problem = copy_text(op, why.text);
     if (op->in->read)
         read_item(op, dir, item);
     if (item->removed)

@@ -17,10 +17,14 @@
     {                                                                                                        \
         .reason = (why), .first = (begins), .end = (ends), .fork = (parts_at)                                \
     }
-#define CUT(begins, ends, epoch)                                                                             \
+// The rest are {EPOCH, END} pairs.
+#define FILE_OF(why, begins, ends, ...)                                                                      \
     {                                                                                                        \
-        .reason = ASIDE_COMMITTED, .first = (begins), .end = (ends), .fork = (begins), .last_epoch = (epoch) \
+        .reason = (why), .time = LOST_AT, .first = (begins), .end = (ends), .fork = (begins),                \
+        .epochs = (struct aside_epoch[]){__VA_ARGS__},                                                       \
+        .epochs_count = sizeof((struct aside_epoch[]){__VA_ARGS__}) / sizeof(struct aside_epoch)             \
     }
+#define CUT(begins, ends, epoch) FILE_OF(ASIDE_COMMITTED, begins, ends, {epoch, ends})
 #define OFFERS(loss, log_start, ...)                                                                         \
     offers(loss, log_start, (struct replay_source[]){__VA_ARGS__},                                           \
            sizeof((struct replay_source[]){__VA_ARGS__}) / sizeof(struct replay_source))
@@ -37,6 +41,24 @@ static const char *offers(struct record_loss loss, log_offset log_start, struct 
                                 (int)sources[i].to);
     return text;
 }
+
+// The leader has the epochs 1, 2, 4 and 8.
+static bool ask_leader(void *data, leader_epoch epoch, struct aside_epoch *answer)
+{
+    static const struct aside_epoch epochs[] = {{1, 40}, {2, 110}, {4, 300}, {8, 400}};
+    if (epoch > 8)
+        return false;
+    for (size_t i = 0; i < sizeof epochs / sizeof *epochs && epochs[i].epoch <= epoch; i++)
+        *answer = epochs[i];
+    return true;
+}
+
+static struct replay_source with_fork(struct replay_source s)
+{
+    s.fork = replay_find_fork(&s, ask_leader, NULL);
+    return s;
+}
+#define ASKED(...) with_fork((struct replay_source)FILE_OF(__VA_ARGS__))
 
 static void what_the_leader_has_is_not_offered(void **state)
 {
@@ -75,24 +97,38 @@ static void the_files_of_an_earlier_loss_are_not_offered_again(void **state)
         "0-0 200-210 ");
 }
 
-static void a_truncation_of_an_epoch_that_the_leader_never_had_is_offered_whole(void **state)
+static void a_file_of_epochs_that_the_leader_never_had_is_offered_whole(void **state)
 {
-    assert_string_equal(OFFERS(LOSS(LOSS_TRUNCATED, 100, 200), 0,
-                               {.reason = ASIDE_COMMITTED,
-                                .first = 100,
-                                .end = 200,
-                                .first_epoch = 5,
-                                .last_epoch = 5,
-                                .fork_epoch = 4,
-                                .fork = 300},
-                               {.reason = ASIDE_UNCONFIRMED,
-                                .first = 100,
-                                .end = 150,
-                                .first_epoch = 6,
-                                .last_epoch = 6,
-                                .fork_epoch = 4,
-                                .fork = 300}),
-                        "100-200 100-150 ");
+    assert_string_equal(OFFERS(LOSS(LOSS_TRUNCATED, 100, 200), 0, ASKED(ASIDE_COMMITTED, 100, 200, {5, 200}),
+                               ASKED(ASIDE_UNCONFIRMED, 100, 150, {6, 150}),
+                               ASKED(ASIDE_RECOVERY, 120, 130, {7, 130})),
+                        "100-200 100-150 120-130 ");
+}
+
+// A full resync sets the whole log aside, so its file does not begin at the fork.
+static void a_whole_log_is_offered_from_the_end_of_its_last_shared_epoch(void **state)
+{
+    struct record_loss loss = LOSS(LOSS_UNCLEAN_ELECTION, -1, -1);
+    assert_string_equal(OFFERS(loss, 0, ASKED(ASIDE_UNCONFIRMED, 0, 150, {1, 40}, {2, 100}, {5, 150})),
+                        "100-150 ");
+    assert_string_equal(
+        OFFERS(loss, 0, ASKED(ASIDE_COMMITTED, 0, 150, {1, 40}, {2, 120}, {3, 130}, {5, 150})), "110-150 ");
+    assert_string_equal(OFFERS(loss, 0, ASKED(ASIDE_UNCONFIRMED, 0, 150, {1, 40}, {2, 110}, {4, 150})),
+                        "0-0 ");
+}
+
+static void files_are_copies_only_as_far_as_they_share_an_epoch(void **state)
+{
+    assert_string_equal(OFFERS(LOSS(LOSS_TRUNCATED, 110, 150), 0,
+                               ASKED(ASIDE_UNCONFIRMED, 0, 150, {2, 120}, {5, 150}),
+                               ASKED(ASIDE_COMMITTED, 110, 140, {2, 130}, {6, 140})),
+                        "110-150 120-140 ");
+}
+
+static void the_fork_of_a_stray_is_only_bounded_by_an_epoch_that_the_leader_never_had(void **state)
+{
+    assert_int_equal(ASKED(ASIDE_STRAY, 0, 350, {5, 350}).fork, 300);
+    assert_int_equal(ASKED(ASIDE_STRAY, 0, 350, {9, 350}).fork, -1);
 }
 
 static void records_that_were_not_acknowledged_are_not_offered(void **state)
@@ -131,7 +167,10 @@ TEST_GROUP("replay_offers")
         cmocka_unit_test(other_records_at_the_same_offsets_are_no_copies),
         cmocka_unit_test(cuts_of_one_log_at_different_offsets_are_copies),
         cmocka_unit_test(the_files_of_an_earlier_loss_are_not_offered_again),
-        cmocka_unit_test(a_truncation_of_an_epoch_that_the_leader_never_had_is_offered_whole),
+        cmocka_unit_test(a_file_of_epochs_that_the_leader_never_had_is_offered_whole),
+        cmocka_unit_test(a_whole_log_is_offered_from_the_end_of_its_last_shared_epoch),
+        cmocka_unit_test(files_are_copies_only_as_far_as_they_share_an_epoch),
+        cmocka_unit_test(the_fork_of_a_stray_is_only_bounded_by_an_epoch_that_the_leader_never_had),
         cmocka_unit_test(records_that_were_not_acknowledged_are_not_offered),
         cmocka_unit_test(lost_oldest_segments_are_offered_up_to_the_log_start),
         cmocka_unit_test(a_range_that_was_given_up_comes_only_from_its_own_file),
