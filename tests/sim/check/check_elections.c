@@ -99,8 +99,6 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     const struct image_partition *now = image_partition(img, topic, index);
     if (sim_topic_is_restored(p->topic)) // any of its logs may be exchanged; see copies.h
         return;
-    if (sim_topic_is_undone(p->topic))
-        return;
     // Until such a broker registers again, it may be given more replicas on the disk that is gone.
     for (unsigned i = 0; i < now->replicas_count; i++) {
         const struct image_broker *b = image_broker(img, partition_replicas(now)[i]);
@@ -116,6 +114,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         p->replicas.led_since = world_now(e->sim->world);
     uint32_t old_isr = p->replicas.isr;
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
+    if (replica_set_awaits_kept_logs(img, topic))
+        v = (struct election_verdict){DAMAGE_NONE, NULL, false};
     // A replica that syncs may prove that it is whole, and a log that continues such a one may lead in its
     // place.
     bool is_whole = v.loss != DAMAGE_NONE && sim_topic_may_sync(e->sim, p->topic) &&

@@ -28,9 +28,9 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "only-disk-rots",
             .cause = "a read of an only replica's file returns wrong bytes",
-            .scope =
-                "its records from that segment on if the damage is reported, and what is read of that log",
-            .ends = "for records, with the last wrong read or report; for reads, with a new disk",
+            .scope = "its records from that segment on if the damage is reported, what is read of that log, "
+                     "and a start's warning that the journal does not continue it",
+            .ends = "for records, with the last wrong read or report; otherwise with a new disk",
             .row = "No replica has a",
             .is_loss = true,
         },

@@ -3,6 +3,7 @@
 #include "tests/sim/check/replica_set.h"
 
 #include "core/base/assert.h"
+#include "core/controller/history/kept_topic.h"
 
 static uint32_t bit(broker_id id)
 {
@@ -62,6 +63,14 @@ void replica_set_report_missing(struct replica_set *r, broker_id id)
 {
     if (r->of[id].damage != DAMAGE_NONE && r->of[id].damage < DAMAGE_OLD_DISK)
         r->of[id].damage = DAMAGE_OLD_DISK;
+}
+
+bool replica_set_awaits_kept_logs(const struct image *img, struct uuid topic)
+{
+    struct topic_origin origin;
+    struct event e;
+    return topic_origin_find(img, topic, &origin) && event_find(img, origin.event, &e) &&
+           e.state == EVENT_UNDOING;
 }
 
 bool replica_set_must_hold(const struct replica_set *r, broker_id id)

@@ -53,6 +53,9 @@ void replica_set_report_missing(struct replica_set *r, broker_id id);
 // Follows one committed record; `p` is the partition in `img`, the image behind that record.
 struct election_verdict replica_set_update(struct replica_set *r, const struct image *img,
                                            const struct image_partition *p);
+// Whether the undo that has created this topic is under way. Until it ends, a replica in sync may turn out to
+// lack its kept log, which no replica set knows. load/undo_user.c and load/trim_user.c judge that time.
+bool replica_set_awaits_kept_logs(const struct image *img, struct uuid topic);
 bool replica_set_must_hold(const struct replica_set *r, broker_id id); // undamaged, and in the ISR or ELR
 bool replica_set_lost_a_disk(const struct replica_set *r);
 bool replica_set_has_old_disk(const struct replica_set *r); // a replica has DAMAGE_OLD_DISK

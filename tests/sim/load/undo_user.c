@@ -149,7 +149,8 @@ static void see_losses(struct undo_user *u, const struct image *image, struct ar
     for (const struct record_loss *loss = losses; loss < losses + count; loss++) {
         if (!uuid_equal(loss->topic_id, u->topic_id) || u->owed[loss->partition].is_lossy)
             continue;
-        if (hit_brokers(u) == 0 && !may_be_missing(u, loss->partition) &&
+        // loss-is-listed judges those that come after the undo.
+        if (u->event >= 0 && hit_brokers(u) == 0 && !may_be_missing(u, loss->partition) &&
             !slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION))
             sim_fail(u->sim, CHECKER,
                      "partition %d is listed for " SLICE_FMT ", but no disk has lost anything",

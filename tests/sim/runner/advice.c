@@ -114,15 +114,15 @@ static void retry_dirs(struct run *r, const struct problem_subject *s)
     sim_load_retry_log_dirs(r->sim.load, s->node);
 }
 
-// Only a damaged segment, or a wrong read of one or of the journal, explains why a log ends in front of its
-// journal. Any other such warning fails the run here, since it may end by itself.
+// A warning that no fault explains fails the run here, since it may end by itself.
 static void restart_after_damage(struct run *r, const struct problem_subject *s)
 {
     struct sim_node *n = sim_broker(&r->sim, s->node);
-    bool has_cause = run_damage_has_hit_batches(r, n) || run_node_of(r, n)->misread_batches;
+    bool has_cause = run_node_of(r, n)->replay_met_fault;
     if (!has_cause && r->faults_over && !n->stopping)
         sim_fail(&r->sim, "advice-is-followed",
-                 "n%u has not replayed its journal, and no segment was damaged", n->index);
+                 "n%u has not replayed its journal, and none of the logs with a cutoff file was damaged",
+                 n->index);
     if (n->stopping || !has_cause)
         return;
     sim_trace(&r->sim, "advice", "n%u is restarted", n->index);

@@ -513,10 +513,11 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
     return false;
 }
 
-bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n)
+bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n,
+                                const struct ledger_partition *p)
 {
     for (const struct run_damage *d = r->damages; d; d = d->next)
-        if (d->node == n && d->first >= 0)
+        if (d->node == n && d->partition == p && d->first >= 0)
             return true;
     return false;
 }

@@ -26,6 +26,12 @@ static bool takes_registration(const struct plan_event *e)
     return e->kind == PLAN_UNREGISTER || e->kind == PLAN_CLONE;
 }
 
+static bool has_known_replicas(struct run *r, const struct ledger_partition *p)
+{
+    return !sim_topic_is_restored(p->topic) &&
+           !replica_set_awaits_kept_logs(sim_committed(&r->sim), p->topic_id);
+}
+
 static bool has_recovered(struct run *r, struct sim_node *n)
 {
     const struct run_node *x = run_node_of(r, n);
@@ -38,8 +44,8 @@ static bool has_recovered(struct run *r, struct sim_node *n)
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
-        if (ip && partition_has_replica(ip, n->id) && !sim_topic_is_restored(p->topic) &&
-            !sim_topic_is_undone(p->topic) && !replica_set_must_hold(&p->replicas, n->id))
+        if (ip && partition_has_replica(ip, n->id) && has_known_replicas(r, p) &&
+            !replica_set_must_hold(&p->replicas, n->id))
             return false;
     }
     return true;
@@ -51,8 +57,7 @@ static bool others_are_whole(struct run *r, const struct sim_node *n)
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
-        bool has_another = !ip || !partition_has_replica(ip, n->id) || sim_topic_is_restored(p->topic) ||
-                           sim_topic_is_undone(p->topic);
+        bool has_another = !ip || !partition_has_replica(ip, n->id) || !has_known_replicas(r, p);
         for (int32_t k = 0; !has_another && k < ip->replicas_count; k++) {
             broker_id id = partition_replicas(ip)[k];
             has_another = id != n->id && replica_set_must_hold(&p->replicas, id);

@@ -65,7 +65,7 @@ struct run_node {
     bool was_disturbed;         // the same of an earlier life, since it last served
     bool has_failed;            // a log directory has, since its last clean stop
     bool journal_hit;           // a fault has changed its journal
-    bool misread_batches;       // a read of a segment or of its journal has returned wrong bytes
+    bool replay_met_fault;      // its last incomplete replay of a journal has met a damaged or rotten log
     bool journal_unreported;    // it has a damaged journal, and has not said so
     uint64_t stop_down_ms;      // how long after an orderly stop
     int64_t jumped_ms;          // sum of its clock jumps
@@ -230,7 +230,9 @@ void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_no
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_tick(struct run *r);                                 // now and then
-bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n); // healed ones count too
+// Healed ones count too.
+bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n,
+                                const struct ledger_partition *p);
 // Whether damage may have made the log that the line names look like a restored copy.
 bool run_damage_explains_adoption(struct run *r, const struct sim_note *line);
 void run_damage_free(struct run *r);

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "core/protocol/gen/errors.h"
-#include "storage/layout.h"
 #include "tests/sim/runner/trace.h"
 #include "tests/sim/share.h"
 
@@ -305,14 +304,6 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     world_note(r->sim.world, n->node ? n->node->host : NULL, "%c %s", traffic ? '~' : '#', b.text);
 }
 
-// Whether a file is the journal, or a segment of a partition.
-static bool has_batches(const char *path)
-{
-    const char *dot = strrchr(path, '.');
-    return strstr(path, JOURNAL_NAME) ||
-           (dot && strcmp(dot, ".log") == 0 && !strstr(path, "__cluster_metadata"));
-}
-
 void sim_note(struct sim *s, const struct sim_note *n)
 {
     struct run *r = run_of(s);
@@ -324,8 +315,6 @@ void sim_note(struct sim *s, const struct sim_note *n)
         run_trace_note(r, n);
     if (r->over || run_clone_note(r, n))
         return;
-    if (n->kind == NOTE_WRONG_READ && has_batches(n->text))
-        run_node_of(r, n->node)->misread_batches = true;
     run_truth_note(r, n);
     run_loss_note(r, n);
     run_pauses_note(r, n);

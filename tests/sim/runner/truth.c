@@ -9,9 +9,12 @@
 #include "core/controller/loss/losses.h"
 #include "core/controller/restart_risk.h"
 #include "core/server/health/node_problems.h"
+#include "storage/log/cutoff.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_synced.h"
+#include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/check/reference.h"
 #include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/runner.h"
@@ -290,6 +293,38 @@ static bool may_have_damaged_journal(struct run *r, const struct sim_node *n)
     return run_node_of(r, n)->journal_hit || run_node_of(r, n)->rotted;
 }
 
+static void see_recovery_file(void *found, const char *name)
+{
+    struct cutoff_name cutoff;
+    if (cutoff_name_parse(name, &cutoff) && cutoff.reason == ASIDE_RECOVERY)
+        *(bool *)found = true;
+}
+
+static bool has_recovery_file(const struct sim_node *n, const struct ledger_partition *p)
+{
+    char dir[300];
+    bool found = false;
+    if (disk_log_dir(n, p, dir, sizeof dir))
+        vfs_faulty_peek_names(world_host_disk(n->host), dir, false, see_recovery_file, &found);
+    return found;
+}
+
+// Only damage to a log, or a wrong read, explains why it ends in front of its entries in the journal. The
+// replay has just put those into a cutoff file.
+static bool explains_incomplete_replay(struct run *r, const struct sim_node *n)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        const struct ledger_partition *p = sim_ledger_at(l, i);
+        if (!has_recovery_file(n, p))
+            continue;
+        if (run_damage_has_hit_batches(r, n, p) ||
+            (ledger_has_rotted(p) && sim_excused(&r->sim, EXCUSE_ONLY_DISK_ROTS)))
+            return true;
+    }
+    return false;
+}
+
 static void add_log_name(char *names, size_t size, const char *line)
 {
     const char *name = strstr(line, " log=");
@@ -308,6 +343,8 @@ static void note_logged(struct run *r, const struct sim_note *n)
         add_log_name(r->cut_logs, sizeof r->cut_logs, n->text);
     if (strstr(n->text, "log: log is missing"))
         add_log_name(r->gone_logs, sizeof r->gone_logs, n->text);
+    if (strstr(n->text, "set aside records of the journal"))
+        run_node_of(r, n->node)->replay_met_fault = explains_incomplete_replay(r, n->node);
     if (strstr(n->text, "the journal cannot be read whole")) {
         if (!may_have_damaged_journal(r, n->node))
             sim_fail(&r->sim, "crash-is-no-loss", "no file was damaged, and n%u says: %s", n->node->index,
@@ -358,12 +395,37 @@ static bool has_only_crashed(struct run *r)
     return true;
 }
 
+static bool has_loss(const struct image *image, const struct ledger_partition *p)
+{
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(image, &arena, &count);
+    bool found = false;
+    for (int32_t i = 0; i < count; i++)
+        found |= uuid_equal(losses[i].topic_id, p->topic_id) && losses[i].partition == p->partition;
+    arena_fini(&arena);
+    return found;
+}
+
+// Its kept logs were short then, and a holder that returns later may add to that loss.
+static bool was_listed_during_its_undo(struct run *r, const struct ledger_partition *p)
+{
+    const struct sim_reference *reference = sim_checks_reference(r->sim.checks);
+    for (size_t i = 0; sim_topic_is_undone(p->topic) && i < sim_reference_count(reference); i++) {
+        const struct image *image = sim_reference_batch(reference, i)->after;
+        if (replica_set_awaits_kept_logs(image, p->topic_id) && has_loss(image, p))
+            return true;
+    }
+    return false;
+}
+
 // A broker of a cluster that syncs proves that a power cut took nothing, unless recovery has cut the log.
 static bool may_be_listed(struct run *r, const struct ledger_partition *p, const struct record_loss *loss)
 {
     char name[64];
     (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
-    if (sim_ledger_lost_from(p, 0) != INT64_MAX || sim_topic_is_undone(p->topic) ||
+    if (sim_ledger_lost_from(p, 0) != INT64_MAX || was_listed_during_its_undo(r, p) ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
         return true;
     bool was_cut = strstr(r->cut_logs, name) != NULL; // its intact batches show where it has ended

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which elections the checker accepts, and which of them excuse the loss of a committed record.
+#include "core/controller/history/kept_topic.h"
 #include "core/metadata/image.h"
 #include "core/protocol/metadata_record.h"
 #include "tests/unit/sim/check_fixture.h"
@@ -82,6 +83,32 @@ static void a_leader_from_outside_the_isr_is_caught(void **state)
     assert_caught(&f, change(3, 3, 3));
 }
 
+static void commit_undo(enum event_state state)
+{
+    struct arena arena;
+    struct record_list records;
+    arena_init(&arena);
+    record_list_init(&records, &arena);
+    struct event e = {.id = 1,
+                      .type = EVENT_TOPIC_DELETED,
+                      .state = state,
+                      .subject = SLICE_LIT("t"),
+                      .by = SLICE_LIT("User:a")};
+    event_store(&records, &e);
+    topic_origin_store(&records, CHECK_TOPIC, (struct topic_origin){.event = e.id, .epoch = 1});
+    check_commit(&f, 1, records.items, records.count);
+    arena_fini(&arena);
+}
+
+static void the_elections_of_an_undone_topic_are_judged_once_its_undo_has_ended(void **state)
+{
+    commit_undo(EVENT_UNDOING);
+    change(1, 1, 2);
+    change(3, 3, 3);
+    commit_undo(EVENT_UNDONE);
+    assert_caught(&f, change(1, 1, 1));
+}
+
 static void a_damaged_leader_beside_a_whole_replica_is_caught(void **state)
 {
     lose_power_and_register(2);
@@ -130,6 +157,8 @@ TEST_GROUP("check_elections")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_leader_from_outside_the_isr_is_caught, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_elections_of_an_undone_topic_are_judged_once_its_undo_has_ended,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_leader_beside_a_whole_replica_is_caught, setup, teardown),
         cmocka_unit_test_setup_teardown(a_replica_that_rejoined_the_isr_may_lead_but_lose_nothing, setup,
                                         teardown),
