@@ -112,16 +112,15 @@ static int write_note(struct vfs *fs, const char *folder, const char *file, cons
     return rc;
 }
 
-// False: the file is missing, damaged or of another event.
-static bool read_note(struct vfs *fs, const char *folder, const char *file, log_offset event,
-                      struct note *out)
+// ERR_CORRUPT: the file is damaged or of another event.
+static int read_note(struct vfs *fs, const char *folder, const char *file, log_offset event, struct note *out)
 {
     char *path = path_join(folder, file), *text = NULL;
     size_t len = 0;
     int rc = small_file_read(fs, path, &text, &len, NULL);
     mem_free(path);
     if (rc)
-        return false;
+        return rc;
     struct slice rest = slice_of(text, len), line;
     bool valid = text_line(&rest, &line);
     for (int i = 0; valid && i < NOTE_FIELDS; i++)
@@ -130,7 +129,7 @@ static bool read_note(struct vfs *fs, const char *folder, const char *file, log_
     int64_t crc = -1;
     valid = valid && text_word_number(&line, &crc) && crc == crc32c(text, covered);
     mem_free(text);
-    return valid && out->of[NOTE_EVENT] == event;
+    return valid && out->of[NOTE_EVENT] == event ? 0 : ERR_CORRUPT;
 }
 
 static struct note note_of(log_offset event, const struct kept_log_offsets *o)
@@ -227,7 +226,7 @@ static int sync_or_discard(struct log_dir *d, const char *folder)
 static bool is_synced(struct log_dir *d, const char *folder, const struct note *note)
 {
     struct note copy;
-    return read_note(d->fs, folder, SYNCED_NAME, note->of[NOTE_EVENT], &copy) &&
+    return read_note(d->fs, folder, SYNCED_NAME, note->of[NOTE_EVENT], &copy) == 0 &&
            memcmp(&copy, note, sizeof copy) == 0;
 }
 
@@ -238,7 +237,7 @@ static bool needs_sync(struct log_dir *d, const struct kept_log *log, uint64_t p
     if (!log->name)
         return false;
     log_dir__path(d, log->name, folder);
-    return read_note(d->fs, folder, NOTE_NAME, log->event, note) &&
+    return read_note(d->fs, folder, NOTE_NAME, log->event, note) == 0 &&
            (note->of[NOTE_PROCESS] == 0 || note->of[NOTE_PROCESS] == (int64_t)process) &&
            !is_synced(d, folder, note);
 }
@@ -407,7 +406,10 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
     kept_log_path(d, name, kept);
     (void)snprintf(plain, sizeof plain, "%s-%d", args->topic, args->partition);
     struct note note;
-    bool has_note = read_note(d->fs, kept, NOTE_NAME, name->event, &note);
+    int rc = read_note(d->fs, kept, NOTE_NAME, name->event, &note);
+    if (rc == ERR_BUSY && kept_log_exists(d, name))
+        return err_set(msg, rc, "cannot read %s/" NOTE_NAME ": %s", kept, err_text(rc));
+    bool has_note = rc == 0;
     if (!has_note)
         note = (struct note){{[NOTE_FORMER_END] = kept_log_doubt(0)}};
     const int64_t *of = note.of;
@@ -424,7 +426,7 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
         log_dir_note_loss(d, args->topic, args->partition, had);
         log_dir_write_losses(d);
     }
-    int rc = move_and_open(d, kept, plain, &open, &note, out, msg);
+    rc = move_and_open(d, kept, plain, &open, &note, out, msg);
     if (rc) {
         log_dir_clear_loss(d, args->topic, args->partition);
         return rc;

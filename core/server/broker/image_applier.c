@@ -28,22 +28,23 @@ struct loop_probe {
 };
 
 struct image_applier {
-    struct broker *broker;         // whose
-    struct node_loop *loop;        // where it is driven from
-    struct node_pool *pool;        // has spare threads to replace blocked ones
-    image_applied_cb *applied_cb;  // reports progress
-    void *data;                    // for applied_cb
-    struct image *applied;         // what the partitions follow
-    struct image *next;            // newest image that waits; NULL none
-    struct apply_job *running;     // NULL when idle
-    struct list after_running;     // image_barrier: wait for `running`
-    struct list after_next;        // image_barrier: wait for `next`
-    struct node_timer watchdog;    // ticks while a job runs
-    struct node_timer probe_timer; // runs after a stall
-    struct log_dir **to_strand;    // abandoned directories whose partitions are still in the table
-    unsigned to_strand_count;      // of them
-    atomic_uint probes;            // data loops that have not answered since
-    bool stopped;                  // image_applier_stop was called
+    struct broker *broker;          // whose
+    struct node_loop *loop;         // where it is driven from
+    struct node_pool *pool;         // has spare threads to replace blocked ones
+    image_applied_cb *applied_cb;   // reports progress
+    void *data;                     // for applied_cb
+    struct image *applied;          // what the partitions follow
+    struct image *next;             // newest image that waits; NULL none
+    struct apply_job *running;      // NULL when idle
+    struct list after_running;      // image_barrier: wait for `running`
+    struct list after_next;         // image_barrier: wait for `next`
+    struct node_timer watchdog;     // ticks while a job runs
+    struct node_timer probe_timer;  // runs after a stall
+    struct node_timer retake_timer; // runs while a kept log waits for another attempt
+    struct log_dir **to_strand;     // abandoned directories whose partitions are still in the table
+    unsigned to_strand_count;       // of them
+    atomic_uint probes;             // data loops that have not answered since
+    bool stopped;                   // image_applier_stop was called
 };
 
 static void apply_next(struct image_applier *a);
@@ -88,6 +89,9 @@ static void finish(struct apply_job *job)
         if (!a->stopped) {
             a->applied_cb(a->data, job->to, &job->delta);
         }
+        if (!a->stopped && replica_manager_has_untaken(a->broker->replicas)) {
+            node_timer_start(a->loop, &a->retake_timer, REPLICA_RETAKE_MS);
+        }
         a->running = NULL;
         pass(&a->after_running);
     }
@@ -119,7 +123,7 @@ static void start(struct image_applier *a, struct image *to, struct log_dir *sta
     arena_init(&job->arena);
     image_diff(job->from, job->to, &job->arena, &job->delta);
     a->running = job;
-    if (stalled == NULL &&
+    if (stalled == NULL && !replica_manager_has_untaken(a->broker->replicas) &&
         job->delta.partitions_count + job->delta.configs_count + job->delta.brokers_count == 0) {
         apply(&job->job); // touches no partition: an idle cluster's no-op records wake no thread
         finish(job);
@@ -141,6 +145,14 @@ static void apply_next(struct image_applier *a)
         a->next = NULL;
         list_splice_tail(&a->after_running, &a->after_next);
         start(a, to, a->to_strand_count > 0 ? a->to_strand[--a->to_strand_count] : NULL);
+    }
+}
+
+static void retake_timer_cb(struct node_timer *t)
+{
+    struct image_applier *a = LIST_ENTRY(t, struct image_applier, retake_timer);
+    if (a->running == NULL) { // else its end starts the timer again
+        image_applier_submit(a, a->applied);
     }
 }
 
@@ -262,6 +274,7 @@ struct image_applier *image_applier_create(struct broker *b, struct node_loop *l
                                 .applied = image_empty(),
                                 .to_strand = mem_calloc(b->settings.log_dirs_count, sizeof *a->to_strand),
                                 .watchdog.fire = watchdog_cb,
+                                .retake_timer.fire = retake_timer_cb,
                                 .probe_timer.fire = probe_timer_cb};
     list_init(&a->after_running);
     list_init(&a->after_next);
@@ -290,6 +303,7 @@ void image_applier_stop(struct image_applier *a)
     pass_all(a);
     node_timer_stop(a->loop, &a->watchdog);
     node_timer_stop(a->loop, &a->probe_timer);
+    node_timer_stop(a->loop, &a->retake_timer);
 }
 
 void image_applier_free(struct image_applier *a)

@@ -359,6 +359,56 @@ static void follow(struct applying *a, const struct delta_partition *d)
     partition_unref(p);
 }
 
+// Creates the replica anew, unless it has gone or got a log meanwhile.
+static void retake_log(struct applying *a, const struct untaken_log *u)
+{
+    const struct image_partition *assigned = image_partition(a->image, u->topic_id, u->index);
+    if (assigned == NULL || !partition_has_replica(assigned, a->m->env->settings->id)) {
+        return;
+    }
+    struct partition *p = replica_manager_find(a->m, &u->topic_id, u->index);
+    bool has_log = p != NULL && p->dir != NULL;
+    partition_unref(p);
+    if (has_log) {
+        return;
+    }
+    struct delta_partition d = {image_topic(a->image, u->topic_id), u->index, assigned, assigned};
+    mark_deleted(a, &d);
+    remove_replica(a, &d, NULL);
+    if (!a->abandoned) {
+        follow(a, &d);
+    }
+}
+
+// One that fails again joins the end of the list.
+static void retake_logs(struct applying *a)
+{
+    struct replica_manager *m = a->m;
+    if (a->abandoned || !m->seen_image || list_is_empty(&m->untaken) ||
+        node_clock(m->env->node) < atomic_load(&m->retake_at)) {
+        return;
+    }
+    const struct list_node *last = list_last(&m->untaken);
+    for (bool was_last = false; !was_last;) {
+        struct untaken_log *u = LIST_ENTRY(list_first(&m->untaken), struct untaken_log, link);
+        was_last = &u->link == last;
+        retake_log(a, u);
+        if (a->abandoned) {
+            return;
+        }
+        (void)list_pop(&m->untaken);
+        mem_free(u);
+    }
+    if (list_is_empty(&m->untaken)) {
+        atomic_store(&m->retake_at, 0);
+    }
+}
+
+bool replica_manager_has_untaken(const struct replica_manager *m)
+{
+    return atomic_load(&m->retake_at) != 0;
+}
+
 static void set_topic_rules(struct applying *a, const struct image_topic *topic)
 {
     struct uuid id = topic_id(topic);
@@ -516,6 +566,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     apply_private(&a, PRIVATE_RESTORE, set_restores);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
+    retake_logs(&a);
     apply_configs(&a);
     if (delta->brokers_count > 0) {
         replica_manager_each(m, set_brokers, &a);

@@ -51,6 +51,13 @@ struct stranded {
     struct partition *partition; // one reference
 };
 
+// A replica that has no log yet, because its kept one could not be opened.
+struct untaken_log {
+    struct list_node link;
+    struct uuid topic_id;
+    partition_id index;
+};
+
 struct replica_manager {
     struct broker_env *env;   // which it completes
     struct file_cache *files; // descriptors of all logs
@@ -64,6 +71,8 @@ struct replica_manager {
     struct removed_replica *removed;    // the latest of them, for the loops' caches; under `lock`
     struct stranded *stranded;          // closed with the manager
     bool opened;                        // replica_manager_open has succeeded
+    struct list untaken;                // of struct untaken_log; belongs to the thread that applies images
+    _Atomic mono_us retake_at;          // when those are tried again; 0: there are none
     bool seen_image;                    // the first image was applied
     struct doomed *doomed;              // to be removed later
     atomic_bool timed_flush;            // some topic has flush.ms: look every second

@@ -74,6 +74,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     mutex_init(&m->lock, LOCK_REPLICAS);
     hmap_init(&m->topics, HMAP_UUID);
     hmap_init(&m->stored, HMAP_SLICE);
+    list_init(&m->untaken);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_init(&m->env->throttles[i]);
     }
@@ -291,6 +292,9 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     mem_free(m->dirs);
     hmap_fini(&m->topics);
     hmap_fini(&m->stored);
+    for (struct list_node *n; (n = list_pop(&m->untaken)) != NULL;) {
+        mem_free(LIST_ENTRY(n, struct untaken_log, link));
+    }
     mutex_fini(&m->lock);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
         throttle_fini(&m->env->throttles[i]);

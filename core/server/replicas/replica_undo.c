@@ -197,6 +197,15 @@ bool replica_holds_kept_log(const struct applying *a, const struct delta_partiti
     return find_undo(a, d, &e);
 }
 
+// Descriptors or space may be short only for a moment. A directory that has failed needs a start.
+static void take_later(struct replica_manager *m, const struct delta_partition *d)
+{
+    struct untaken_log *u = mem_alloc(sizeof *u);
+    *u = (struct untaken_log){.topic_id = topic_id(d->topic), .index = d->index};
+    list_add_tail(&m->untaken, &u->link);
+    atomic_store(&m->retake_at, node_clock(m->env->node) + REPLICA_RETAKE_MS * 1000LL);
+}
+
 struct taken_log replica_take_log(struct applying *a, const struct delta_partition *d, const char *topic,
                                   struct topic_rules *rules)
 {
@@ -223,15 +232,19 @@ struct taken_log replica_take_log(struct applying *a, const struct delta_partiti
         uint64_t process = replica_kept_process(m);
         step_begin(a, m->dirs[i].dir);
         int err = kept_log_take(m->dirs[i].dir, &name, &args, process, &taken.log, &taken.former_end, &why);
+        bool is_still_kept =
+            err != 0 && replica_manager_dir_is_online(m, i) && kept_log_exists(m->dirs[i].dir, &name);
         if (!step_end(a) && err == 0)
             plog_drop(taken.log);
         if (a->abandoned)
             return (struct taken_log){.dir = i};
         if (err == ERR_NOTFOUND)
             continue;
+        if (is_still_kept)
+            take_later(m, d);
         if (err != 0)
-            log_error(m->env->log, "log", "kept log cannot be opened; the next start tries again",
-                      "log=%s-%d reason=%s", topic, d->index, why.text);
+            log_error(m->env->log, "log", "kept log cannot be opened yet", "log=%s-%d reason=%s", topic,
+                      d->index, why.text);
         else
             (void)atomic_fetch_add(&m->dirs[i].partitions, 1);
         a->took_logs = true;

@@ -162,6 +162,26 @@ static void a_failed_sync_costs_the_kept_log_and_not_the_directory(void **state)
     }
 }
 
+static void a_log_stays_kept_and_whole_if_any_open_finds_no_descriptor(void **state)
+{
+    for (uint64_t nth = 1; nth < 20; nth++) {
+        struct store s;
+        struct partition_log *log = NULL;
+        log_offset former_end = -1;
+        store_init(&s, nth);
+        keep(&s, EVENT, END, 0);
+        vfs_faulty_fail(s.disk, VFS_CALL_OPEN, nth, ERR_BUSY, false, false);
+        int rc = take(&s, PROCESS, &log, &former_end);
+        vfs_faulty_heal(s.disk);
+        if (rc != 0)
+            assert_int_equal(take(&s, PROCESS, &log, &former_end), 0);
+        assert_int_equal(former_end, 0);
+        expect_whole(log);
+        plog_drop(log);
+        store_fini(&s);
+    }
+}
+
 static void an_empty_log_and_a_doubt_are_kept_too(void **state)
 {
     for (log_offset doubt = 0; doubt < 2; doubt++) {
@@ -247,6 +267,7 @@ TEST_GROUP("kept_log")
         cmocka_unit_test(a_log_is_whole_or_says_that_it_is_not_after_a_power_failure),
         cmocka_unit_test(a_crash_while_a_log_is_taken_loses_nothing),
         cmocka_unit_test(a_failed_sync_costs_the_kept_log_and_not_the_directory),
+        cmocka_unit_test(a_log_stays_kept_and_whole_if_any_open_finds_no_descriptor),
         cmocka_unit_test(an_empty_log_and_a_doubt_are_kept_too),
         cmocka_unit_test(kept_logs_are_listed_oldest_first_and_a_discarded_one_cannot_be_taken),
         cmocka_unit_test(kept_bytes_count_as_free_until_they_crowd_the_disk),
