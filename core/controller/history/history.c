@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/controller/controller.h"
 
@@ -83,16 +84,25 @@ void event_delete(struct record_list *records, const struct image *image, log_of
 void events_delete_remains(struct record_list *records, const struct image *image)
 {
     for (struct private_walk w = {0}; private_state_next(image, PRIVATE_EVENT, &w);)
-        if (slice_is_null(private_section_get(image, w.at.section, HEAD)))
+        if (w.at.config->entries_count > 0 && !slice_equal(w.at.config->entries[0].key, HEAD))
             delete_keys(records, w.at.config);
 }
 
-bool event_find(const struct image *image, log_offset id, struct event *out)
+// The head and the subject are the first two keys.
+static bool has_head(const struct image_config *section)
 {
-    struct slice head = event_detail(image, id, HEAD);
-    *out = (struct event){.id = id, .subject = event_detail(image, id, SUBJECT)};
-    if (slice_is_null(head) || slice_is_null(out->subject) ||
-        !event_type_parse(private_state_take_word(&head), &out->type))
+    return section->entries_count >= 2 && slice_equal(section->entries[0].key, HEAD) &&
+           slice_equal(section->entries[1].key, SUBJECT);
+}
+
+static bool parse_event(const struct image_config *section, log_offset id, struct event *out)
+{
+    *out = (struct event){.id = id};
+    if (!has_head(section))
+        return false;
+    struct slice head = section->entries[0].value;
+    out->subject = section->entries[1].value;
+    if (!event_type_parse(private_state_take_word(&head), &out->type))
         return false;
     int state = index_of(state_names, EVENT_STATES, private_state_take_word(&head));
     out->time = private_state_take_number(&head);
@@ -103,25 +113,59 @@ bool event_find(const struct image *image, log_offset id, struct event *out)
     return true;
 }
 
+bool event_find(const struct image *image, log_offset id, struct event *out)
+{
+    struct id_text text;
+    return parse_event(private_section_entries(image, section_of(id, &text)), id, out);
+}
+
 static int by_id(const void *left, const void *right)
 {
     const struct event *a = left, *b = right;
     return (a->id > b->id) - (a->id < b->id);
 }
 
-struct event *events_list(const struct image *image, struct arena *arena, int32_t *count)
+struct event *events_about(const struct image *image, struct slice subject, struct arena *arena,
+                           int32_t *count)
 {
-    size_t room = 0;
-    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_EVENT, &w);)
-        room++;
-    struct event *events = arena_alloc(arena, (room + 1) * sizeof *events);
-    *count = 0;
-    for (struct private_walk w = {0}; room > 0 && private_state_next(image, PRIVATE_EVENT, &w);) {
+    struct strbuf found = {0};
+    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_EVENT, &w);) {
+        if (!has_head(w.at.config) ||
+            (!slice_is_null(subject) && !slice_equal(w.at.config->entries[1].value, subject)))
+            continue;
+        struct event e;
         log_offset id;
-        *count += config_read_long(w.at.section.name, &id) && event_find(image, id, &events[*count]);
+        if (config_read_long(w.at.section.name, &id) && parse_event(w.at.config, id, &e))
+            strbuf_add(&found, &e, sizeof e);
     }
+    struct event *events = arena_alloc(arena, found.len + sizeof *events);
+    *count = (int32_t)(found.len / sizeof *events);
+    if (found.len > 0)
+        memcpy(events, found.data, found.len);
+    strbuf_fini(&found);
     qsort(events, (size_t)*count, sizeof *events, by_id);
     return events;
+}
+
+struct event *events_list(const struct image *image, struct arena *arena, int32_t *count)
+{
+    return events_about(image, SLICE_NULL, arena, count);
+}
+
+size_t events_detail_bytes(const struct image *image, enum event_type type, struct slice prefix)
+{
+    size_t bytes = 0;
+    for (struct private_walk w = {0}; private_state_next(image, PRIVATE_EVENT, &w);) {
+        const struct image_config *section = w.at.config;
+        struct slice head = has_head(section) ? section->entries[0].value : SLICE_LIT("");
+        if (!private_state_take_prefix(&head, slice_str(type_names[type])))
+            continue;
+        for (int32_t i = 0; i < section->entries_count; i++) {
+            struct slice key = section->entries[i].key;
+            bytes += private_state_take_prefix(&key, prefix) ? section->entries[i].value.len : 0;
+        }
+    }
+    return bytes;
 }
 
 void event_set_detail(struct record_list *records, log_offset id, struct slice key, struct slice value)

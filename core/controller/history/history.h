@@ -51,6 +51,11 @@ void events_delete_remains(struct record_list *records, const struct image *imag
 bool event_find(const struct image *image, log_offset id, struct event *out);
 // All events, oldest first. They point into the image. It costs all configs.
 struct event *events_list(const struct image *image, struct arena *arena, int32_t *count);
+// The same for one topic or group, at a fraction of the cost.
+struct event *events_about(const struct image *image, struct slice subject, struct arena *arena,
+                           int32_t *count);
+// The size of the details whose keys have this prefix, in all events of a type. It costs all configs.
+size_t events_detail_bytes(const struct image *image, enum event_type type, struct slice prefix);
 // Whether a config resource holds an event, and which.
 bool event_of_resource(int8_t type, struct slice name, log_offset *id);
 

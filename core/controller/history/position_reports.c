@@ -32,12 +32,7 @@ static size_t left_of(size_t limit, size_t used)
 
 static size_t room_in(struct controller *c, const struct event *e)
 {
-    int32_t count = 0;
-    const struct event *events = events_list(c->image, c->arena, &count);
-    size_t used = 0;
-    for (int32_t i = 0; i < count; i++)
-        used += events[i].type == e->type ? positions_stored_bytes(c->image, events[i].id) : 0;
-    size_t in_type = left_of(POSITIONS_TYPE_BYTES_MAX, used);
+    size_t in_type = left_of(POSITIONS_TYPE_BYTES_MAX, positions_bytes_of_type(c->image, e->type));
     size_t in_event = left_of(POSITIONS_EVENT_BYTES_MAX, positions_stored_bytes(c->image, e->id));
     return in_type < in_event ? in_type : in_event;
 }

@@ -224,6 +224,11 @@ size_t positions_stored_bytes(const struct image *image, log_offset id)
     return bytes;
 }
 
+size_t positions_bytes_of_type(const struct image *image, enum event_type type)
+{
+    return events_detail_bytes(image, type, SLICE_LIT(PREFIX));
+}
+
 void positions_mark_lost(struct record_list *records, log_offset id)
 {
     event_set_detail(records, id, SLICE_LIT(PREFIX "lost"), SLICE_LIT("true"));

@@ -77,10 +77,10 @@ void records_removed_store_events(struct controller *c, uint32_t first, struct r
 }
 
 // ---- ranges -----------------------------------------------------------------------------------------------
-static struct removals removals_of(struct controller *c, struct uuid topic)
+static struct removals removals_of(struct controller *c, struct slice name, struct uuid topic)
 {
     int32_t count = 0;
-    struct removals r = {c->image, events_list(c->image, c->arena, &count), 0};
+    struct removals r = {c->image, events_about(c->image, name, c->arena, &count), 0};
     for (int32_t i = 0; i < count; i++)
         if (uuid_equal(r.events[i].topic_id, topic) && removal_keeps(c->image, &r.events[i]))
             r.events[r.count++] = r.events[i];
@@ -143,7 +143,7 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
     int64_t undo_ms = controller__undo_ms(c);
     if (!t || undo_ms == 0 || !removal_is_possible(c->image, t))
         return;
-    struct removals all = removals_of(c, in->topic_id);
+    struct removals all = removals_of(c, topic_name(t), in->topic_id);
     const struct event *in_force = removals_in_force(&all);
     const struct event *joined = removals_to_join(&all, in->principal, c->wall, undo_ms);
     const struct removed_range *ranges = ranges_in(c, in, REMOVAL_TRIM, topic_partition_count(t));
@@ -161,7 +161,7 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
 static void take_ranges(struct controller *c, const struct event *e,
                         const struct kp_report_history_request *in, struct record_list *records)
 {
-    struct removals all = removals_of(c, e->topic_id);
+    struct removals all = removals_of(c, e->subject, e->topic_id);
     const struct event *in_force = removals_in_force(&all);
     bool opens = in_force && in_force->id == e->id;
     int32_t count = removal_partition_count(c->image, e);

@@ -66,39 +66,40 @@ static uint64_t key_of(log_offset event, partition_id index)
     return ((uint64_t)event * UNDO_PARTITIONS_MAX) + (uint64_t)index;
 }
 
+// Where the removal is in the list, or belongs.
+static size_t place_of(const struct replica_removed *r, log_offset id)
+{
+    size_t low = 0, high = r->known_count;
+    while (low < high) {
+        size_t middle = low + ((high - low) / 2);
+        if (r->known[middle].id < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 static bool is_known(const struct replica_removed *r, log_offset id)
 {
-    for (size_t i = 0; i < r->known_count; i++)
-        if (r->known[i].id == id)
-            return true;
-    return false;
+    size_t at = place_of(r, id);
+    return at < r->known_count && r->known[at].id == id;
 }
 
-static bool changes_removals(const struct replica_removed *r, const struct image_delta *delta)
+// Brings the list up to r->image for one event. False: it is no removal, and was none.
+static bool follow_event_locked(struct replica_removed *r, log_offset id)
 {
-    for (int64_t i = 0; i < delta->configs_count; i++) {
-        struct event e;
-        log_offset id;
-        if (event_of_resource(delta->configs[i].type, delta->configs[i].name, &id) &&
-            (event_find(delta->to, id, &e) ? e.type == EVENT_RECORDS_REMOVED : is_known(r, id)))
-            return true;
+    struct event e;
+    bool was_known = is_known(r, id), keeps = event_find(r->image, id, &e) && removal_keeps(r->image, &e);
+    size_t at = place_of(r, id);
+    if (was_known)
+        memmove(r->known + at, r->known + at + 1, (--r->known_count - at) * sizeof *r->known);
+    if (keeps) {
+        r->known = mem_realloc(r->known, (r->known_count + 1) * sizeof *r->known);
+        memmove(r->known + at + 1, r->known + at, (r->known_count++ - at) * sizeof *r->known);
+        r->known[at] = (struct known_removal){id, e.topic_id};
     }
-    return false;
-}
-
-static struct known_removal *list_removals(const struct image *image, size_t *count)
-{
-    struct arena arena;
-    int32_t events_count = 0;
-    arena_init(&arena);
-    const struct event *events = events_list(image, &arena, &events_count);
-    struct known_removal *known = mem_calloc((size_t)events_count + 1, sizeof *known);
-    *count = 0;
-    for (const struct event *e = events; e < events + events_count; e++)
-        if (removal_keeps(image, e))
-            known[(*count)++] = (struct known_removal){e->id, e->topic_id};
-    arena_fini(&arena);
-    return known;
+    return was_known || keeps;
 }
 
 static void forget_range_ends(struct replica_removed *r)
@@ -123,17 +124,18 @@ void replica_removed_applying(const struct broker_env *env, const struct image *
     int64_t undo_ms = history_undo_ms(image, config_resolve_text(&chain, CONFIG_KIND_BROKER, UNDO_TIME_KEY));
     atomic_store(&r->undo_ms,
                  undo_ms > 0 && release_cluster_can(image, CAPABILITY_HISTORY, NULL) ? undo_ms : 0);
-    size_t count = 0;
-    struct known_removal *known = changes_removals(r, delta) ? list_removals(image, &count) : NULL;
     r->had_removals = r->known_count > 0;
     mutex_lock(&r->lock);
     const struct image *before = r->image;
     r->image = image_ref(image);
     r->is_applying = true;
-    if (known != NULL) {
-        mem_free(r->known);
-        r->known = known;
-        r->known_count = count;
+    bool has_changed = false;
+    for (int64_t i = 0; i < delta->configs_count; i++) {
+        log_offset id;
+        if (event_of_resource(delta->configs[i].type, delta->configs[i].name, &id))
+            has_changed |= follow_event_locked(r, id);
+    }
+    if (has_changed) {
         r->version++;
         forget_range_ends(r);
     }
