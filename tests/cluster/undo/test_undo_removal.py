@@ -3,7 +3,6 @@
 import contextlib
 import json
 import re
-import shutil
 import time
 from pathlib import Path
 
@@ -328,7 +327,8 @@ def test_a_follower_that_was_down_keeps_what_it_had_and_the_rest_is_named(cluste
     write(brokers, 3)
     trim(brokers, 8)
     kraft.wait_for('the kept segments', lambda: 'removed-7-8.tmp' in kept(brokers[11]))
-    shutil.rmtree(next(Path(brokers[11].data).glob('*-delete')))
+    folder = next(Path(brokers[11].data).glob('*-delete'))
+    folder.rename(folder.parent.with_name('removed'))  # in one step, since the broker may be writing there
     assert 'offsets 0 to 7 of partition 0' in (said := refusal(brokers)) and 'broker 12 is down' in said
     brokers[12].start()
     brokers.wait_isr(TOPIC, [11, 12])
