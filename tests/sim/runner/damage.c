@@ -513,6 +513,15 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
     return false;
 }
 
+bool run_damage_explains_doubt(struct run *r, const struct sim_note *line)
+{
+    for (const struct run_damage *d = r->damages; d; d = d->next)
+        if (d->node == line->node && first_unhealed(r, d) >= 0 &&
+            sim_ledger_is_named(d->partition, line->text))
+            return true;
+    return false;
+}
+
 bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n,
                                 const struct ledger_partition *p)
 {

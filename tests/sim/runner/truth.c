@@ -362,6 +362,8 @@ static void note_logged(struct run *r, const struct sim_note *n)
     run_node_of(r, n->node)->disturbed |=
         (restored && strstr(n->text, "differs from what the last process wrote")) ||
         (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
+    if (doubts && run_damage_explains_doubt(r, n)) // the damage may be of an earlier life
+        run_node_of(r, n->node)->disturbed = true;
     if (doubts && !restored && !(may_doubt(r, n->node) && sim_excused(&r->sim, EXCUSE_FALSE_ALARM)))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
