@@ -549,6 +549,8 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     replica_find_deletions(&a);
     if (!m->seen_image && hmap_count(&a.deletions) > 0) {
         replica_keep_stored(&a);
+    } else if (hmap_count(&a.deletions) > 0) {
+        replica_keep_skipped(&a);
     }
     apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
     checkpoint_watermarks(&a);
@@ -573,6 +575,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     }
     checkpoint_taken_logs(&a);
     hmap_fini(&a.deletions);
+    hmap_fini(&a.undone);
     topic_rules_unref(a.rules);
     wake_list_send(&a.wl);
     if (a.abandoned) {

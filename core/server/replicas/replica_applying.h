@@ -17,7 +17,8 @@ struct applying {
     bool removed;                    // a log was deleted
     bool took_logs;                  // a kept log was opened
     struct hmap deletions;           // topic id -> id of its new event, plus one
-    struct wake_list wl;             // loops to wake
+    struct hmap undone;  // if there are any of those: the ids of the topics that undos have created
+    struct wake_list wl; // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
     unsigned needs_named;            // warnings so far
@@ -51,6 +52,9 @@ bool replica_keep_log(struct applying *a, struct uuid topic, struct partition_lo
                       log_offset lost_end);
 // With the first image: keeps or deletes the stored logs of the topics that the history has as deleted.
 void replica_keep_stored(struct applying *a);
+// With later images: keeps empty logs of the partitions that were created and deleted since the last one.
+// Nothing can have been committed there while this broker was in sync.
+void replica_keep_skipped(struct applying *a);
 // Whether an undo has created the partition, and relies on this broker's kept log.
 bool replica_holds_kept_log(const struct applying *a, const struct delta_partition *d);
 struct taken_log {

@@ -23,6 +23,19 @@ void replica_find_deletions(struct applying *a)
             event_find(a->image, e.id, &e) && e.type == EVENT_TOPIC_DELETED)
             (void)hmap_put_uuid(&a->deletions, e.topic_id, (void *)(uintptr_t)(e.id + 1));
     }
+    hmap_init(&a->undone, HMAP_UUID);
+    for (struct private_walk w = {0};
+         hmap_count(&a->deletions) > 0 && private_state_next(a->image, PRIVATE_EVENT, &w);) {
+        log_offset id;
+        if (event_of_resource(w.at.config->type, w.at.config->name, &id))
+            (void)hmap_put_uuid(&a->undone, event_new_topic(a->image, id), a);
+    }
+}
+
+// Such a topic had records from the beginning, in kept logs that this broker may not have taken.
+static bool came_from_undo(const struct applying *a, const struct event *deletion)
+{
+    return hmap_get_uuid(&a->undone, deletion->topic_id) != NULL;
 }
 
 static bool find_deletion(const struct applying *a, struct uuid topic, struct event *out)
@@ -95,7 +108,7 @@ static void keep_empty_logs(struct applying *a, const struct event *e, bool has_
     struct log_dir *dir = m->dirs[0].dir;
     struct keeper keeper;
     if (e->state == EVENT_GONE || !keeper_find(a->image, e->id, m->env->settings->id, &keeper) ||
-        dir == NULL || replica_kept_has_evicted(m))
+        dir == NULL || replica_kept_has_evicted(m) || came_from_undo(a, e))
         return;
     bool is_unseen = keeper.was_stopped || replica_kept_is_new_event(m, keeper.epoch, e->id);
     if (!has_logs && !(is_unseen && kept_log_dir_has_writes_of(dir, keeper.epoch)))
@@ -178,6 +191,45 @@ void replica_keep_stored(struct applying *a)
         retire_stored(a, found[i]);
     }
     hmap_fini(&topics);
+    arena_fini(&arena);
+}
+
+static void keep_skipped_logs(struct applying *a, const struct event *e, struct log_dir *dir,
+                              struct arena *arena)
+{
+    const struct image_topic *seen = image_topic(a->delta->from, e->topic_id);
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(e, seen ? topic_partition_count(seen) : 0, text);
+    int32_t count = 0;
+    const struct kept_partition *kept = kept_partitions_read(a->image, e->id, arena, &count);
+    if (name.partition >= count || (!seen && came_from_undo(a, e)))
+        return;
+    for (; name.partition < count && !a->abandoned; name.partition++) {
+        if (!broker_list_has(kept[name.partition].holders, a->m->env->settings->id))
+            continue;
+        a->removed = true;
+        step_begin(a, dir);
+        (void)kept_log_describe(dir, &name, &(struct kept_log_offsets){0}, NULL);
+        (void)step_end(a);
+    }
+}
+
+void replica_keep_skipped(struct applying *a)
+{
+    struct replica_manager *m = a->m;
+    unsigned dir = 0;
+    while (dir < m->dirs_count && !replica_manager_dir_is_online(m, dir))
+        dir++;
+    struct arena arena;
+    arena_init(&arena);
+    size_t at = 0;
+    for (const struct hmap_slot *slot;
+         dir < m->dirs_count && (slot = hmap_next(&a->deletions, &at)) != NULL;) {
+        struct event e;
+        if (event_find(a->image, (log_offset)(uintptr_t)slot->value - 1, &e) && e.state != EVENT_GONE)
+            keep_skipped_logs(a, &e, m->dirs[dir].dir, &arena);
+        arena_reset(&arena);
+    }
     arena_fini(&arena);
 }
 

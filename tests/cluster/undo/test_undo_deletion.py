@@ -2,6 +2,7 @@
 """Undoing the deletion of a topic, and how long its records are kept."""
 import json
 import shutil
+import signal
 from pathlib import Path
 
 import guarded
@@ -205,6 +206,38 @@ def test_the_broker_of_a_partition_that_was_never_written_crashed_before_the_del
         kraft.wait_for('its removal', lambda: admin(brokers, 'brokers', 'unregister', '--broker', '12', check=False).returncode == 0, step=0.2)
         assert 'partition 1 lacks records' in refusal(brokers, 'undo', entry)
     assert replicated.log_bytes(brokers[11].data, TOPIC) == written
+
+
+def delete_through(node):
+    with wire.Client(node.port) as client:
+        client.delete_topics([TOPIC])
+    kraft.wait_for('the deletion', lambda: not replicated.partitions(node, TOPIC))
+
+
+def test_the_only_replica_has_missed_the_whole_life_of_its_topic(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    awake = replicated.Brokers([brokers[11]])
+    with kraft.frozen(brokers[12]):
+        awake.create_topic('other', [[11]])  # answers the waiting fetch, so the next one brings all that follows
+        awake.create_topic(TOPIC, [[12]])
+        delete_through(brokers[11])
+    kraft.wait_for('an empty kept log', lambda: kept(brokers[12]) == ['events-0'])
+    admin(brokers, 'undo', entry_of(brokers, TOPIC)['id'])
+    assert_healthy(brokers)
+
+
+def test_a_log_that_an_undo_has_not_reached_is_not_kept_as_empty(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[12]])
+    write(brokers)
+    first = delete(brokers)
+    brokers[12].signal(signal.SIGSTOP)
+    assert guarded.Connection(brokers[11].port).ask('AlterHistory', 0, {'id': int(first), 'action': 0, 'name': None})['errorCode'] == 0
+    replicated.Brokers([brokers[11]]).wait_topic(TOPIC)
+    delete_through(brokers[11])
+    brokers[12].kill()
+    brokers[12].start()
+    kraft.wait_for('the end of the second entry', lambda: entry_of(brokers, TOPIC)['state'] == 'gone')
 
 
 def test_an_internal_topic_is_not_kept(cluster):
