@@ -42,7 +42,7 @@ static int16_t store(const struct question *asked, const void *response)
     }
 }
 
-// A controller of an earlier release has no stored events, and its broker then closes the connection.
+// A controller of an earlier release has no stored events.
 static void answered_cb(struct broker_request *call, const struct broker_response *answer)
 {
     const struct question *asked = LIST_ENTRY(call, struct question, call);
@@ -53,9 +53,8 @@ static void answered_cb(struct broker_request *call, const struct broker_respons
     int16_t error = KE_NETWORK_EXCEPTION;
     if (response)
         error = store(asked, response);
-    bool is_unknown =
-        answer->err == ERR_UNSUPPORTED || (call->api == KP_API_DESCRIBE_HISTORY &&
-                                           (answer->err == ERR_RESET || error == KE_UNSUPPORTED_VERSION));
+    bool is_unknown = answer->err == ERR_UNSUPPORTED ||
+                      (call->api == KP_API_DESCRIBE_HISTORY && error == KE_UNSUPPORTED_VERSION);
     if (error == KE_CLUSTER_AUTHORIZATION_FAILED)
         q->is_denied = true;
     else if (answer->err == ERR_STATE)

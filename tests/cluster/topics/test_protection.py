@@ -118,6 +118,7 @@ def test_an_older_node_starts_on_a_protected_topic_and_closes_the_gate(cluster):
     admin(brokers, 'topics alter kept -c segment.ms=1d')
     assert 'This cannot be undone: kraft.undo.ms' in admin(brokers, 'topics delete kept --dry-run').stderr
     assert brokers.produce('kept', wire.batch()) == 1
-    for node in *brokers.controllers, brokers[11]:
-        restart_as(node, kraft.tool('kraft-server'))
+    restart_as(brokers[11], kraft.tool('kraft-server'))
+    assert admin(brokers, 'history -o json').stdout.strip() == '[]'  # the broker says that its controller has none
+    restart_as(brokers.controllers[0], kraft.tool('kraft-server'))
     assert 'is protected' in admin(brokers, 'topics delete kept', check=False).stderr

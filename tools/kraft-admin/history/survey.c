@@ -14,7 +14,7 @@
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "tools/kraft-admin/session/inventory.h"
 
-// A broker closes the connection if its controller does not know the request.
+// Under a controller of an earlier release there are none.
 static int read_events(struct admin *a, int64_t id, struct history *h)
 {
     const struct kp_describe_history_request q = {.id = id};
@@ -22,7 +22,7 @@ static int read_events(struct admin *a, int64_t id, struct history *h)
     int rc = admin_call(a, KP_API_DESCRIBE_HISTORY, &q, &r);
     if (rc == ERR_RESET)
         rc = admin_call(a, KP_API_DESCRIBE_HISTORY, &q, &r);
-    if (rc == ERR_UNSUPPORTED || rc == ERR_RESET || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
+    if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
         return ADMIN_OK;
     if (rc)
         return admin_failed(a, rc);
