@@ -89,6 +89,7 @@ static bool is_known(const struct replica_removed *r, log_offset id)
 // Brings the list up to r->image for one event. False: it is no removal, and was none.
 static bool follow_event_locked(struct replica_removed *r, log_offset id)
 {
+    MUST_HOLD(&r->lock);
     struct event e;
     bool was_known = is_known(r, id), keeps = event_find(r->image, id, &e) && removal_keeps(r->image, &e);
     size_t at = place_of(r, id);
