@@ -15,7 +15,8 @@
 struct args_option {
     const char *name;  // without dashes; "config,c" also accepts -c
     const char *value; // placeholder such as "FILE", or the allowed values as "a|b"; NULL for a flag
-    const char *help;  // wrapped when printed; without the word "repeatable", the option takes one value
+    const char *help;  // wrapped when printed; without the word "repeatable", the option takes one value.
+                       // NULL: it is still accepted for old scripts, and listed nowhere
 };
 
 struct args_command {

@@ -105,6 +105,8 @@ void completion_offer(const char *value, const char *suffix)
 static void offer_options(const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
+        if (!o->help)
+            continue;
         char name[100];
         (void)snprintf(name, sizeof name, "--%.*s", (int)strcspn(o->name, ","), o->name);
         completion_offer(name, "");

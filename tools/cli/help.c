@@ -45,6 +45,8 @@ static void print_description(FILE *out, int column, const char *text)
 static void print_options(FILE *out, const struct args_program *p, const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
+        if (!o->help)
+            continue;
         int len = (int)strcspn(o->name, ",");
         char letter = args_letter(p, o);
         int column = letter ? fprintf(out, "  -%c, ", letter) : fprintf(out, "  ");

@@ -47,6 +47,8 @@ static void print_paragraphs(FILE *out, const char *text)
 static void print_options(FILE *out, const struct args_program *p, const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
+        if (!o->help)
+            continue;
         size_t len = strcspn(o->name, ",");
         fputs(".TP\n", out);
         print_marked(out, "\\fB\\-", (char[]){args_letter(p, o), 0}, "\\fR, ");

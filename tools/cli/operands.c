@@ -27,7 +27,7 @@ static const char *first_value(const struct args *a, const struct args_option *o
 // By its help, so that the parser and --help cannot disagree.
 static bool is_repeatable(const struct args_option *o)
 {
-    return strstr(o->help, "repeatable") != NULL;
+    return o->help && strstr(o->help, "repeatable") != NULL;
 }
 
 static bool is_decisive(const struct args *a, const struct args_option *o)

@@ -48,6 +48,8 @@ static void print_slug(FILE *out, const char *heading)
 static void print_option_rows(FILE *out, const struct args_program *p, const struct args_option *table)
 {
     for (const struct args_option *o = table; o && o->name; o++) {
+        if (!o->help)
+            continue;
         char letter = args_letter(p, o);
         fputs("| ", out);
         if (letter)
