@@ -81,14 +81,13 @@ static bool is_thinned(const uint8_t *b)
 }
 
 // Compaction keeps the offsets and the producer of a batch. An empty one may be made up (partition_read.c).
-static bool is_same_batch(const uint8_t *a, const uint8_t *b)
+bool mirror_is_same_batch(const uint8_t *a, const uint8_t *b)
 {
     if (batch_last_offset(a) != batch_last_offset(b))
         return false;
     if (batch_count(a) == 0 || batch_count(b) == 0)
         return true;
-    bool compacted =
-        is_thinned(a) || is_thinned(b) || batch_has_delete_horizon(a) || batch_has_delete_horizon(b);
+    bool compacted = batch_is_rewritten(a) || batch_is_rewritten(b);
     return batch_base_offset(a) == batch_base_offset(b) && batch_producer_id(a) == batch_producer_id(b) &&
            batch_base_sequence(a) == batch_base_sequence(b) && (compacted || batch_crc(a) == batch_crc(b));
 }
@@ -103,7 +102,7 @@ static enum mirror_step check_last(struct mirror_position *at, struct slice *rec
         return MIRROR_STEP_RETRY;
     if (at->checked || batch_next_offset(it.batch) < at->log_end)
         return retry(why, "the source has sent a batch at another offset than was asked for");
-    if (!at->has_last || !is_same_batch(at->last, it.batch))
+    if (!at->has_last || !mirror_is_same_batch(at->last, it.batch))
         return stop(why, DIVERGED " at or before", at->log_end - 1);
     at->last_epoch = batch_leader_epoch(it.batch);
     *records = it.rest;

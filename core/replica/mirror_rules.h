@@ -83,6 +83,7 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
 enum mirror_step mirror_on_offset(struct mirror_position *at, enum mirror_step asked, int16_t error,
                                   log_offset offset, time_ms now, struct errmsg *why);
 
+bool mirror_is_same_batch(const uint8_t *a, const uint8_t *b); // by their headers
 // Whether a partition has stopped for a reason after which equal offsets need not hold equal records.
 bool mirror_has_diverged(const char *reason);
 // How much of a disk copies leave to other topics. A follower's limit is lower, so that its leader stops

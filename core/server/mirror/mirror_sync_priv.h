@@ -13,7 +13,7 @@
 #include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
 
-#define SYNC_STAGES 17
+#define SYNC_STAGES 18
 #define SYNC_LINES_MAX 8 // problems that one stage lists
 #define SYNC_USERS_MAX 100
 
@@ -71,6 +71,7 @@ struct sync_round {
     struct offset_snapshot *snapshot;     // that is being read or written
     struct configured_groups *configured; // of mirror_sync_group_configs.c
     struct acl_set *acls;                 // of mirror_sync_access.c
+    struct log_comparison *comparison;    // of mirror_sync_switch.c
     bool thorough;                        // also does configs, groups and ACLs
     bool only_revokes;                    // of ACLs, since this cluster is in a drill
     bool local;                           // it only rewinds the groups of a discard, and needs no source
@@ -163,8 +164,8 @@ void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
 
 // The stages, in their order.
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
-sync_step sync__bound_cuts, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
-    sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
+sync_step sync__bound_cuts, sync__compare_logs, sync__lower_groups, sync__cut, sync__copy_groups,
+    sync__copy_acls, sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
 // ---- switches

@@ -19,6 +19,7 @@ struct sync_partition {
     bool open_transaction;
     bool source_fenced;   // its leader there refuses writes and has committed all that it took
     bool waiting;         // for a failback's cut
+    bool compared;        // its batches below `source_fork` are the source's, so it may be cut there
     bool lags;            // before a fence: by seconds
     bool old_transaction; // the same: one is open since the checks began
 };

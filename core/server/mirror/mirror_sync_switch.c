@@ -6,6 +6,8 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/replica/log_comparison.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define CUTS_MAX 4000       // of one commit
@@ -159,17 +161,100 @@ static bool has_outlived_transactions(const struct sync_task *t)
 }
 
 // The coordinator would acknowledge a commit after the cut too, but the tail would lack its marker.
-static bool awaits_transaction(struct sync_task *t, const struct sync_topic *topic, int32_t index)
+static bool is_ready_for_cut(struct sync_task *t, const struct sync_topic *topic, int32_t index)
 {
     const struct sync_partition *p = &topic->partitions[index];
-    if ((slice_equal_str(p->state, "waiting") && !p->open_transaction) || has_outlived_transactions(t))
+    if (!p->waiting || p->source_fork < 0 || p->bounding_epoch >= 0 || !slice_equal_str(p->state, "waiting"))
         return false;
-    if (p->open_transaction)
-        sync__note(t,
-                   "partition " SLICE_FMT "-%d is cut once its open transactions have ended; see "
-                   "'kraft-admin txn list'",
-                   SLICE_ARG(topic->name), index);
-    return true;
+    if (!p->open_transaction || has_outlived_transactions(t))
+        return true;
+    sync__note(t,
+               "partition " SLICE_FMT "-%d is cut once its open transactions have ended; see "
+               "'kraft-admin txn list'",
+               SLICE_ARG(topic->name), index);
+    return false;
+}
+
+// Here it reads as a repair does, which needs no right to the topic and goes beyond the high watermark.
+static void build_fetch(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+{
+    struct kp_fetch_request *out = request;
+    log_comparison_build(t->round.comparison, out, arena);
+    if (t->round.comparison->side == OLD_SOURCE)
+        kp_tag_add_repair(&out->unknown_tags, KP_REPAIR_VERIFIED, arena);
+    else
+        kp_tag_add_flag(&out->unknown_tags, KP_TAG_MIRROR, arena);
+}
+
+static void take_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    log_comparison_take(t->round.comparison, response);
+}
+
+static void fail_fetch(struct sync_task *t, const char *why)
+{
+    log_comparison_fail(t->round.comparison, why);
+}
+
+static void take_search(struct sync_task *t, const struct log_search *s)
+{
+    struct slice name = topic_name(image_topic(t->round.image, s->topic[OLD_SOURCE]));
+    struct sync_partition *p = sync__partition(hmap_get(&t->round.by_name, name), s->index);
+    p->compared = !s->failure;
+    if (s->failure)
+        sync__note(t, "partition " SLICE_FMT "-%d is cut once it has been compared: %s", SLICE_ARG(name),
+                   s->index, s->failure);
+    else if (s->differs)
+        p->source_fork = s->equal_end;
+}
+
+static void compare_further(struct sync_task *t)
+{
+    static const struct sync_api api = {.key = KP_API_FETCH,
+                                        .version_min = LOG_COMPARISON_FETCH_VERSION,
+                                        .version_max = LOG_COMPARISON_FETCH_VERSION,
+                                        .build = build_fetch,
+                                        .take = take_fetch,
+                                        .fail = fail_fetch};
+    struct log_comparison *c = t->round.comparison;
+    if (log_comparison_next(c)) {
+        sync__send(t, c->side == OLD_SOURCE ? t->local : t->source, c->leader, &api, NULL);
+        t->next = compare_further;
+        return;
+    }
+    for (size_t i = 0; i < c->count; i++)
+        take_search(t, &c->searches[i]);
+}
+
+// A site that was restored repeats its leader epochs, so only its batches show where its own records begin.
+void sync__compare_logs(struct sync_task *t)
+{
+    struct sync_round *r = &t->round;
+    if (!has_cut_due(r)) {
+        t->cuts_due_since = 0;
+        return;
+    }
+    if (t->cuts_due_since == 0)
+        t->cuts_due_since = r->started;
+    size_t room = 0, count = 0;
+    for (size_t i = 0; i < r->topics_count; i++)
+        room += (size_t)r->topics[i]->local.waiting;
+    struct log_search *searches = SYNC_ARRAY(&r->arena, searches, room);
+    for (size_t i = 0; r->sw.phase != SWITCH_REWINDING && i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        for (int32_t j = 0; topic->local.waiting > 0 && j < topic->local.partitions; j++) {
+            const struct sync_partition *p = &topic->partitions[j];
+            if (is_ready_for_cut(t, topic, j))
+                searches[count++] = (struct log_search){
+                    .topic = {topic->local.id, topic->source.id},
+                    .leader = {image_partition(r->image, topic->local.id, j)->leader, p->source_leader},
+                    .index = j,
+                    .low = p->log_start,
+                    .high = p->source_fork < p->log_end ? p->source_fork : p->log_end};
+        }
+    }
+    r->comparison = log_comparison_new(searches, count, &r->arena);
+    compare_further(t);
 }
 
 static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_t *room,
@@ -182,8 +267,7 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
     out->cuts = SYNC_ARRAY(&t->batch, out->cuts, topic->local.waiting);
     for (int32_t i = 0; i<topic->local.partitions && * room> 0; i++) {
         const struct sync_partition *p = &topic->partitions[i];
-        if (!p->waiting || p->source_fork < 0 || p->bounding_epoch >= 0 || awaits_transaction(t, topic, i) ||
-            (t->round.lowering_failed && sync_partition_has_tail(p)))
+        if (!p->compared || (t->round.lowering_failed && sync_partition_has_tail(p)))
             continue;
         out->cuts[out->cuts_count++] = (struct kp_commit_mirror_request_cut){
             .partition_index = i, .offset = p->source_fork, .followed_epoch = p->source_fork_epoch};
@@ -194,10 +278,6 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
 void sync__cut(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
-    if (!has_cut_due(r))
-        t->cuts_due_since = 0;
-    else if (t->cuts_due_since == 0)
-        t->cuts_due_since = r->started;
     if (!r->waiting || r->sw.phase == SWITCH_REWINDING)
         return;
     arena_reset(&t->batch);

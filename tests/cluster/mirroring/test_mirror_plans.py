@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The plan of a reversal says what then happens, and its advice works."""
+"""The plan of a reversal says what then happens."""
 import json
-import re
 import shutil
 import time
 from pathlib import Path
 
+import kraft
+import monitoring
 import pytest
+import sites
 import wire
+from releases import FIFTH_RELEASE, release_tools
 from sites import keyed, until, wait_equal
 from test_mirror_failbacks import mirrored
-from test_mirror_switches import cutoff_files
 
 pytestmark = pytest.mark.slow
 DESCRIBE_ACLS = 29
@@ -20,8 +22,8 @@ def plan_of(site, name, *options):
     return json.loads(site.admin('mirror', 'reverse', name, '-o', 'json', *options).stdout)['plan']
 
 
-def diverged(site, name):
-    return [(row['from_offset'], row['records']) for row in plan_of(site, name, '--dry-run', '--saved')['diverged']]
+def cuts(site, name, *options):
+    return [(row['fork_offset'], row['records']) for row in plan_of(site, name, *options)['cuts']]
 
 
 def write(site, name, value, count):
@@ -45,66 +47,82 @@ def restored(east, west, name, folder, configs=None):
     east[1].start()
 
 
-def advised(text):
-    return [command.split() for command in re.findall(r"'kraft-admin (.*?)'", text)]
+def replay_tail(east, west, name):
+    west.admin('replay', '--topic', name, '--partition', '0', *Path(east[1].data, f'{name}-0').glob('*-fork-*.cutoff'))
+    wait_equal(west, east, name)
 
 
 @pytest.mark.parametrize('count', [2, 7])
-def test_the_records_of_a_restored_source_are_listed_and_can_be_replayed(east, west, tmp_path, count):
+def test_the_tail_of_a_restored_source_begins_at_the_first_batch_that_differs(east, west, tmp_path, count):
     name = f'restored-{count}'
     restored(east, west, name, tmp_path)
-    assert diverged(west, name) == []
+    assert cuts(west, name, '--dry-run') == []
     write(east, name, b'new', count)
-    for _ in range(2):
-        assert diverged(west, name) == [(3, min(count, 5))]
-        done = west.admin('mirror', 'reverse', name, check=False)
-        assert done.returncode == 1 and 'cuts nothing off' not in done.stdout
-    recopy, replay = advised(done.stderr)
-    tail = cutoff_files(east, name)
-    east.admin(*recopy)
-    west.admin(*replay, *Path(east[1].data, f'{name}-0').glob('*.recopied-*'))
-    if tail:
-        west.admin('replay', '--topic', name, '--partition', '0', *tail)
-    west.admin('mirror', 'reverse', name)
-    wait_equal(west, east, name)
+    monitoring.commit(east.nodes, name, name, 3 + count)
+    assert cuts(west, name) == [(3, count)]
+    assert east.committed(name, name) == 3
+    replay_tail(east, west, name)
     assert east.values(name) == ['both'] * 3 + ['lost'] * 5 + ['new'] * count
 
 
 def test_a_batch_of_a_restored_source_that_spans_the_fork_is_a_tail(east, west, tmp_path):
     restored(east, west, 'across', tmp_path, {'retention.ms': -1})
     east.produce('across', wire.batch([b'new'] * 7))
-    plan = plan_of(west, 'across')
-    assert plan['diverged'] == [] and plan['cuts'][0]['records'] == 7
-    west.admin('replay', '--topic', 'across', '--partition', '0', *cutoff_files(east, 'across'))
-    wait_equal(west, east, 'across')
+    assert cuts(west, 'across', '--saved') == [(3, 7)]
+    replay_tail(east, west, 'across')
     assert east.values('across').count('new') == 7
 
 
-def test_a_compacted_log_that_differs_is_not_emptied_before_it_is_saved(east, west, tmp_path):
-    restored(east, west, 'emptied', tmp_path, {'cleanup.policy': 'compact'})
-    write(east, 'emptied', b'new', 6)
-    west.produce('emptied', keyed(b'new-0', b'promoted'))
-    assert 'nothing was changed: emptied-0 is compacted' in west.admin('mirror', 'reverse', 'emptied', check=False).stderr
-    files = [shutil.copy(path, tmp_path) for path in Path(east[1].data, 'emptied-0').glob('*.log')]
-    east.produce('emptied', keyed(b'new-1', b'tail'))
-    replay, = advised(west.admin('mirror', 'reverse', 'emptied', '--saved').stderr)
-    west.admin('replay', '--topic', 'emptied', '--partition', '0', *cutoff_files(east, 'emptied'))
-    west.admin(*replay, *files)
-    assert west.values('emptied')[8:] == ['promoted', 'new', 'tail', 'new', 'new', 'new']  # not keys 0 and 1
-
-
-def test_the_comparison_looks_past_what_compaction_has_removed(east, west, tmp_path):
+def test_the_tail_of_a_compacted_log_has_all_that_differs_and_what_cannot_be_compared_in_front_of_it(east, west, tmp_path):
     restored(east, west, 'gaps', tmp_path, {'cleanup.policy': 'compact'})
-    for key in b'both-1', b'lost-0', b'lost-4':
+    for key in b'both-1', b'lost-0', b'lost-4', b'new-1':
         west.produce('gaps', keyed(key, b'later'))
     west.admin('topics', 'alter', 'gaps', '-c', 'max.compaction.lag.ms=50')
     until('the compaction', lambda: west.values('gaps').count('lost') == 3)
-    assert diverged(west, 'gaps') == []
-    write(east, 'gaps', b'new', 5)
-    assert diverged(west, 'gaps') == [(4, 4)]
-    assert 'pass --saved' in west.admin('mirror', 'reverse', 'gaps', check=False).stderr
-    done = west.admin('mirror', 'reverse', 'gaps', '--saved', check=False)
-    assert 'may also differ at offsets 2 to 3' in done.stdout and 'mirror recopy gaps' in done.stderr
+    assert cuts(west, 'gaps', '--dry-run') == []
+    write(east, 'gaps', b'new', 6)
+    assert cuts(west, 'gaps') == [(2, 7)]
+    west.admin('replay', '--topic', 'gaps', '--partition', '0', *Path(east[1].data, 'gaps-0').glob('*-fork-2.cutoff'))
+    values = west.values('gaps')
+    assert (values.count('new'), values.count('later'), values.count('both')) == (5, 4, 2)
+
+
+def test_a_partition_that_cannot_be_compared_is_not_cut_and_holds_up_no_other(east, west):
+    """West is the old source here, since it has a login at east."""
+    right = ('--principal', 'User:alice', '--operation', 'read', '--topic', 'unread')
+    west.create_topic('unread-not', [[1]])
+    west.write('unread-not', b'both')
+    mirrored(west, east, 'unread')
+    wait_equal(west, east, 'unread-not')
+    east.promote('unread', '--force')
+    west.write('unread', b'tail')
+    east.admin('acls', 'add', '--principal', 'User:alice', '--operation', 'describe', '--operation', 'describe_configs', '--topic', 'unread')
+    reverse = ('mirror', 'reverse', 'unread', '--address', f'{kraft.HOST}:{east[1].ports["SECURE"]}', '--credentials', 'east')
+    until('the refusal', lambda: 'compared: TOPIC_AUTHORIZATION_FAILED' in east.admin(*reverse, '--wait', '2', check=False).stderr)
+    assert east.admin(*reverse, '--wait', '1', check=False).returncode == 1
+    west.wait_partition('unread', 'unread-not', state='copying')
+    assert west.values('unread') == ['both', 'tail']
+    east.admin('acls', 'add', *right)
+    east.admin(*reverse)
+    assert west.values('unread') == ['both']
+
+
+def test_a_source_of_0_4_that_differs_is_left_as_it_is(west, cluster, monkeypatch, tmp_path):
+    previous, tool = release_tools(FIFTH_RELEASE), kraft.tool
+    with monkeypatch.context() as patch:
+        patch.setattr(kraft, 'tool', lambda name: str(previous / name) if name == 'kraft-server' else tool(name))
+        east = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    restored(east, west, 'older', tmp_path, {'cleanup.policy': 'compact'})
+    assert cuts(west, 'older', '--dry-run') == []
+    write(east, 'older', b'new', 6)
+    done = west.admin('mirror', 'reverse', 'older', '--saved', check=False)
+    assert done.returncode == 1 and 'nothing was changed: older-0 may differ below the fork' in done.stderr
+    east[1].stop()
+    east[1].program = kraft.tool('kraft-server')
+    east[1].start()
+    assert cuts(west, 'older') == [(3, 6)]
+    replay_tail(east, west, 'older')
+    assert east.values('older').count('new') == 6
 
 
 def test_the_plan_for_going_home_lists_what_was_never_sent(east, west):

@@ -103,8 +103,8 @@ mirror_obstacle mirror_until_writable; // its data is a mirror_selection
 // ---- mirror_plan.c
 
 // What a reversal does to the source. `theirs` is the source's mirror of this cluster, or NULL. Both reports
-// are narrowed. The plan has the arrays `topics`, `cuts`, `diverged`, `starts`, `configs`, `notes` and
-// `obstacles`.
+// are narrowed. The plan has the arrays `topics`, `cuts`, `starts`, `configs`, `notes` and `obstacles`, and
+// for old scripts an empty `diverged`.
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
                 const mirror_report *theirs, bool keeps, json_t **plan);
 

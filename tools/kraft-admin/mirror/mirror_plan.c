@@ -6,15 +6,18 @@
 #include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/metadata/mirror_configs.h"
+#include "core/metadata/release.h"
 #include "core/metadata/seen_configs.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
-#include "tools/kraft-admin/mirror/mirror_compare.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/replica/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OFFSET_LOCAL_START (-4) // timestamps of ListOffsets
@@ -34,16 +37,16 @@ struct planner {
     const struct kp_metadata_response *all; // the source's brokers and topics
     struct kp_metadata_response own;        // this cluster's topics
     struct seen_rows seen;
+    struct releases releases; // of the source's nodes, once they are needed
 };
 
 // One topic, as the source has it.
 struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
-    bool follows;                                    // it has been cut already
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
     log_offset *bounds;          // by partition: where its bounding epoch ends (mirror_fork.h); -1 nowhere
-    struct log_comparison *logs; // by partition
+    struct log_search *searches; // in the order of `listed`
     topic_configs configs;
 };
 
@@ -282,69 +285,74 @@ static log_offset shared_end(const struct planner *p, const struct original *o, 
                             fork_of(o->copy, index));
 }
 
-// A source that was restored repeats its leader epochs, so only the batches below the cut show what it has
-// lost.
+static broker_id own_leader(const listed_topic *own, partition_id index)
+{
+    for (int32_t i = 0; own && i < own->partitions_count; i++)
+        if (own->partitions[i].partition_index == index)
+            return own->partitions[i].leader_id;
+    return -1;
+}
+
+static void fetch_headers(struct admin *a, struct log_comparison *c)
+{
+    struct arena scratch;
+    struct kp_fetch_request q;
+    struct kp_fetch_response r;
+    struct kclient_conn *conn;
+    arena_init(&scratch);
+    kp_fetch_request_init(&q);
+    log_comparison_build(c, &q, &scratch);
+    if (kclient_node(a->client, c->leader, &conn, &a->err) == 0 &&
+        kclient_call(conn, KP_API_FETCH, LOG_COMPARISON_FETCH_VERSION, &q, &r, &scratch, &a->err) == 0)
+        log_comparison_take(c, &r);
+    else
+        log_comparison_fail(c, a->err.text);
+    arena_fini(&scratch);
+}
+
+// The same comparison as the source makes before it cuts.
 static void compare_logs(struct planner *p, struct original *o)
 {
-    int32_t count = o->copy->partitions_count, failed = 0, first = 0;
-    o->logs = arena_zalloc(&p->source->arena, (size_t)count * sizeof *o->logs + 1);
-    for (int32_t at = 0; at < o->listed->partitions_count; at++) {
+    const listed_topic *own = find_own(p, o->copy->name);
+    size_t count = (size_t)o->listed->partitions_count, failed = 0;
+    o->searches = arena_zalloc(&p->source->arena, count * sizeof *o->searches + 1);
+    for (size_t at = 0; at < count; at++) {
         partition_id index = o->ends[at].partition;
-        if (index < 0 || index >= count || o->starts[at].error != KE_NONE || o->ends[at].error != KE_NONE)
+        log_offset start = o->starts[at].offset, end = o->ends[at].offset;
+        if (index < 0 || index >= o->copy->partitions_count || start < 0 || end < 0)
             continue;
-        log_offset start = o->starts[at].offset, own_start = o->copy->partitions[index].log_start;
-        log_offset cut = o->follows ? fork_of(o->copy, index).shared
-                                    : mirror_fork_bound(shared_end(p, o, index), o->bounds[index], start);
-        o->logs[index].start = start > own_start ? start : own_start;
-        o->logs[index].end = cut < o->ends[at].offset ? cut : o->ends[at].offset;
+        log_offset cut = mirror_fork_bound(shared_end(p, o, index), o->bounds[index], start);
+        o->searches[at] =
+            (struct log_search){.topic = {o->listed->topic_id, o->copy->topic_id},
+                                .leader = {o->listed->partitions[at].leader_id, own_leader(own, index)},
+                                .index = index,
+                                .low = start,
+                                .high = cut < end ? cut : end};
     }
-    mirror_compare_logs((struct compared_topic){p->source, o->listed},
-                        (struct compared_topic){p->here, find_own(p, o->copy->name)}, o->logs, count);
-    for (int32_t i = 0; i < count; i++)
-        if (o->logs[i].failure && failed++ == 0)
-            first = i;
-    if (failed > 0)
-        say(p, "notes",
-            SLICE_FMT
-            " could not be compared in %d of %d partitions, and may differ below the fork. Partition %d: %s.",
-            SLICE_ARG(o->copy->name), failed, count, first, o->logs[first].failure);
+    struct log_comparison *c = log_comparison_new(o->searches, count, &p->source->arena);
+    while (log_comparison_next(c))
+        fetch_headers(c->side == OLD_SOURCE ? p->source : p->here, c);
+    for (const struct log_search *s = o->searches; s < o->searches + count; s++)
+        if (s->failure && failed++ == 0)
+            say(p, "notes", SLICE_FMT " may have longer tails, since partition %d could not be compared: %s.",
+                SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
-// The source empties a compacted log that has a tail, and keeps only the tail for good.
-static void require_saved(struct planner *p, const struct original *o, partition_id index, const char *why)
+// Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
+static void require_comparing_source(struct planner *p, const struct original *o, partition_id index)
 {
-    if (!o->follows && !args_flag(&p->here->args, "saved"))
+    if (!p->releases.told.data)
+        p->releases = releases_read(p->source);
+    bool compares = true;
+    for (int32_t i = 0; i < p->all->brokers_count; i++) {
+        struct slice release = kp_tag_find_release(p->releases.told, p->all->brokers[i].node_id);
+        compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
+    }
+    if (!compares)
         say(p, "obstacles",
-            SLICE_FMT "-%d is compacted and %s, so the source may lose records below the fork. Stop its "
-                      "producers there, copy the .log files from its leader, and pass --saved",
-            SLICE_ARG(o->copy->name), index, why);
-}
-
-// The source's own records in front of `end`, where its log is cut or ends.
-static void plan_divergence(struct planner *p, const struct original *o, int32_t at, log_offset end)
-{
-    partition_id index = o->ends[at].partition;
-    const struct log_comparison *log = &o->logs[index];
-    bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
-    bool anew = compacted && end < o->ends[at].offset;
-    if (log->differs_from < 0 && log->failure && anew)
-        require_saved(p, o, index, "could not be compared this time");
-    if (log->differs_from < 0 || log->differs_from >= end)
-        return;
-    log_offset start = o->starts[at].offset, from = log->differs_from > start ? log->differs_from : start;
-    log_offset equal_end = log->equal_end > start ? log->equal_end : start;
-    bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
-                    try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= 0;
-    (void)add_row(p, "diverged", o->copy->name,
-                  json_pack("{s:i, s:I, s:I, s:b, s:b, s:b}", "partition", index, "from_offset",
-                            (json_int_t)from, "records", (json_int_t)(end - from), "compacted", compacted,
-                            "copied_anew", anew, "uploaded", uploaded));
-    if (equal_end < from)
-        say(p, "notes", SLICE_FMT "-%d may also differ at offsets %lld to %lld, which could not be compared.",
-            SLICE_ARG(o->copy->name), index, (long long)equal_end, (long long)(from - 1));
-    if (compacted) // it may get a tail before the fence
-        require_saved(p, o, index,
-                      arena_printf(&p->here->arena, "differs from offset %lld on", (long long)from));
+            SLICE_FMT "-%d may differ below the fork, and only Kraft 0.5 or later sets those records aside. "
+                      "Upgrade the source, or leave the topic out with --topics",
+            SLICE_ARG(o->copy->name), index);
 }
 
 // Returns where the source's log will end.
@@ -359,17 +367,21 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
         say(p, "obstacles",
             SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
             SLICE_ARG(name), index);
+    const struct log_search *search = &o->searches[at];
+    bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
+    if (search->differs || (search->failure && compacted && cut < end))
+        require_comparing_source(p, o, index);
+    if (search->differs)
+        cut = search->equal_end;
     if (cut < 0 || cut >= end)
         return end;
-    if (o->logs[index].differs_next > cut) // a batch is cut off whole
-        cut = o->logs[index].differs_from;
     if (cut < fork)
         say(p, "notes",
             SLICE_FMT "-%d was copied up to offset %lld, but the source may have lost records and reused "
                       "their offsets. So its tail begins at %lld.",
             SLICE_ARG(name), index, (long long)fork, (long long)cut);
     int64_t records = end - (cut > start ? cut : start);
-    bool anew = has_config(&o->configs, "cleanup.policy", "compact") || cut < start;
+    bool anew = compacted || cut < start;
     bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
                     try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= cut;
     (void)add_row(p, "cuts", name,
@@ -444,11 +456,7 @@ static void plan_delays(struct planner *p, const struct original *o, int32_t at,
 
 static void plan_partition(struct planner *p, const struct original *o, int32_t at, bool promoted)
 {
-    log_offset end = promoted && !o->follows ? plan_cut(p, o, at) : o->ends[at].offset;
-    if (promoted)
-        plan_divergence(p, o, at, end);
-    if (o->follows)
-        return;
+    log_offset end = promoted ? plan_cut(p, o, at) : o->ends[at].offset;
     plan_start(p, o, at, end);
     if (promoted)
         plan_delays(p, o, at, end);
@@ -466,7 +474,7 @@ static bool follows(const struct planner *p, const mirror_topic_report *copy)
 
 static int plan_topic(struct planner *p, const mirror_topic_report *copy, const listed_topic *listed)
 {
-    struct original o = {.copy = copy, .listed = listed, .follows = follows(p, copy)};
+    struct original o = {.copy = copy, .listed = listed};
     bool promoted = mirror_report_is_promoted(p->ours, copy);
     if (promoted && listed->partitions_count > copy->partitions_count) {
         say(p, "obstacles",
@@ -490,7 +498,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
         else if (index >= 0 && index < copy->partitions_count)
             plan_partition(p, &o, at, promoted);
     }
-    return o.follows ? ADMIN_OK : plan_configs(p, &o, promoted);
+    return plan_configs(p, &o, promoted);
 }
 
 static bool has_copy(const mirrors_report *here, const listed_topic *listed)
@@ -570,14 +578,9 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
         status = plan_unshared(&p, &all);
     for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
         const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
-        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id))
+        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id) || follows(&p, copy))
             continue;
         const mirror_topic_report *back = mirror_find_topic(theirs, copy->name);
-        if (follows(&p, copy)) {
-            if (mirror_sum_of_topic(back).stopped > 0)
-                status = plan_topic(&p, copy, &all.topics[i]);
-            continue;
-        }
         if (back && slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL))) {
             say(&p, "obstacles",
                 SLICE_FMT " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
@@ -590,7 +593,6 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     }
     admin_sort(json_object_get(p.plan, "topics"), NULL);
     admin_sort(json_object_get(p.plan, "cuts"), "topic");
-    admin_sort(json_object_get(p.plan, "diverged"), "topic");
     admin_sort(json_object_get(p.plan, "starts"), "topic");
     admin_sort(json_object_get(p.plan, "configs"), "topic");
     const struct takeover rest = {here, source, ours, theirs, &all, &p.seen};

@@ -8,8 +8,7 @@
 // A tail grows while clients write, and is kept. Retention goes on too, so a start may delete a tenth more.
 static bool is_as_shown(const json_t *row, const json_t *shown)
 {
-    static const char *const fixed[] = {"topic",       "partition",   "fork_offset",
-                                        "from_offset", "copied_anew", "uploaded"};
+    static const char *const fixed[] = {"topic", "partition", "fork_offset", "copied_anew", "uploaded"};
     if (!json_object_get(row, "partition"))
         return json_equal(row, shown);
     for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++) {
@@ -18,8 +17,7 @@ static bool is_as_shown(const json_t *row, const json_t *shown)
             return false;
     }
     int64_t records = field_number(shown, "records");
-    return json_object_get(row, "fork_offset") || json_object_get(row, "from_offset") ||
-           field_number(row, "records") - records <= records / 10;
+    return json_object_get(row, "fork_offset") || field_number(row, "records") - records <= records / 10;
 }
 
 // Both lists are in the same order.
@@ -33,8 +31,8 @@ static bool is_part_of(const json_t *part, const json_t *whole)
 
 bool mirror_plan_covers(const json_t *shown, const json_t *plan)
 {
-    static const char *const lists[] = {"topics",  "cuts", "diverged",   "starts",
-                                        "configs", "acls", "new_topics", "obstacles"};
+    static const char *const lists[] = {"topics", "cuts",       "starts",   "configs",
+                                        "acls",   "new_topics", "obstacles"};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         if (!is_part_of(json_object_get(plan, lists[i]), json_object_get(shown, lists[i])))
             return false;
@@ -52,20 +50,6 @@ static void print_part(json_t *plan, const char *list, const char *none, const c
         (void)fprintf(out, "%s\n", json_array_size(rows) > 0 ? some : none);
     if (json_array_size(rows) > 0)
         view_print(view, rows, out);
-}
-
-static void print_diverged(json_t *rows, FILE *out)
-{
-    static const struct view view = {
-        .columns = {{"TOPIC", "{topic}"},
-                    {"PARTITION", "{partition}"},
-                    {"FROM", "{from_offset}"},
-                    {"RECORDS", "{records}"},
-                    {"FOLLOWS", "{copied_anew?at once:after you have it copied anew}"}}};
-    if (json_array_size(rows) == 0)
-        return;
-    (void)fputs("It has other records than this cluster below the fork, which no tail includes:\n", out);
-    view_print(&view, rows, out);
 }
 
 void mirror_print_plan(json_t *plan, FILE *out)
@@ -86,10 +70,8 @@ void mirror_print_plan(json_t *plan, FILE *out)
     static const struct view configs = {
         .columns = {{"TOPIC", "{topic}"}, {"CONFIG", "{config}"}, {"VALUE", "{now}"}, {"BECOMES", "{then}"}}};
     view_print(&head, plan, out);
-    print_diverged(json_object_get(plan, "diverged"), out);
-    if (field_at(plan, "cuts", 0) || !field_at(plan, "diverged", 0))
-        print_part(plan, "cuts", "It cuts nothing off.",
-                   "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
+    print_part(plan, "cuts", "It cuts nothing off.",
+               "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
     print_part(plan, "starts", "No log start rises.",
                "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
     print_part(plan, "configs", "No config changes.", "It takes over these configs:", &configs, out);

@@ -6,7 +6,6 @@
 //   3. Wait until the old source copies and has the ACLs. Retire the mirror here unless it has other topics.
 //
 // The clusters hold all progress, so the command can be run again.
-#include "core/base/shell_word.h"
 #include "core/metadata/mirror_configs.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -257,7 +256,7 @@ static bool is_copying(const mirror_partition_report *p)
     return slice_equal_str(p->state, "copying");
 }
 
-// Checks the source's mirror for the topics of the plan.
+// Checks the source's mirror for the topics of the plan. A partition there waits until it has been compared.
 static const char *until_following(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
     struct reversal *r = data;
@@ -298,36 +297,6 @@ static int report(struct reversal *r, const char *outcome)
     return status;
 }
 
-// Says how a partition that differs below the fork follows, and how its records get here. Returns whether it
-// waits for that.
-static bool advise(struct reversal *r, const json_t *row)
-{
-    struct admin *a = r->here;
-    const char *topic = field_text(row, "topic");
-    long long index = field_number(row, "partition"), from = field_number(row, "from_offset");
-    const char *lead = arena_printf(&a->arena, "%s-%lld differs from offset %lld on.", topic, index, from);
-    bool compacted = json_is_true(json_object_get(row, "compacted"));
-    const char *replay = arena_printf(&a->arena, "kraft-admin replay --topic %s --partition %lld --%s %lld",
-                                      topic, index, compacted ? "fork" : "from", from);
-    bool anew = json_is_true(json_object_get(row, "copied_anew"));
-    if (anew)
-        (void)admin_refused(
-            a, "warning: %s Replay its tail first. Then '%s' with the saved files sends those records here",
-            lead, replay);
-    else if (json_is_true(json_object_get(row, "uploaded")))
-        (void)admin_refused(a,
-                            "%s It is tiered, so save its records at the old source with 'consume --offset "
-                            "%lld', and the topic's tails. Then delete the topic there",
-                            lead, from);
-    else
-        (void)admin_refused(a,
-                            "%s Run 'kraft-admin mirror recopy %s %s -p %lld' at the old source. Then '%s' "
-                            "with its *.recopied-* files sends those records here",
-                            lead, SHELL_OPERAND("mirror", r->name), SHELL_OPERAND("topic", topic), index,
-                            replay);
-    return !anew;
-}
-
 static int await_following(struct admin *source, struct reversal *r)
 {
     const char *lead = "this cluster takes writes, but the old source does not follow";
@@ -335,20 +304,6 @@ static int await_following(struct admin *source, struct reversal *r)
     struct errmsg why = source->said;
     if (status != ADMIN_OK && !r->has_stopped)
         return admin_refused(r->here, "%s yet: %s. Run this command again to finish", lead, why.text);
-    if (status != ADMIN_OK && !field_at(r->plan, "diverged", 0)) { // it may have taken writes since the plan
-        json_decref(r->plan);
-        r->plan = NULL;
-        (void)make_plan(source, r);
-    }
-    bool waits = false;
-    const json_t *row;
-    for (size_t i = 0; (row = field_at(r->plan, "diverged", i)); i++)
-        waits |= advise(r, row);
-    if (waits)
-        return admin_refused(
-            r->here,
-            "%s until those partitions are copied anew. After that, this command finishes the reversal",
-            lead);
     if (status != ADMIN_OK)
         return admin_refused(r->here,
                              "%s: %s. Waiting does not help; do what 'kraft-admin mirror status %s' says "
@@ -505,7 +460,7 @@ static const struct args_option options[] = {
     MIRROR_TOPICS_OPTION,
     {"dry-run", NULL, "show the plan, and change nothing"},
     {"keep", NULL, "the source keeps the records that this cluster has deleted"},
-    {"saved", NULL, "you have copied the files of the compacted partitions that differ below the fork"},
+    {"saved", NULL, NULL},
     {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
     {"source-profile", "NAME", "reach the source with this profile"},
     {"source-config", "FILE", "or with these client properties (default: no login)"},

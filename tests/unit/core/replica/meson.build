@@ -5,6 +5,7 @@ groups = [
   'follower_purge',
   'isr_removal',
   'liveness',
+  'log_comparison',
   'lost_ranges',
   'mirror_rules',
   'partition_state',
