@@ -31,7 +31,7 @@ def write(site, name, value, count):
         site.produce(name, keyed(b'%s-%d' % (value, i), value))
 
 
-def restored(east, west, name, folder, configs=None):
+def restored(east, west, name, folder, configs=None, west_does=('promote', '--force')):
     """Leaves west promoted at offset 8, and east on an image of its disk that ends at 3."""
     mirrored(east, west, name, configs)
     write(east, name, b'both', 2)
@@ -41,7 +41,7 @@ def restored(east, west, name, folder, configs=None):
     write(east, name, b'lost', 5)
     wait_equal(east, west, name)
     east[1].stop()
-    west.promote(name, '--force')
+    west.admin('mirror', *west_does, name)
     shutil.rmtree(east[1].data)
     shutil.move(folder / 'image', east[1].data)
     east[1].start()
@@ -85,6 +85,32 @@ def test_the_tail_of_a_compacted_log_has_all_that_differs_and_what_cannot_be_com
     west.admin('replay', '--topic', 'gaps', '--partition', '0', *Path(east[1].data, 'gaps-0').glob('*-fork-2.cutoff'))
     values = west.values('gaps')
     assert (values.count('new'), values.count('later'), values.count('both')) == (5, 4, 2)
+
+
+def test_what_a_restored_site_lacks_is_a_tail_if_that_site_wins(east, west, tmp_path):
+    restored(east, west, 'short', tmp_path, west_does=['pause'])
+    east.mirror('short', west, '--failback')
+    east.wait_partition('short', 'short', state='waiting')
+    east.promote('short', '--force')
+    west.promote('short', '--force')
+    assert cuts(east, 'short') == [(3, 6)]
+    replay_tail(west, east, 'short')
+    assert east.values('short') == ['both'] * 3 + ['lost'] * 5
+
+
+def test_damage_at_the_old_source_is_no_difference(east, west):
+    mirrored(east, west, 'flawed')
+    write(east, 'flawed', b'flaw', 1)
+    wait_equal(east, west, 'flawed')
+    west.promote('flawed', '--force')
+    write(east, 'flawed', b'tail', 1)
+    east[1].stop()
+    segment, = Path(east[1].data, 'flawed-0').glob('*.log')
+    segment.write_bytes(segment.read_bytes().replace(b'flaw-0', b'FLAW-0'))
+    east[1].start()
+    assert cuts(west, 'flawed') == [(2, 1)]
+    replay_tail(east, west, 'flawed')
+    assert east.values('flawed') == ['both', 'flaw', 'tail']
 
 
 def test_a_partition_that_cannot_be_compared_is_not_cut_and_holds_up_no_other(east, west):
