@@ -135,14 +135,8 @@ static struct refusal recopy_partition(struct controller *c, const struct image_
             "Partition %d has uploaded records to its tier, which cannot be set aside. Save "
             "them, and delete the topic here to copy it anew.",
             index);
-    p.cut_epoch = mirrors__next_epoch(c, t, index, records);
-    mirrored_partition_write_recopy(records, topic_id(t), index, p.cut_epoch);
-    p.cut_offset = 0;
-    p.cut_done = false;
-    p.stop.len = 0;
-    mirrored_partition_write(records, topic_id(t), origin, index, &p);
-    p.copied = -1; // the source may have been restored to lower epochs
-    mirrored_partition_write_epochs(records, topic_id(t), origin, index, &p);
+    mirrored_partition_recopy(&p, mirrors__next_epoch(c, t, index, records));
+    mirrored_partition_write(records, c->image, topic_id(t), origin, index, &p);
     if (index == 0)
         copied_era_keep(records, c->image, topic_id(t), p.cut_epoch);
     return NO_REFUSAL;

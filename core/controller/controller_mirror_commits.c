@@ -5,7 +5,7 @@
 #include "core/controller/controller_copies.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
-#include "core/metadata/release.h"
+#include "core/metadata/mirror_old_rows.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/commit_mirror_response.h"
@@ -104,8 +104,6 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
                 const source_topic *in, struct record_list *records)
 {
     bool *seen = arena_zalloc(c->arena, (size_t)origin->adopted + 1);
-    bool stores_epochs =
-        in->cuts_count > 0 && release_cluster_can(c->image, CAPABILITY_MIRROR_SWITCHES, NULL);
     for (int32_t i = 0; i < in->cuts_count && records->count < RECORDS_MAX; i++) {
         partition_id index = in->cuts[i].partition_index;
         if (index < 0 || index >= origin->adopted || seen[index] || in->cuts[i].offset < 0)
@@ -114,12 +112,9 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
         struct mirrored_partition p = mirrored_partition_of(c->image, topic_id(t), origin, index);
         if (p.mode != MIRROR_MODE_WAITING)
             continue;
-        p.cut_epoch = mirrors__next_epoch(c, t, index, records);
-        p.cut_offset = in->cuts[i].offset;
-        p.followed = in->cuts[i].followed_epoch;
-        mirrored_partition_write(records, topic_id(t), origin, index, &p);
-        if (stores_epochs)
-            mirrored_partition_write_epochs(records, topic_id(t), origin, index, &p);
+        struct mirror_history source = mirror_history_of_cut(&in->cuts[i]);
+        mirrored_partition_follow(&p, &source, mirrors__next_epoch(c, t, index, records), in->cuts[i].offset);
+        mirrored_partition_write(records, c->image, topic_id(t), origin, index, &p);
     }
 }
 
@@ -135,11 +130,11 @@ static bool has_all_forks(struct controller *c, const struct image_topic *t,
     return true;
 }
 
-// Makes the topic wait for its cuts. A round is left out if the forks so far are of another source topic.
+// Makes the topic wait for its cuts.
 static void adopt(struct controller *c, const struct mirror *m, const struct image_topic *t,
                   const source_topic *in, struct mirrored_topic *origin, struct record_list *records)
 {
-    int32_t round = origin->round + (uuid_equal(origin->source_id, in->source_topic_id) ? 1 : 2);
+    int32_t round = mirror_old_rows_next_round(origin, in->source_topic_id);
     *origin = origin_of(m, in);
     origin->round = round;
     origin->adopted = topic_partition_count(t);
@@ -264,17 +259,21 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
                  r->stop_reason.len <= MIRROR_REASON_BYTES_MAX && mirror_find(c->image, origin.mirror, &m) &&
                  m.version == r->version;
     bool has_cut = r->cut_done && p.cut_epoch >= 0 && !p.cut_done;
-    bool missed_cut = forks && r->keeps_tail && p.cut_epoch >= 0;
-    p.fork_offset = forks ? r->fork_offset : p.fork_offset;
-    p.stop = stops ? r->stop_reason : p.stop;
-    p.cut_done = (p.cut_done || has_cut) && !missed_cut;
-    if (forks || stops || has_cut)
-        mirrored_partition_write(records, r->topic_id, &origin, r->partition_index, &p);
-    bool has_copies = p.mode == MIRROR_MODE_COPY || p.mode == MIRROR_MODE_PROMOTED;
-    if (has_copies && r->copied_epoch > p.copied) {
+    bool has_copied =
+        (p.mode == MIRROR_MODE_COPY || p.mode == MIRROR_MODE_PROMOTED) && r->copied_epoch > p.copied;
+    if (!forks && !stops && !has_cut && !has_copied)
+        return;
+    if (has_cut)
+        p.cut_done = true;
+    if (forks && r->keeps_tail)
+        p.cut_done = false;
+    if (p.mode == MIRROR_MODE_PROMOTED)
+        mirrored_partition_fork_at(&p, forks ? r->fork_offset : p.fork_offset);
+    if (stops)
+        p.stop = r->stop_reason;
+    if (has_copied)
         p.copied = r->copied_epoch;
-        mirrored_partition_write_epochs(records, r->topic_id, &origin, r->partition_index, &p);
-    }
+    mirrored_partition_write(records, c->image, r->topic_id, &origin, r->partition_index, &p);
 }
 
 static void take_finding(struct controller *c, const struct kp_commit_mirror_request_finding *f,

@@ -49,8 +49,10 @@ static bool is_discarded(const struct mirror_switch *s, const struct walk *w)
 static const char *obstacle(struct controller *c, enum switch_kind kind, const struct mirrored_partition *p)
 {
     if (kind == SWITCH_DISCARD) {
-        if (p->mode == MIRROR_MODE_NONE || p->waited)
-            return p->waited ? DISCARD_OF_ORIGINAL : DISCARD_OF_ADDED;
+        if (p->fork_kind == FORK_OF_ORIGINAL)
+            return DISCARD_OF_ORIGINAL;
+        if (p->mode == MIRROR_MODE_NONE)
+            return DISCARD_OF_ADDED;
         return p->mode == MIRROR_MODE_PROMOTED && p->fork_offset < 0
                    ? "has not stored its fork yet. Try again once it has a leader and enough in-sync replicas"
                    : NULL;
@@ -59,7 +61,8 @@ static const char *obstacle(struct controller *c, enum switch_kind kind, const s
         return NULL;
     if (p->mode == MIRROR_MODE_WAITING)
         return "cannot catch up: the source is not promoted. Force the promotion to do without";
-    if (kind == SWITCH_DRILL && p->cut_epoch >= 0 && !p->cut_done && !p->discards && p->stop.len == 0)
+    if (kind == SWITCH_DRILL && p->cut_epoch >= 0 && !p->cut_done && p->cut_kind != CUT_OF_DRILL &&
+        p->stop.len == 0)
         return "has not set its tail aside yet, which the discard would drop. See 'kraft-admin mirror "
                "status'";
     if (p->stop.len == 0 || kind == SWITCH_DRILL)
@@ -111,21 +114,16 @@ static void promote_partition(struct controller *c, const struct mirror_switch *
                               partition_id index, struct record_list *records)
 {
     struct mirrored_partition p = mirrored_partition_of(c->image, w->id, &w->origin, index);
-    bool waits = p.mode == MIRROR_MODE_WAITING;
-    if (p.fork_epoch >= 0)
+    if (p.mode == MIRROR_MODE_PROMOTED || p.mode == MIRROR_MODE_NONE)
         return;
-    p.fork_epoch = waits && s->id < 0 ? 0 : mirrors__next_epoch(c, w->topic, index, records);
-    if (waits) {
-        p.cut_offset = p.earlier.shared;
-        p.cut_done = true;
-        p.shared_epoch = p.earlier.epoch;
-        p.followed = p.earlier.followed;
-        p.copied = p.earlier.copied;
-        if (s->id >= 0)
-            mirrored_partition_write_epochs(records, w->id, &w->origin, index, &p);
+    if (p.mode == MIRROR_MODE_WAITING && s->id < 0) {
+        p.mode = MIRROR_MODE_NONE;
+        p.fork_kind = FORK_OF_ORIGINAL;
+    } else {
+        mirrored_partition_promote(&p, mirrors__next_epoch(c, w->topic, index, records), c->wall,
+                                   s->kind == SWITCH_DRILL);
     }
-    p.stop.len = 0;
-    mirrored_partition_write(records, w->id, &w->origin, index, &p);
+    mirrored_partition_write(records, c->image, w->id, &w->origin, index, &p);
 }
 
 bool mirrors__promote(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
@@ -159,15 +157,8 @@ static void discard_partition(struct controller *c, const struct walk *w, partit
     struct mirrored_partition p = mirrored_partition_of(c->image, w->id, &w->origin, index);
     if (p.mode != MIRROR_MODE_PROMOTED)
         return;
-    p.cut_offset = mirrored_partition_fork(&p).shared;
-    bool takes_tail = p.cut_offset < p.fork_offset && !p.discards; // that a leader of the drill still had
-    p.cut_epoch = mirrors__next_epoch(c, w->topic, index, records);
-    p.cut_done = false;
-    p.fork_epoch = -1;
-    p.fork_offset = -1;
-    mirrored_partition_write(records, w->id, &w->origin, index, &p);
-    if (p.drill && !takes_tail)
-        mirrored_partition_write_discard(records, w->id, index, p.cut_epoch);
+    mirrored_partition_discard(&p, mirrors__next_epoch(c, w->topic, index, records));
+    mirrored_partition_write(records, c->image, w->id, &w->origin, index, &p);
 }
 
 // Configs go back while the drill still suspends retention. Then the topic's row comes first: under a

@@ -34,11 +34,6 @@ static bool walk_next(const struct image *image, const struct mirror *m, struct 
     return true;
 }
 
-static void walk_write(const struct walk *w, struct record_list *records)
-{
-    mirrored_partition_write(records, topic_id(w->topic), &w->origin, w->index, &w->state);
-}
-
 // ---- settings
 
 static struct refusal write_settings(struct controller *c, const request *in, struct record_list *records)
@@ -206,7 +201,7 @@ static void clear_stops(struct controller *c, const struct mirror *m, struct rec
     for (struct walk w = {0}; records->count < RECORDS_MAX && walk_next(c->image, m, &w);) {
         if (w.state.stop.len > 0) {
             w.state.stop.len = 0;
-            walk_write(&w, records);
+            mirrored_partition_write(records, c->image, topic_id(w.topic), &w.origin, w.index, &w.state);
         }
     }
 }

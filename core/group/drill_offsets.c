@@ -20,7 +20,7 @@ static leader_epoch drill_of(const struct image *image, struct uuid topic, parti
     if (!mirrored_topic_of(image, topic, &origin) || origin.promotion != PROMOTION_DRILL)
         return -1;
     struct mirrored_partition p = mirrored_partition_of(image, topic, &origin, index);
-    return p.drill ? p.fork_epoch : -1;
+    return p.fork_kind == FORK_OF_DRILL ? p.fork_epoch : -1;
 }
 
 static bool has_note(const struct committed_offset *o)

@@ -63,7 +63,7 @@ bool switched_offsets_is_cut_off(const struct image *image, struct uuid topic, p
                                  log_offset offset, leader_epoch epoch)
 {
     struct mirrored_partition p = mirrored_partition_in(image, topic, index);
-    if (p.mode != MIRROR_MODE_COPY || p.recopies)
+    if (p.mode != MIRROR_MODE_COPY || p.cut_kind == CUT_OF_RECOPY)
         return false;
     return epoch >= 0 && epoch < p.cut_epoch && offset > p.cut_offset;
 }
@@ -73,7 +73,7 @@ static log_offset new_cut(const struct image *before, const struct image *image,
                           const struct committed_offset *o)
 {
     struct mirrored_partition p = mirrored_partition_in(image, o->topic_id, o->partition);
-    if (p.mode != MIRROR_MODE_COPY || p.discards || p.recopies)
+    if (p.mode != MIRROR_MODE_COPY || p.cut_kind != CUT_OF_TAIL)
         return -1;
     bool is_older = before ? mirrored_partition_in(before, o->topic_id, o->partition).mode != MIRROR_MODE_COPY
                            : o->epoch >= 0 && o->epoch < p.cut_epoch;

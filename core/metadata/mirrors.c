@@ -3,13 +3,14 @@
 //
 //   mirror     STATE VERSION ID SOURCE-CLUSTER
 //   topic      MIRROR MIRROR-ID SOURCE-TOPIC-ID PROMOTED ROUND ADOPTED CREATED SOURCE-CLUSTER
-//   partition  ROUND CUT-EPOCH CUT-OFFSET CUT-DONE FORK-EPOCH FORK-OFFSET STOP
-//
-// 0.3.0 reads these rows too, so what came later has keys of its own beside them:
-//
-//   topic      promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
+//              promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
 //              twice: FORK-EPOCH SOURCE-AHEAD
-//   partition  discard: CUT-EPOCH        recopy: CUT-EPOCH     epochs: ROUND FOLLOWED COPIED SHARED-EPOCH
+//   partition  history: STAMP ROUND SOURCE-TOPIC-ID MODE HISTORY COPIED CUT-KIND CUT-EPOCH CUT-OFFSET
+//   CUT-DONE
+//                       FORK-KIND FORK-EPOCH FORK-OFFSET STOP
+//
+// A partition also has the rows of earlier releases (mirror_old_rows.h). STAMP is theirs, so a row that one
+// of those releases has outdated does not count.
 #include "core/metadata/mirrors.h"
 
 #include <ctype.h>
@@ -20,15 +21,15 @@
 #include "core/metadata/backup_restores.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror_old_rows.h"
 #include "core/metadata/mirror_switches.h"
+#include "core/metadata/release.h"
 
 #define ROW SLICE_LIT("state")
 #define PROMOTION SLICE_LIT("promotion")
-#define EPOCHS SLICE_LIT("epochs")
+#define HISTORY SLICE_LIT("history")
 #define BEFORE SLICE_LIT("before")
 #define TWICE SLICE_LIT("twice")
-#define DISCARD SLICE_LIT("discard")
-#define RECOPY SLICE_LIT("recopy")
 #define SETTING_BYTES_MAX 8192
 
 static const char *const state_names[] = {"mirroring", "paused", "draining", "promoting", "promoted"};
@@ -236,82 +237,57 @@ const struct image_topic *mirrored_topic_next(const struct image *image, struct 
     return after;
 }
 
-static struct mirrored_partition untouched_partition(void)
-{
-    return (struct mirrored_partition){.cut_epoch = -1,
-                                       .cut_offset = -1,
-                                       .fork_epoch = -1,
-                                       .fork_offset = -1,
-                                       .followed = -1,
-                                       .copied = -1,
-                                       .shared_epoch = -1,
-                                       .stop = SLICE_LIT(""),
-                                       .earlier = MIRROR_FORK_NONE};
-}
-
-// What follows the round in a partition's row. False: it has none, or that of another round.
-static bool find_row(const struct image *image, struct private_section section, struct slice key,
-                     int32_t round, struct slice *row)
-{
-    *row = private_section_get(image, section, key);
-    return !slice_is_null(*row) && private_state_take_number(row) == round;
-}
-
 int64_t mirrored_topic_source_ahead(const struct image *image, struct uuid topic)
 {
-    struct slice row;
-    leader_epoch fork_epoch = mirrored_partition_in(image, topic, 0).fork_epoch;
-    return find_row(image, mirrored_section(topic, -1), TWICE, fork_epoch, &row)
-               ? private_state_take_number(&row)
-               : -1;
+    struct slice row = private_section_get(image, mirrored_section(topic, -1), TWICE);
+    bool holds = private_state_take_number(&row) == mirrored_partition_in(image, topic, 0).fork_epoch;
+    return holds ? private_state_take_number(&row) : -1;
 }
 
-static struct mirrored_partition read_partition(const struct image *image, struct private_section section,
-                                                int32_t round)
+static bool parse_partition(struct slice row, struct mirrored_partition *p)
 {
-    struct mirrored_partition p = untouched_partition();
-    struct slice row;
-    if (find_row(image, section, ROW, round, &row)) {
-        p.cut_epoch = (leader_epoch)private_state_take_number(&row);
-        p.cut_offset = private_state_take_number(&row);
-        p.cut_done = private_state_take_number(&row) > 0;
-        p.fork_epoch = (leader_epoch)private_state_take_number(&row);
-        p.fork_offset = private_state_take_number(&row);
-        p.stop = row;
-        p.waited = p.fork_epoch == 0 || (p.cut_epoch < 0 && p.cut_done);
-    }
-    if (find_row(image, section, EPOCHS, round, &row)) {
-        p.followed = (leader_epoch)private_state_take_number(&row);
-        p.copied = (leader_epoch)private_state_take_number(&row);
-        p.shared_epoch = (leader_epoch)private_state_take_number(&row);
-    }
-    return p;
+    p->mode = (enum mirror_mode)private_state_take_number(&row);
+    bool has_history = mirror_history_take(&row, &p->history);
+    p->copied = (leader_epoch)private_state_take_number(&row);
+    p->cut_kind = (enum cut_kind)private_state_take_number(&row);
+    p->cut_epoch = (leader_epoch)private_state_take_number(&row);
+    p->cut_offset = private_state_take_number(&row);
+    p->cut_done = private_state_take_number(&row) > 0;
+    p->fork_kind = (enum fork_kind)private_state_take_number(&row);
+    p->fork_epoch = (leader_epoch)private_state_take_number(&row);
+    p->fork_offset = private_state_take_number(&row);
+    p->stop = row;
+    return has_history && p->mode <= MIRROR_MODE_PROMOTED && p->cut_kind <= CUT_OF_RECOPY &&
+           p->fork_kind <= FORK_OF_ORIGINAL;
 }
 
-static bool names_cut(const struct image *image, struct private_section section, struct slice key,
-                      leader_epoch cut_epoch)
+static enum mirror_mode mode_without_row(const struct mirrored_topic *t, partition_id index)
 {
-    struct slice row = cut_epoch >= 0 ? private_section_get(image, section, key) : SLICE_NULL;
-    return !slice_is_null(row) && private_state_take_number(&row) == cut_epoch;
+    if (t->promoted)
+        return MIRROR_MODE_NONE;
+    return index < t->adopted ? MIRROR_MODE_WAITING : MIRROR_MODE_COPY;
 }
 
+// A fence is one record for the whole topic, so that it is atomic and can be lifted.
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index)
 {
     struct private_section section = mirrored_section(topic, index);
-    struct mirrored_partition p = read_partition(image, section, t->round);
-    if (p.fork_epoch > 0)
-        p.mode = MIRROR_MODE_PROMOTED;
-    else if (p.fork_epoch < 0 && !t->promoted)
-        p.mode = index < t->adopted && p.cut_epoch < 0 ? MIRROR_MODE_WAITING : MIRROR_MODE_COPY;
-    if (p.mode == MIRROR_MODE_WAITING) {
-        struct mirrored_partition before = read_partition(image, section, t->round - 1);
-        p.earlier = mirrored_partition_fork(&before);
+    struct mirrored_partition stored, fresh = mirrored_partition_new(mode_without_row(t, index));
+    struct slice row = private_section_get(image, section, HISTORY);
+    int64_t stamp = private_state_take_number(&row), round = private_state_take_number(&row);
+    struct uuid peer;
+    if (!uuid_parse(private_state_take_word(&row), &peer) || !parse_partition(row, &stored) ||
+        stamp != mirror_old_rows_stamp(image, section)) {
+        mirror_old_rows_read(image, section, t, &fresh);
+        return fresh;
     }
-    p.drill = p.mode == MIRROR_MODE_PROMOTED && t->promotion == PROMOTION_DRILL;
-    p.discards = names_cut(image, section, DISCARD, p.cut_epoch);
-    p.recopies = names_cut(image, section, RECOPY, p.cut_epoch);
-    return p;
+    if (round == t->round)
+        return stored;
+    if (!uuid_equal(peer, t->source_id)) // the history is shared with another topic
+        return fresh;
+    mirrored_partition_fence(&stored);
+    return stored;
 }
 
 struct mirrored_partition mirrored_partition_in(const struct image *image, struct uuid topic,
@@ -319,25 +295,7 @@ struct mirrored_partition mirrored_partition_in(const struct image *image, struc
 {
     struct mirrored_topic t;
     return mirrored_topic_of(image, topic, &t) ? mirrored_partition_of(image, topic, &t, index)
-                                               : untouched_partition();
-}
-
-// If no leader has confirmed the cut, the log may still have older records beyond it.
-struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p)
-{
-    if (p->waited)
-        return (struct mirror_fork){.shared = p->cut_offset,
-                                    .cut = -1,
-                                    .epoch = p->shared_epoch,
-                                    .followed = p->followed,
-                                    .copied = p->copied,
-                                    .waited = true};
-    bool uncut = p->cut_epoch >= 0 && !p->cut_done && p->cut_offset < p->fork_offset;
-    return (struct mirror_fork){.shared = uncut ? p->cut_offset : p->fork_offset,
-                                .cut = p->cut_offset,
-                                .epoch = p->fork_epoch,
-                                .followed = p->followed,
-                                .copied = p->copied};
+                                               : mirrored_partition_new(MIRROR_MODE_NONE);
 }
 
 bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
@@ -470,14 +428,24 @@ void mirrored_topic_write_source_ahead(struct record_list *records, struct uuid 
         ahead < 0 ? SLICE_NULL : slice_str(arena_printf(records->arena, "%d %" PRId64, fork_epoch, ahead)));
 }
 
-void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,
-                              partition_id index, const struct mirrored_partition *p)
+void mirrored_partition_write(struct record_list *records, const struct image *image, struct uuid topic,
+                              const struct mirrored_topic *t, partition_id index,
+                              const struct mirrored_partition *p)
 {
+    struct private_section section = mirrored_section(topic, index);
+    int64_t stamp = mirror_old_rows_write(records, image, section, t->round, p);
+    if (!release_cluster_can(image, CAPABILITY_HISTORY, NULL))
+        return;
+    char peer[UUID_TEXT_BYTES];
+    uuid_format(t->source_id, peer);
+    struct slice history = mirror_history_text(&p->history, records->arena);
     private_section_set(
-        records, mirrored_section(topic, index), ROW,
-        slice_str(arena_printf(records->arena, "%d %d %" PRId64 " %d %d %" PRId64 " " SLICE_FMT, t->round,
-                               p->cut_epoch, p->cut_offset, p->cut_done, p->fork_epoch, p->fork_offset,
-                               SLICE_ARG(p->stop))));
+        records, section, HISTORY,
+        slice_str(arena_printf(
+            records->arena,
+            "%" PRId64 " %d %s %d " SLICE_FMT " %d %d %d %" PRId64 " %d %d %d %" PRId64 " " SLICE_FMT, stamp,
+            t->round, peer, p->mode, SLICE_ARG(history), p->copied, p->cut_kind, p->cut_epoch, p->cut_offset,
+            p->cut_done, p->fork_kind, p->fork_epoch, p->fork_offset, SLICE_ARG(p->stop))));
 }
 
 void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
@@ -486,29 +454,6 @@ void mirrored_topic_write_promotion(struct record_list *records, struct uuid top
     const char *kind = promotion_name(t->promotion);
     private_section_set(records, mirrored_section(topic, -1), PROMOTION,
                         kind ? slice_str(arena_printf(records->arena, "%d %s", t->round, kind)) : SLICE_NULL);
-}
-
-void mirrored_partition_write_epochs(struct record_list *records, struct uuid topic,
-                                     const struct mirrored_topic *t, partition_id index,
-                                     const struct mirrored_partition *p)
-{
-    private_section_set(records, mirrored_section(topic, index), EPOCHS,
-                        slice_str(arena_printf(records->arena, "%d %d %d %d", t->round, p->followed,
-                                               p->copied, p->shared_epoch)));
-}
-
-void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
-                                      leader_epoch cut_epoch)
-{
-    private_section_set(records, mirrored_section(topic, index), DISCARD,
-                        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
-}
-
-void mirrored_partition_write_recopy(struct record_list *records, struct uuid topic, partition_id index,
-                                     leader_epoch cut_epoch)
-{
-    private_section_set(records, mirrored_section(topic, index), RECOPY,
-                        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
 }
 
 void mirrored_topic_save(struct record_list *records, const struct image *image, struct uuid topic,

@@ -7,14 +7,14 @@
 //   mirror/NAME              its settings. The site's own ones outlast a reversal
 //   switch/NAME              its last switch (mirror_switches.h)
 //   mirrored/TOPIC-ID        where a topic comes from. It stays after a promotion, and goes with the topic
-//   mirrored/TOPIC-ID/INDEX  a partition's stop, cut and fork
+//   mirrored/TOPIC-ID/INDEX  a partition's mode, history, cut and fork (mirrored_partition.h)
 //
 // Slices point into the image.
 #ifndef KRAFT_METADATA_MIRRORS_H
 #define KRAFT_METADATA_MIRRORS_H
 
 #include "core/base/err.h"
-#include "core/metadata/mirror_fork.h"
+#include "core/metadata/mirrored_partition.h"
 #include "core/metadata/private_state.h"
 
 struct image_delta;
@@ -113,10 +113,10 @@ struct mirrored_topic {
     struct slice source_cluster; // its id
     struct uuid source_id;       // of the topic there; zero if the source has no topic ids
     bool promoted;               // all partitions are, and new ones are ordinary
-    int32_t round;               // rises with every failback, which voids what its partitions had
-    int32_t adopted;             // partitions that it had at the failback; else 0
-    time_ms created;             // as an empty copy; 0 after a failback
-    enum promotion promotion;    // set before the first partition is promoted
+    int32_t round;            // rises with every fence; a partition that was stored in an earlier one waits
+    int32_t adopted;          // partitions that it had at the failback; else 0
+    time_ms created;          // as an empty copy; 0 after a failback
+    enum promotion promotion; // set before the first partition is promoted
 };
 // -1 unless the old source was last seen to take writes to this promoted topic too. Otherwise it had at least
 // so many records beyond the fork.
@@ -127,41 +127,11 @@ bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirr
 const struct image_topic *mirrored_topic_next(const struct image *image, struct slice mirror,
                                               const struct image_topic *after, struct mirrored_topic *out);
 
-enum mirror_mode {
-    MIRROR_MODE_NONE,     // an ordinary partition
-    MIRROR_MODE_WAITING,  // failback: read-only, until the source is promoted and names the cut
-    MIRROR_MODE_COPY,     // read-only; its leader copies the source
-    MIRROR_MODE_PROMOTED, // writable once its leader has written the fork
-};
-
-struct mirrored_partition {
-    enum mirror_mode mode;
-    leader_epoch cut_epoch;     // records of earlier epochs end at `cut_offset`; -1 none
-    log_offset cut_offset;      // -1 none. With `waited`, the fork of the round before
-    bool cut_done;              // a leader has made that cut. With `waited`, none is needed
-    leader_epoch fork_epoch;    // the first epoch without copied records; -1 none, 0 if there were never any
-    log_offset fork_offset;     // where it began; -1 until a leader has reported that
-    struct slice stop;          // why it copies no more; empty if it is not stopped
-    bool waited;                // it was promoted while it waited, so its log and its producers are its own
-    bool drill;                 // it is promoted for a drill
-    bool discards;              // the cut takes the writes of a drill
-    bool recopies;              // the cut takes an old copy
-    leader_epoch followed;      // as in struct mirror_fork. A discard or a new copy keeps it
-    leader_epoch copied;        // the same, but a new copy forgets it
-    leader_epoch shared_epoch;  // with `waited`, the epoch of the fork of the round before; else -1
-    struct mirror_fork earlier; // while it waits: its fork in the round before
-};
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index);
 // The same for any topic. One that has never been mirrored has MIRROR_MODE_NONE.
 struct mirrored_partition mirrored_partition_in(const struct image *image, struct uuid topic,
                                                 partition_id index);
-// It was added after the promotion, so nothing in it is a copy.
-static inline bool mirrored_partition_is_added(const struct mirrored_partition *p)
-{
-    return p->mode == MIRROR_MODE_NONE && p->fork_epoch < 0;
-}
-struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p);
 
 // Whether a mirror keeps clients from changing the partition. If so, `why` names the mirror and the step that
 // ends this in its present state.
@@ -187,23 +157,15 @@ void mirror_write_setting(struct record_list *records, struct slice name, struct
 // `retires`: the site's own settings stay, for the mirror that a later reversal creates.
 void mirror_write_removal(struct record_list *records, const struct mirror *m, bool retires);
 void mirrored_topic_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t);
-void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,
-                              partition_id index, const struct mirrored_partition *p);
+// Up to four records.
+void mirrored_partition_write(struct record_list *records, const struct image *image, struct uuid topic,
+                              const struct mirrored_topic *t, partition_id index,
+                              const struct mirrored_partition *p);
 void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
                                     const struct mirrored_topic *t);
 // It holds for the promotion that gave the first partition this epoch.
 void mirrored_topic_write_source_ahead(struct record_list *records, struct uuid topic,
                                        leader_epoch fork_epoch, int64_t ahead);
-// Stores `followed`, `copied` and `shared_epoch`, which 0.3.0 does not know.
-void mirrored_partition_write_epochs(struct record_list *records, struct uuid topic,
-                                     const struct mirrored_topic *t, partition_id index,
-                                     const struct mirrored_partition *p);
-// Says that the cut of this epoch takes the writes of a drill.
-void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
-                                      leader_epoch cut_epoch);
-// The same for an old copy.
-void mirrored_partition_write_recopy(struct record_list *records, struct uuid topic, partition_id index,
-                                     leader_epoch cut_epoch);
 // Notes what the topic is before a switch adopts it, and makes it that again. False: that switch has not.
 void mirrored_topic_save(struct record_list *records, const struct image *image, struct uuid topic,
                          int64_t switch_id);

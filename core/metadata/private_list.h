@@ -60,7 +60,7 @@ PRIVATE(PILOT, "pilot/", PARTITION, KEPT,
 PRIVATE(MIRRORS, "mirrors", CLUSTER, KEPT, "MIRROR = STATE VERSION ID SOURCE-CLUSTER", "metadata/mirrors.h")
 PRIVATE(MIRROR, "mirror/", NAME, KEPT, "SETTING = VALUE", "metadata/mirrors.h")
 PRIVATE(MIRRORED, "mirrored/", TOPIC_OR_PARTITION, KEPT,
-    "state, promotion, before, twice, epochs, discard, recopy, era, skipped = ROW", "metadata/mirrors.c")
+    "state, promotion, before, twice, history, epochs, discard, recopy, era, skipped = ROW", "metadata/mirrors.c")
 PRIVATE(SWITCH, "switch/", NAME, KEPT,
     "# = ID KIND PHASE BEGAN LIMIT QUIET BEFORE REASON; TOPIC = topic", "metadata/mirror_switches.h")
 PRIVATE(DRILL, "drill/", NAME, KEPT,

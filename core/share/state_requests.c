@@ -20,16 +20,25 @@ static int16_t refuse_state_epoch(struct shard_call *call)
 
 // A mirror's copy that was cut or emptied can be promoted below a start offset that was copied earlier. The
 // group would skip the records that take those offsets, so such a start counts as the fork.
-static bool may_be_beyond_fork(struct mirror_fork fork, const struct share_state *state)
+static bool may_be_beyond_fork(struct history_entry fork, const struct share_state *state)
 {
-    return fork.cut >= 0 && state->leader_epoch < fork.epoch && state->start > 0 &&
-           state->start > fork.shared;
+    return state->leader_epoch < fork.epoch && state->start > 0 && state->start > fork.offset;
 }
 
-static struct mirror_fork fork_of(const struct shard *s, const struct share_key *key)
+// The promotion that made this site the writer. Its epoch is -1 if there is none.
+static struct history_entry promotion_of(const struct mirrored_partition *p)
+{
+    struct history_entry last = mirror_history_last(&p->history);
+    return last.site == SITE_HERE && last.epoch > 0 ? last
+                                                    : (struct history_entry){.epoch = -1, .offset = -1};
+}
+
+// The same, unless the copy is known never to have been cut.
+static struct history_entry fork_of(const struct shard *s, const struct share_key *key)
 {
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
-    return p.mode == MIRROR_MODE_WAITING ? p.earlier : mirrored_partition_fork(&p);
+    bool was_never_cut = p.mode == MIRROR_MODE_PROMOTED && p.fork_kind != FORK_OF_ORIGINAL && p.cut_epoch < 0;
+    return was_never_cut ? (struct history_entry){.epoch = -1, .offset = -1} : promotion_of(&p);
 }
 
 static int16_t initialize(struct shard *s, struct shard_call *call, const struct share_key *key,
@@ -52,7 +61,8 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
                                            .leader_epoch = e->state.leader_epoch,
                                            .start = in->start,
                                            .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
-    struct mirror_fork fork = fork_of(s, key);
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    struct history_entry fork = promotion_of(&p);
     if (may_be_beyond_fork(fork, &e->state)) // but this start was chosen after the promotion
         e->state.leader_epoch = fork.epoch;
     e->initial_start = in->start;
@@ -86,14 +96,14 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
     if (mirrored_partition_in(s->image, key->topic_id, key->partition).mode == MIRROR_MODE_COPY &&
         reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
-    struct mirror_fork fork = fork_of(s, key);
+    struct history_entry fork = fork_of(s, key);
     if (reader < fork.epoch || !may_be_beyond_fork(fork, &e->state))
         return KE_NONE;
-    if (fork.shared < 0)
+    if (fork.offset < 0)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition is being promoted.");
     share_entry__set(s, e,
                      &(struct share_state){
-                         .state_epoch = e->state.state_epoch, .leader_epoch = reader, .start = fork.shared});
+                         .state_epoch = e->state.state_epoch, .leader_epoch = reader, .start = fork.offset});
     e->changed = s->wall;
     share_records__snapshot(s, e);
     return KE_NONE;
@@ -171,9 +181,9 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
                       const struct share_entry *e, struct share_state *out)
 {
     *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
-    struct mirror_fork fork = fork_of(s, key);
-    if (may_be_beyond_fork(fork, out) && fork.shared >= 0) {
-        out->start = fork.shared;
+    struct history_entry fork = fork_of(s, key);
+    if (may_be_beyond_fork(fork, out) && fork.offset >= 0) {
+        out->start = fork.offset;
         out->complete = 0;
     }
     out->batches = NULL;

@@ -3,6 +3,7 @@
 #include "core/server/mirror/mirror_priv.h"
 
 #include "core/metadata/copied.h"
+#include "core/metadata/mirror_old_rows.h"
 #include "core/metadata/mirror_switches.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
@@ -44,21 +45,6 @@ static void name_full_follower(struct partition *p, struct arena *arena, partiti
                 followers[i].progress.id));
 }
 
-// A failback of 0.3.0 would cut the source's records at the fork of a drill.
-static void add_fork(const struct mirrored_partition *state, partition_answer *out)
-{
-    bool added_later = mirrored_partition_is_added(state);
-    struct mirror_fork fork = mirrored_partition_fork(state);
-    out->fork_offset = state->drill ? -1 : state->fork_offset;
-    out->shared_offset = fork.shared;
-    out->cut_offset = fork.cut;
-    out->shared_epoch = added_later ? 0 : fork.epoch;
-    out->followed_epoch = fork.followed;
-    out->waited = fork.waited;
-    if (added_later)
-        out->fork_offset = out->shared_offset = 0;
-}
-
 static void describe_partition(struct mirror_service *s, struct uuid topic,
                                const struct mirrored_partition *state, struct arena *arena,
                                partition_answer *out)
@@ -85,7 +71,7 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
                                     "lower min.insync.replicas");
     }
     partition_unref(p);
-    add_fork(state, out);
+    mirror_history_report(state, arena, out);
     out->cut_epoch = state->cut_epoch;
     if (state->stop.len > 0) {
         status.phase = MIRROR_PHASE_STOPPED;

@@ -138,7 +138,8 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
             copied[i].compared = false;
     // Nothing tells a start that a drill has moved from an earlier one, so after a discard the source's
     // counts.
-    bool reversed = is_reversed(t, topic) && !mirrored_partition_in(t->round.image, topic->id, 0).discards;
+    bool reversed =
+        is_reversed(t, topic) && mirrored_partition_in(t->round.image, topic->id, 0).cut_kind != CUT_OF_DRILL;
     for (int32_t i = first; i < end; i++) {
         if (g->local[i].unreadable)
             continue;

@@ -4,6 +4,7 @@
 // Any broker of the source may answer, from an image that is not the newest. So nothing here proves that the
 // source has not gone further.
 #include "core/group/pattern.h"
+#include "core/metadata/mirror_old_rows.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync_priv.h"
@@ -54,17 +55,14 @@ static void take_fork(struct sync_task *t, struct sync_topic *topic, const mirro
 {
     const struct sync_round *r = &t->round;
     struct sync_partition *p = sync__partition(topic, in->partition_index);
-    struct mirrored_topic origin;
     if (!p || !p->waiting || (in->fork_offset < 0 && !in->waited) ||
-        (is_giving(r) && mirror_switch_covers(&r->sw, topic->name)) ||
-        !mirrored_topic_of(r->image, topic->local.id, &origin))
+        (is_giving(r) && mirror_switch_covers(&r->sw, topic->name)))
         return;
-    struct mirror_fork own =
-        mirrored_partition_of(r->image, topic->local.id, &origin, in->partition_index).earlier;
-    struct mirror_fork other = mirror_fork_reported(in);
-    p->source_fork_epoch = other.epoch;
-    p->source_fork = mirror_fork_meet(own, other);
-    p->bounding_epoch = mirror_fork_bounding_epoch(own, other);
+    struct mirror_history own = mirrored_partition_in(r->image, topic->local.id, in->partition_index).history;
+    struct mirror_history other = mirror_history_reported(in);
+    p->source_history = arena_dup(&t->round.arena, &other, sizeof other);
+    p->source_fork = mirror_history_cut(&own, &other);
+    p->bounding_epoch = mirror_history_continues(&other, &own) ? in->copied_epoch : -1;
 }
 
 // A source that has followed this cluster before its own promotion shares all that it copied. Its marker
@@ -72,16 +70,14 @@ static void take_fork(struct sync_task *t, struct sync_topic *topic, const mirro
 static void take_later_fork(struct sync_task *t, struct sync_topic *topic, const mirror_partition_report *in)
 {
     struct sync_partition *p = sync__watched_partition(topic, in->partition_index);
-    struct mirrored_topic origin;
-    if (!p || !mirrored_topic_of(t->round.image, topic->local.id, &origin))
+    if (!p)
         return;
     struct mirrored_partition own =
-        mirrored_partition_of(t->round.image, topic->local.id, &origin, in->partition_index);
-    struct mirror_fork here = mirrored_partition_fork(&own), there = mirror_fork_reported(in);
-    topic->source.promoted_later |= mirror_fork_is_later(there, here);
-    bool is_added = mirrored_partition_is_added(&own);
-    log_offset fork = is_added ? there.shared : mirror_fork_meet(there, here);
-    if ((own.fork_offset >= 0 || is_added) && fork > 0 && fork > own.fork_offset && fork < INT64_MAX)
+        mirrored_partition_in(t->round.image, topic->local.id, in->partition_index);
+    struct mirror_history other = mirror_history_reported(in);
+    topic->source.promoted_later |= mirror_history_continues(&other, &own.history);
+    log_offset fork = mirror_history_cut(&other, &own.history);
+    if (fork > 0 && fork > own.fork_offset && fork < INT64_MAX)
         p->source_fork = fork + (fork == in->fork_offset && !in->waited);
 }
 

@@ -57,7 +57,7 @@ static bool is_in_drill(const struct sync_round *r, const struct sync_topic *top
         return true;
     for (int32_t i = 0; topic->local.ours && i < topic->local.partitions; i++) {
         struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, &origin, i);
-        if (p.discards && p.stop.len == 0 && (!p.cut_done || topic->partitions[i].waiting))
+        if (p.cut_kind == CUT_OF_DRILL && p.stop.len == 0 && (!p.cut_done || topic->partitions[i].waiting))
             return true;
     }
     return false;
@@ -151,7 +151,7 @@ static int64_t sum_recopies(const struct sync_task *t)
     for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
         for (int32_t i = 0; i < topic->partitions; i++) {
             struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
-            if (stored.recopies && stored.cut_done)
+            if (stored.cut_kind == CUT_OF_RECOPY && stored.cut_done)
                 sum += stored.cut_epoch;
         }
     }
@@ -172,7 +172,7 @@ static const char *first_refilling(struct sync_task *t)
             if (end < 0 || !is_awaited(topic, i))
                 continue;
             struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
-            if ((stored.recopies && has_new_copy) || end < stored.cut_offset)
+            if ((stored.cut_kind == CUT_OF_RECOPY && has_new_copy) || end < stored.cut_offset)
                 return arena_printf(&t->round.arena, SLICE_FMT "-%d", SLICE_ARG(topic->name), i);
         }
     }

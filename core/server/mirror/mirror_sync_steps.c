@@ -214,7 +214,7 @@ void sync__mark_discarded(struct sync_task *t)
         for (int32_t j = 0; j < topic->local.partitions; j++) {
             struct mirrored_partition stored = mirrored_partition_of(r->image, topic->local.id, &origin, j);
             if (stored.mode != MIRROR_MODE_COPY || stored.cut_epoch < 0 ||
-                (r->sw.topics_count == 0 && !stored.discards))
+                (r->sw.topics_count == 0 && stored.cut_kind != CUT_OF_DRILL))
                 continue;
             topic->partitions[j].waiting = true;
             topic->partitions[j].source_fork = stored.cut_offset;

@@ -130,7 +130,7 @@ static void take_bounds(struct sync_task *t, void *data, const void *response, i
                 &in->topics[i].partitions[j];
             struct sync_partition *p = sync__partition(topic, from->partition);
             if (p && from->error_code == KE_NONE) {
-                p->source_fork = mirror_fork_bound(p->source_fork, from->end_offset, p->log_start);
+                p->source_fork = mirror_history_bound(p->source_fork, from->end_offset, p->log_start);
                 p->bounding_epoch = -1;
             } else if (p) {
                 sync__note(t, "partition " SLICE_FMT "-%d cannot be cut yet: its leader here says %s",
@@ -270,7 +270,10 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
         if (!p->compared || (t->round.lowering_failed && sync_partition_has_tail(p)))
             continue;
         out->cuts[out->cuts_count++] = (struct kp_commit_mirror_request_cut){
-            .partition_index = i, .offset = p->source_fork, .followed_epoch = p->source_fork_epoch};
+            .partition_index = i,
+            .offset = p->source_fork,
+            .followed_epoch = mirror_history_last(p->source_history).epoch,
+            .history = mirror_history_text(p->source_history, &t->batch)};
         --*room;
     }
 }

@@ -91,7 +91,7 @@ static log_offset fork_at_source(const struct sync_round *r, const struct sync_t
     if (topic->partitions[index].source_fork >= 0)
         return topic->partitions[index].source_fork;
     struct mirrored_partition own = mirrored_partition_of(r->image, topic->local.id, origin, index);
-    return mirrored_partition_is_added(&own) ? 0 : own.fork_offset;
+    return own.mode == MIRROR_MODE_NONE && own.fork_kind != FORK_OF_ORIGINAL ? 0 : own.fork_offset;
 }
 
 static int64_t add_ahead(int64_t sum, int64_t more)

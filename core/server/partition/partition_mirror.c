@@ -189,7 +189,8 @@ static bool has_fork(const struct partition *p)
     if (producers == NULL) // the directory has just gone offline
         return false;
     log_offset fork = fork_offset_of(p), open = producer_states_first_open(producers);
-    return fork == 0 || m->role.waited || (fork < p->state.log_end && (open < 0 || open >= fork));
+    return fork == 0 || m->role.fork_kind == FORK_OF_ORIGINAL ||
+           (fork < p->state.log_end && (open < 0 || open >= fork));
 }
 
 static int write_marker_locked(struct mirror_op *op, int64_t producer_id, int16_t producer_epoch,
@@ -244,7 +245,7 @@ static int cut_before_fork_locked(struct mirror_op *op, struct errmsg *why)
     if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
         partition_mirror__start_of_epoch(p, role->fork_epoch) < p->state.log_end)
         return 0;
-    if (p->rules->log->cleanup_compact && !role->discards && !role->recopies && !role->drill)
+    if (p->rules->log->cleanup_compact && role->cut_kind == CUT_OF_TAIL && role->fork_kind != FORK_OF_DRILL)
         return 0;
     int err = partition_mirror__cut_locked(op, why);
     return err == ERR_STATE || err == ERR_NOSPACE ? 0 : err;
@@ -255,15 +256,16 @@ static struct written_fork find_fork(const struct partition *p)
     const struct mirrored_partition *role = &p->mirror->role;
     log_offset fork = fork_offset_of(p);
     leader_epoch last = fork > p->state.log_start ? plog_epoch_of(p->log, fork - 1) : -1;
-    return (struct written_fork){
-        .offset = fork, .keeps_tail = fork > role->cut_offset && last >= 0 && last < role->cut_epoch};
+    return (struct written_fork){.offset = fork,
+                                 .keeps_tail = fork > role->cut_offset && last >= 0 && last < role->cut_epoch,
+                                 .follows_cut = role->cut_epoch >= 0 && last >= role->cut_epoch};
 }
 
 static bool drill_has_tail(const struct partition *p)
 {
     const struct partition_mirror *m = p->mirror;
-    return m->role.drill && !m->role.discards && plog_is_loaded(p->log) && has_fork(p) &&
-           find_fork(p).keeps_tail;
+    return m->role.fork_kind == FORK_OF_DRILL && m->role.cut_kind != CUT_OF_DRILL && plog_is_loaded(p->log) &&
+           has_fork(p) && find_fork(p).keeps_tail;
 }
 
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,
@@ -312,7 +314,7 @@ restriction_set partition_mirror_restrictions_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
     const struct mirrored_partition *role = &p->mirror->role;
-    restriction_set set = restriction_if(RESTRICTION_DRILL, role->drill);
+    restriction_set set = restriction_if(RESTRICTION_DRILL, role->fork_kind == FORK_OF_DRILL);
     if (role->mode == MIRROR_MODE_COPY)
         return set | restrictions_of_copy(p);
     if (role->mode == MIRROR_MODE_PROMOTED)

@@ -63,7 +63,8 @@ int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset 
 bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start);
 struct written_fork {
     log_offset offset;
-    bool keeps_tail; // the records from the cut up to there are not mirrored
+    bool keeps_tail;  // the records from the cut up to there are not mirrored
+    bool follows_cut; // the last record below it was copied after the cut
 };
 // Writes what the log lacks of the fork (core/record/marker.h), and says where that begins. Blocks.
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,

@@ -22,21 +22,17 @@ bool partition_mirror__is_cut_due(const struct partition *p)
     return end > p->state.log_start || !role->cut_done;
 }
 
-// The writes of a drill are the first to go when space is short.
+static const struct {
+    enum aside_reason reason; // the writes of a drill are the first to go when space is short
+    const char *event;
+} cut_kinds[] = {[CUT_OF_TAIL] = {ASIDE_TAIL, "cut the log for a failback"},
+                 [CUT_OF_DRILL] = {ASIDE_REPLACED, "cut the writes of a drill off the log"},
+                 [CUT_OF_RECOPY] = {ASIDE_RECOPIED, "emptied the log to copy it anew"}};
+
 static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
 {
-    if (role->discards)
-        keep->reason = ASIDE_REPLACED;
-    else
-        keep->reason = role->recopies ? ASIDE_RECOPIED : ASIDE_TAIL;
+    keep->reason = cut_kinds[role->cut_kind].reason;
     keep->fork = role->cut_offset;
-}
-
-static const char *describe_cut(const struct mirrored_partition *role)
-{
-    if (role->discards)
-        return "cut the writes of a drill off the log";
-    return role->recopies ? "emptied the log to copy it anew" : "cut the log for a failback";
 }
 
 bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
@@ -54,7 +50,7 @@ bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
 static int find_half_emptied(struct partition *p, struct errmsg *why)
 {
     const struct mirrored_partition *role = &p->mirror->role;
-    if (role->mode != MIRROR_MODE_COPY || role->cut_epoch < 0 || role->discards ||
+    if (role->mode != MIRROR_MODE_COPY || role->cut_epoch < 0 || role->cut_kind == CUT_OF_DRILL ||
         !p->rules->log->cleanup_compact || p->state.log_start == p->state.log_end ||
         partition_mirror__start_of_epoch(p, role->cut_epoch) < p->state.log_end)
         return ERR_NOTFOUND;
@@ -123,23 +119,24 @@ int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
                        "records from offset %lld on, which the source lacks, were uploaded; save them, and "
                        "delete the topic here to copy it anew",
                        (long long)role.cut_offset);
-    bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
+    bool whole = (p->rules->log->cleanup_compact && role.cut_kind != CUT_OF_DRILL) ||
+                 role.cut_offset < p->state.log_start;
     err = whole ? 0 : await_repair_locked(op, &role, why);
     if (err != 0)
         return err;
     op->cut = (struct partition_cut){.keep = {.now = op->now,
                                               .offset = whole ? 0 : role.cut_offset,
                                               .restart = whole,
-                                              .needs_room = !role.discards},
+                                              .needs_room = role.cut_kind != CUT_OF_DRILL},
                                      .keeps = true,
                                      .recheck = partition_mirror__recheck,
                                      .data = op};
     name_cut(&role, &op->cut.keep);
     err = partition_cut_locked(p, &op->cut, &op->wl, why);
     if (err == 0 && p->env != NULL)
-        log_warn(p->env->log, "mirror", describe_cut(&role), "log=%s-%d fork=%lld old_end=%lld new_end=%lld",
-                 plog_topic(p->log), p->index, (long long)role.cut_offset, (long long)old_end,
-                 (long long)p->state.log_end);
+        log_warn(p->env->log, "mirror", cut_kinds[role.cut_kind].event,
+                 "log=%s-%d fork=%lld old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
+                 (long long)role.cut_offset, (long long)old_end, (long long)p->state.log_end);
     return err == ERR_STATE ? ERR_AGAIN : err;
 }
 

@@ -329,12 +329,9 @@ static bool is_withheld(const struct replica_manager *m, const char *topic, part
 void replica_set_mirror(const struct image *image, struct partition *p)
 {
     struct mirrored_topic origin;
-    if (mirrored_topic_of(image, p->topic_id, &origin)) {
-        struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
-        partition_set_mirror(p, &role);
-    } else if (p->mirror != NULL) { // a switch was undone; only this thread sets the field
-        origin = (struct mirrored_topic){.promoted = true, .round = INT32_MAX};
-        struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
+    if (mirrored_topic_of(image, p->topic_id, &origin) ||
+        p->mirror != NULL) { // only this thread sets the field
+        struct mirrored_partition role = mirrored_partition_in(image, p->topic_id, p->index);
         partition_set_mirror(p, &role);
     }
 }

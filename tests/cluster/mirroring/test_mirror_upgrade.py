@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Mirrors that 0.3.0 has stored, in every state, while first the standby and then the source is upgraded."""
+"""Mirrors that 0.3.0 has stored, in every state, through an upgrade of both sites; and switches with a site of 0.4.0."""
+import json
+
 import kraft
 import pytest
 import sites
 import txn_wire
 import wire
-from releases import FOURTH_RELEASE, release_tools
+from releases import FIFTH_RELEASE, FOURTH_RELEASE, release_tools, restart_as
 from sites import until, wait_equal
 
 NAMES = ('running', 'paused', 'promoted', 'halfway', 'undone')
 
 
-def upgrade(site):
-    site[1].stop()
-    site[1].program = kraft.tool('kraft-server')
-    site[1].start()
+def upgrade(site, program=None):
+    restart_as(site[1], program or kraft.tool('kraft-server'))
 
 
 @pytest.mark.slow
@@ -61,3 +61,48 @@ def test_the_mirrors_of_0_3_go_on(cluster, monkeypatch):
             assert east.try_to_write(name) == wire.POLICY_VIOLATION
         assert '86400000' not in east.admin('topics', 'describe', 'promoted').stdout
         assert '-fork-1.cutoff' in east.admin('log-dirs').stdout
+
+
+def force_and_fail_back(source, standby, values):
+    """Promotes the standby while the source goes on, and makes the source follow. Adds what both must then have to `values`."""
+    fork = source.offset('t')
+    standby.promote('t', '--force')
+    source.write('t', b'tail')
+    values.append(f'after-{fork}')
+    standby.write('t', values[-1].encode())
+    plan = json.loads(standby.admin('mirror', 'reverse', 't', '--yes', '-o', 'json').stdout)['plan']
+    assert [(cut['fork_offset'], cut['records']) for cut in plan['cuts']] == [(fork, 1)]
+    source.wait_partition('t', 't', cut_offset=fork)
+    wait_equal(standby, source, 't')
+    assert source.values('t') == values
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize('old', ['east', 'west', 'each in turn'])
+def test_a_site_of_0_4_takes_part_in_promotions_failbacks_and_going_home(cluster, monkeypatch, old):
+    previous = release_tools(FIFTH_RELEASE)
+    with kraft.Cluster() as other:
+        with monkeypatch.context() as patch:
+            patch.setattr(kraft, 'tool', lambda name: str(previous / name))
+            east, west = (sites.Site([each.single(extra=dict(sites.SINGLE))]) for each in (other, cluster))
+        upgrade(west if old == 'east' else east)
+        east.create_topic('t', [[1]])
+        east.write('t', b'first')
+        values = ['first']
+        west.mirror('t', east)
+        wait_equal(east, west, 't')
+        for turn in range(4):
+            source, standby = (west, east) if turn % 2 else (east, west)
+            for command in ('drill', 'discard'):
+                standby.admin('mirror', command, 't')
+            force_and_fail_back(source, standby, values)
+            if old == 'each in turn' and turn % 2:
+                upgrade(east, str(previous / 'kraft-server') if turn == 1 else None)
+                upgrade(west, None if turn == 1 else str(previous / 'kraft-server'))
+                wait_equal(standby, source, 't')
+        for source, standby in ((east, west), (west, east)):
+            standby.admin('mirror', 'reverse', 't')
+            values.append('planned')
+            standby.write('t', b'planned')
+            wait_equal(standby, source, 't')
+            assert source.values('t') == values and source.try_to_write('t') == wire.POLICY_VIOLATION

@@ -132,7 +132,7 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
     struct ledger_partition *p = pair->copy;
     leader_epoch epoch = pair->state.cut_epoch;
     log_offset from = pair->state.cut_offset;
-    bool of_drill = pair->state.discards;
+    bool of_drill = pair->state.cut_kind == CUT_OF_DRILL;
     for (const struct tail *t = f->tails; t; t = t->next)
         if (t->partition == p && t->epoch == epoch)
             return;
@@ -187,7 +187,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);) {
         if (p.state.cut_epoch >= 0)
             cut(f, &p);
-        if (p.state.mode == MIRROR_MODE_PROMOTED && p.state.fork_epoch > 0)
+        if (p.state.mode == MIRROR_MODE_PROMOTED)
             promoted(&p);
         const struct image_partition *ip = topic_partition(p.topic, p.copy->partition);
         for (struct tail *t = f->tails; t; t = t->next) {

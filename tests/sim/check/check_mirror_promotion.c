@@ -42,7 +42,7 @@ static bool is_planned(const struct sim *s)
 static void check_forks(struct sim *s)
 {
     for (struct mirror_pair p = {.sim = s}; is_planned(s) && mirror_pair_next(&p);)
-        if (p.newest && !p.state.drill && p.state.fork_offset >= 0 && p.source &&
+        if (p.newest && p.state.fork_kind != FORK_OF_DRILL && p.state.fork_offset >= 0 && p.source &&
             p.source->promised > p.state.fork_offset && !mirror_pair_may_differ(&p, p.source->promised - 1))
             sim_fail(s, SAFE,
                      "%s-%d was promoted as planned at offset %lld, but its source acknowledged %lld",
@@ -122,7 +122,8 @@ static void changed(void *state, struct sim_node *n, unsigned what)
 static void check_producers(const struct mirror_pair *p, const struct partition *r)
 {
     const struct producer_states *states = r && r->log->loaded ? r->log->loaded->producers : NULL;
-    for (unsigned i = 0; states && !p->state.waited && i < producer_states_count(states); i++) {
+    for (unsigned i = 0;
+         states && p->state.fork_kind != FORK_OF_ORIGINAL && i < producer_states_count(states); i++) {
         const struct producer_entry *e = producer_states_at(states, i);
         bool open = e->txn_first_offset >= 0 && e->txn_first_offset < p->state.fork_offset;
         bool is_known = open || (e->batches_count > 0 && e->batches[0].last_offset < p->state.fork_offset);
@@ -204,7 +205,7 @@ static void note_offsets(void *state, const struct sim_note *n)
     struct mirror_pair p;
     if (x->sim->mirror && n->kind == NOTE_TXN && n->txn->kind == TXN_OFFSET_WRITTEN &&
         mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, n->txn->partition, &p) &&
-        p.state.mode == MIRROR_MODE_COPY && p.state.discards)
+        p.state.mode == MIRROR_MODE_COPY && p.state.cut_kind == CUT_OF_DRILL)
         x->on_copy[n->txn->partition] = n->txn->number;
 }
 
@@ -237,11 +238,12 @@ static void note_switches(void *state, struct sim_node *n, unsigned what)
     for (partition_id i = 0; x->sim->mirror && (what & CHANGED_IMAGE) && i < PLAN_TXN_PARTITIONS; i++) {
         if (!mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, i, &p))
             continue;
-        if (p.state.mode == MIRROR_MODE_PROMOTED && !p.state.drill && p.state.fork_offset >= 0)
+        if (p.state.mode == MIRROR_MODE_PROMOTED && p.state.fork_kind != FORK_OF_DRILL &&
+            p.state.fork_offset >= 0)
             x->promised[i] = lower(x->promised[i], p.state.fork_offset);
         if (p.origin.promotion == PROMOTION_FORCED)
             x->promised[i] = 0;
-        if (p.state.mode == MIRROR_MODE_COPY && !p.state.discards && !p.state.recopies)
+        if (p.state.mode == MIRROR_MODE_COPY && p.state.cut_kind == CUT_OF_TAIL)
             x->failback[i] = p.state.cut_offset;
     }
 }

@@ -6,6 +6,7 @@
 #include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror_old_rows.h"
 #include "core/metadata/release.h"
 #include "core/metadata/seen_configs.h"
 #include "core/protocol/gen/describe_configs_request.h"
@@ -45,7 +46,7 @@ struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
-    log_offset *bounds;          // by partition: where its bounding epoch ends (mirror_fork.h); -1 nowhere
+    log_offset *bounds;          // by partition: where its bounding epoch ends (mirror_history.h); -1 nowhere
     struct log_search *searches; // in the order of `listed`
     topic_configs configs;
 };
@@ -219,11 +220,11 @@ static int64_t estimate_bytes(struct planner *p, const struct original *o, int32
     return (int64_t)((double)replica->size * (double)records / (double)(o->ends[at].offset - start));
 }
 
-static struct mirror_fork fork_of(const mirror_topic_report *t, partition_id index)
+static struct mirror_history history_of(const mirror_topic_report *t, partition_id index)
 {
     if (!t || index < 0 || index >= t->partitions_count)
-        return MIRROR_FORK_NONE;
-    return mirror_fork_reported(&t->partitions[index]);
+        return mirror_history_created_by(SITE_HERE);
+    return mirror_history_reported(&t->partitions[index]);
 }
 
 static int read_bounds_from(struct planner *p, const struct original *o, broker_id leader)
@@ -235,7 +236,10 @@ static int read_bounds_from(struct planner *p, const struct original *o, broker_
                                   (size_t)o->listed->partitions_count * sizeof *topic.partitions + 1)};
     for (int32_t at = 0; at < o->listed->partitions_count; at++) {
         partition_id index = o->listed->partitions[at].partition_index;
-        leader_epoch epoch = mirror_fork_bounding_epoch(fork_of(back, index), fork_of(o->copy, index));
+        struct mirror_history theirs = history_of(back, index), ours = history_of(o->copy, index);
+        if (index < 0 || index >= o->copy->partitions_count || !mirror_history_continues(&ours, &theirs))
+            continue;
+        leader_epoch epoch = o->copy->partitions[index].copied_epoch;
         if (epoch >= 0 && o->listed->partitions[at].leader_id == leader)
             topic.partitions[topic.partitions_count++] =
                 (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
@@ -281,8 +285,9 @@ static const listed_topic *find_own(const struct planner *p, struct slice name)
 
 static log_offset shared_end(const struct planner *p, const struct original *o, partition_id index)
 {
-    return mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, o->copy->name), index),
-                            fork_of(o->copy, index));
+    struct mirror_history theirs = history_of(mirror_find_topic(p->theirs, o->copy->name), index);
+    struct mirror_history ours = history_of(o->copy, index);
+    return index < o->copy->partitions_count ? mirror_history_cut(&theirs, &ours) : -1;
 }
 
 static broker_id own_leader(const listed_topic *own, partition_id index)
@@ -321,7 +326,7 @@ static void compare_logs(struct planner *p, struct original *o)
         log_offset start = o->starts[at].offset, end = o->ends[at].offset;
         if (index < 0 || index >= o->copy->partitions_count || start < 0 || end < 0)
             continue;
-        log_offset cut = mirror_fork_bound(shared_end(p, o, index), o->bounds[index], start);
+        log_offset cut = mirror_history_bound(shared_end(p, o, index), o->bounds[index], start);
         o->searches[at] =
             (struct log_search){.topic = {o->listed->topic_id, o->copy->topic_id},
                                 .leader = {o->listed->partitions[at].leader_id, own_leader(own, index)},
@@ -362,7 +367,7 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
     log_offset fork = shared_end(p, o, index);
-    log_offset cut = mirror_fork_bound(fork, o->bounds[index], start);
+    log_offset cut = mirror_history_bound(fork, o->bounds[index], start);
     if (cut < 0)
         say(p, "obstacles",
             SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",

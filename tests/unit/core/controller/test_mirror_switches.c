@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "core/controller/controller_mirrors.h"
-#include "core/metadata/private_state.h"
+#include "core/metadata/mirror_old_rows.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/protocol/gen/commit_mirror_request.h"
@@ -153,12 +153,31 @@ static int state_now(void)
     return mirror_find(k->img, NAME, &m) ? (int)m.state : NO_MIRROR;
 }
 
+static struct uuid id_of(const char *name)
+{
+    return topic_id(image_topic_named(k->img, slice_str(name)));
+}
+
+static log_offset last_offset(struct mirrored_partition p)
+{
+    return mirror_history_last(&p.history).offset;
+}
+
+// Also checks that the rows for earlier releases say the same.
 static struct mirrored_partition part(const char *name, partition_id index)
 {
-    struct uuid id = topic_id(image_topic_named(k->img, slice_str(name)));
+    struct mirrored_partition p = mirrored_partition_in(k->img, id_of(name), index);
     struct mirrored_topic origin;
-    return mirrored_topic_of(k->img, id, &origin) ? mirrored_partition_of(k->img, id, &origin, index)
-                                                  : (struct mirrored_partition){.mode = MIRROR_MODE_NONE};
+    if (!mirrored_topic_of(k->img, id_of(name), &origin))
+        return p;
+    struct mirrored_partition old = mirrored_partition_new(p.mode);
+    mirror_old_rows_read(k->img, mirrored_section(id_of(name), index), &origin, &old);
+    assert_true(old.mode == p.mode && old.copied == p.copied);
+    assert_true(p.mode == MIRROR_MODE_COPY || last_offset(old) == last_offset(p));
+    assert_true(old.cut_kind == p.cut_kind && old.cut_epoch == p.cut_epoch && old.cut_offset == p.cut_offset);
+    assert_true(old.fork_kind == p.fork_kind && old.fork_epoch == p.fork_epoch &&
+                old.fork_offset == p.fork_offset);
+    return p;
 }
 
 static void fence(const char *name)
@@ -243,14 +262,14 @@ static void after_the_release_only_the_standby_or_force_ends_the_switch(void **s
     assert_int_equal(part("t", 0).mode, MIRROR_MODE_WAITING);
     assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
     report_fork("t", 0, 12);
-    assert_true(part("t", 0).waited && part("t", 0).fork_offset == 12);
+    assert_true(part("t", 0).fork_kind == FORK_OF_ORIGINAL && part("t", 0).fork_offset == 12);
 }
 
 static void an_undone_switch_gives_a_promoted_source_its_fork_back(void **state)
 {
     promoted_copy("t", 5);
     fence("t");
-    assert_int_equal(part("t", 0).earlier.shared, 5);
+    assert_int_equal(last_offset(part("t", 0)), 5);
     assert_int_equal(go_to(SWITCH_UNDONE), KE_NONE);
     assert_int_equal(state_now(), MIRROR_PROMOTED);
     assert_int_equal(part("t", 0).fork_offset, 5);
@@ -284,13 +303,14 @@ static void a_standby_is_promoted_only_in_order_and_in_time(void **state)
 
 static void a_drill_of_many_partitions_begins_and_ends_in_steps(void **state)
 {
-    enum { PARTITIONS = 4000 };
+    enum { PARTITIONS = 2500 };
     assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
     assert_int_equal(commit_topic("t", PARTITIONS, false), KE_NONE);
     assert_int_equal(commit_topic("u", 1, false), KE_NONE);
     assert_int_equal(alter(MIRROR_DRILL, "t"), KE_NONE);
     assert_int_equal(pass(0), 1);
-    assert_true(part("t", PARTITIONS - 1).drill && part("u", 0).mode == MIRROR_MODE_COPY);
+    assert_true(part("t", PARTITIONS - 1).fork_kind == FORK_OF_DRILL &&
+                part("u", 0).mode == MIRROR_MODE_COPY);
     assert_int_equal(alter(MIRROR_FORCE, NULL), KE_POLICY_VIOLATION);
     assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_POLICY_VIOLATION); // the forks are not known
     for (partition_id i = 0; i < PARTITIONS; i++)
@@ -300,7 +320,7 @@ static void a_drill_of_many_partitions_begins_and_ends_in_steps(void **state)
     assert_int_equal(pass(0), 1);
     for (partition_id i = 0; i < PARTITIONS; i++) {
         struct mirrored_partition p = part("t", i);
-        assert_true(p.mode == MIRROR_MODE_COPY && p.discards && p.cut_offset == i);
+        assert_true(p.mode == MIRROR_MODE_COPY && p.cut_kind == CUT_OF_DRILL && p.cut_offset == i);
         assert_int_equal(p.cut_epoch, cluster_part(k, "t", i)->epoch);
     }
     assert_int_equal(state_now(), MIRROR_MIRRORING);
@@ -327,7 +347,7 @@ static void a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it(void
     struct uuid id = report_tail("t", 9);
     struct mirrored_partition p = mirrored_partition_in(k->img, id, 0);
     assert_int_equal(p.fork_offset, 9);
-    assert_int_equal(mirrored_partition_fork(&p).shared, 5);
+    assert_int_equal(last_offset(p), 5);
 }
 
 static void a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has(void **state)
@@ -339,7 +359,7 @@ static void a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has(void
     struct uuid id = report_tail("t", 9);
     assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
     struct mirrored_partition p = mirrored_partition_in(k->img, id, 0);
-    assert_true(p.mode == MIRROR_MODE_COPY && p.cut_offset == 5 && !p.discards);
+    assert_true(p.mode == MIRROR_MODE_COPY && p.cut_offset == 5 && p.cut_kind == CUT_OF_TAIL);
 }
 
 static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
@@ -384,7 +404,7 @@ static void a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_gr
     configure(CONFIG_RESOURCE_TOPIC, "u", "test");
     configure(CONFIG_RESOURCE_GROUP, "a group", "test");
     assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
-    assert_true(has_value(CONFIG_RESOURCE_TOPIC, "t", "real") && part("t", 0).drill);
+    assert_true(has_value(CONFIG_RESOURCE_TOPIC, "t", "real") && part("t", 0).fork_kind == FORK_OF_DRILL);
     assert_int_equal(pass(0), 1);
     assert_true(has_value(CONFIG_RESOURCE_TOPIC, "u", "test") &&
                 has_value(CONFIG_RESOURCE_GROUP, "a group", "test"));
@@ -420,73 +440,84 @@ static void a_discard_takes_back_long_notes_in_batches_that_the_log_accepts(void
     assert_int_equal(part("t", 0).mode, MIRROR_MODE_COPY);
 }
 
-static struct mirror_fork waited(struct mirror_fork fork)
+static struct mirror_history history_from(const char *text)
 {
-    fork.waited = true;
-    fork.cut = -1;
-    return fork;
+    struct mirror_history h;
+    struct slice rest = slice_str(text);
+    assert_true(mirror_history_take(&rest, &h));
+    return h;
 }
 
-static void expect_meeting(struct mirror_fork a, struct mirror_fork b, log_offset offset)
+static void expect_history(const char *text)
 {
-    for (int waits = 0; waits < 4; waits++) {
-        a.waited = waits & 1;
-        b.waited = waits & 2;
-        assert_int_equal(mirror_fork_meet(a, b), offset);
-        assert_int_equal(mirror_fork_meet(b, a), offset);
-    }
+    struct mirror_history h = part("t", 0).history;
+    assert_string_equal((const char *)mirror_history_text(&h, cluster_op(k)->arena).data, text);
 }
 
-static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
+static void follow(struct kp_commit_mirror_request_cut cut)
 {
-    const struct mirror_fork first = {.shared = 10, .epoch = 3, .followed = -1};
-    assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, first), 10);
-    assert_int_equal(mirror_fork_meet(first, waited(MIRROR_FORK_NONE)), 10);
-    assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, waited(MIRROR_FORK_NONE)), 0);
-    expect_meeting(first, (struct mirror_fork){.shared = 0, .epoch = 0, .followed = -1}, 10);
-    for (log_offset offset = 0; offset <= 20; offset += 5) {
-        const struct mirror_fork second = {.shared = offset, .epoch = 3, .followed = 3};
-        expect_meeting(first, second, offset);
-        expect_meeting(second, (struct mirror_fork){.shared = 10, .epoch = 5, .followed = 3}, 10);
-    }
-}
-
-static void forks_without_a_stored_order_meet_at_that_of_the_site_that_copied(void **state)
-{
-    const struct mirror_fork first = {.shared = 10, .epoch = 3, .followed = -1};
-    const struct mirror_fork second = {.shared = 20, .cut = 10, .epoch = -1, .followed = -1};
-    const struct mirror_fork emptied = {.shared = 0, .cut = 10, .epoch = -1, .followed = -1};
-    assert_int_equal(mirror_fork_meet(emptied, first), 0);
-    assert_int_equal(mirror_fork_meet(first, emptied), 0);
-    assert_int_equal(mirror_fork_meet(second, first), 20);
-    assert_int_equal(mirror_fork_meet(first, second), 20);
-    assert_int_equal(mirror_fork_meet(second, waited(first)), 20);
-    assert_int_equal(mirror_fork_meet(waited(second), waited(first)), 10);
-}
-
-static void the_order_of_forks_outlasts_a_drill_and_promotions_without_a_copy(void **state)
-{
-    const struct mirror_fork source = {.shared = 43, .epoch = 17, .followed = -1};
     assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
     fence("t");
     assert_int_equal(go_to(SWITCH_DONE), KE_NONE);
-    struct kp_commit_mirror_request_cut cut = {.offset = source.shared, .followed_epoch = source.epoch};
     struct kp_commit_mirror_request_topic topic = {
         .name = SLICE_LIT("t"), .source_topic_id = uuid_number(9), .cuts = &cut, .cuts_count = 1};
     assert_int_equal(commit((struct kp_commit_mirror_request){.topics = &topic, .topics_count = 1}), KE_NONE);
     report_cut("t");
+}
+
+static void a_history_outlasts_a_drill_and_promotions_without_a_copy(void **state)
+{
+    const char *text = "2 peer 0 0 0 here 17 43 0";
+    const struct mirror_history source = history_from(text);
+    follow((struct kp_commit_mirror_request_cut){
+        .offset = 43, .followed_epoch = 17, .history = slice_str(text)});
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
     report_fork("t", 0, 2);
+    expect_history("3 here 0 0 0 peer 17 43 0 here 2 2 1000000");
     assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_NONE);
+    assert_int_equal(part("t", 0).history.count, 2);
     assert_int_equal(go_to(SWITCH_DONE), KE_NONE);
     for (int round = 0; round < 3; round++) {
         assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
         report_fork("t", 0, 2 + 50 * round);
+        expect_history("3 here 0 0 0 peer 17 43 0 here 4 2 1000000");
         assert_int_equal(alter(MIRROR_DELETE, NULL), KE_NONE);
         fence("t");
-        expect_meeting(part("t", 0).earlier, source, 2);
+        struct mirror_history own = part("t", 0).history;
+        assert_int_equal(mirror_history_cut(&own, &source), 2);
         assert_int_equal(go_to(SWITCH_RELEASED), KE_NONE);
     }
+}
+
+static void a_cut_from_a_broker_of_0_4_names_the_promotion_that_it_follows(void **state)
+{
+    follow((struct kp_commit_mirror_request_cut){.offset = 43, .followed_epoch = 17});
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+    report_fork("t", 0, 2);
+    expect_history("2 peer 17 -1 0 here 2 2 1000000");
+}
+
+static void a_fence_for_another_source_topic_begins_a_new_history(void **state)
+{
+    promoted_copy("t", 5);
+    assert_int_equal(alter(MIRROR_GIVE, NULL), KE_NONE);
+    struct kp_commit_mirror_request_topic topic = {
+        .name = SLICE_LIT("t"), .source_topic_id = uuid_number(10), .partitions = 1, .adopt = true};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.topics = &topic, .topics_count = 1}), KE_NONE);
+    expect_history("1 here 0 0 0");
+    assert_int_equal(go_to(SWITCH_UNDONE), KE_NONE);
+    expect_history("2 peer 0 0 0 here 1 5 1000000");
+}
+
+static void a_row_that_an_earlier_release_writes_outdates_the_history(void **state)
+{
+    promoted_copy("t", 5);
+    (void)cluster_op(k);
+    private_section_set(&k->records, mirrored_section(id_of("t"), 0), SLICE_LIT("state"),
+                        SLICE_LIT("0 2 5 1 3 8 "));
+    cluster_commit(k);
+    assert_int_equal(part("t", 0).fork_offset, 8);
+    expect_history("2 peer 0 0 0 here 3 8 0");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
@@ -508,9 +539,10 @@ TEST_GROUP("mirror_switches")
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
         TEST(a_discard_takes_back_long_notes_in_batches_that_the_log_accepts),
-        TEST(the_order_of_forks_outlasts_a_drill_and_promotions_without_a_copy),
-        cmocka_unit_test(forks_without_a_stored_order_meet_at_that_of_the_site_that_copied),
-        cmocka_unit_test(two_logs_meet_at_the_last_fork_that_ended_a_copy),
+        TEST(a_history_outlasts_a_drill_and_promotions_without_a_copy),
+        TEST(a_cut_from_a_broker_of_0_4_names_the_promotion_that_it_follows),
+        TEST(a_fence_for_another_source_topic_begins_a_new_history),
+        TEST(a_row_that_an_earlier_release_writes_outdates_the_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

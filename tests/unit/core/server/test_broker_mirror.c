@@ -46,7 +46,7 @@ static log_offset fork_after_promotion(bool compacted, bool drill)
                                                          .cut_offset = CUT,
                                                          .fork_epoch = epoch,
                                                          .fork_offset = -1,
-                                                         .drill = drill});
+                                                         .fork_kind = drill ? FORK_OF_DRILL : FORK_OF_COPY});
     assert_int_equal(partition_mirror_fork(p, epoch, &fork, 1, &(struct errmsg){""}), 0);
     partition_unref(p);
     (void)world_enter_none(f.world);
