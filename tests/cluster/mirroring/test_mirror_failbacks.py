@@ -32,6 +32,15 @@ def problems(site, name):
     return str(site.status(name).get('problems'))
 
 
+def undo(site, topic, *options, **how):
+    """Undoes the site's entry with the topic's tail. The entry may have the tails of other tests, so those are removed."""
+    for path in Path(site[1].data).glob('*/*-fork-*.cutoff'):
+        if path.parent.name != f'{topic}-0':
+            path.unlink()
+    entry, = (row for row in json.loads(site.admin('history', '-o', 'json').stdout) if row['type'] == 'failback')
+    return site.admin('undo', entry['id'], *options, **how)
+
+
 def test_a_failback_waits_for_the_outcome_of_an_open_transaction(east, west):
     mirrored(east, west, 'paid')
     west.promote('paid', '--force')
@@ -182,9 +191,11 @@ def test_the_tail_begins_where_the_source_has_reused_the_offsets_of_lost_records
     plan = json.loads(west.admin('mirror', 'reverse', name, '-o', 'json').stdout)['plan']
     assert [(cut['fork_offset'], cut['records']) for cut in plan['cuts']] == [(1, 1)]
     assert 'copied up to offset 3' in plan['notes'][0]
-    replay = ('replay', '--topic', name, '--partition', '0', *segment.parent.glob('*-fork-1.cutoff'))
-    assert west.admin(*replay, '--dry-run', check=False).returncode == (1 if policy == 'compact' else 0)
-    west.admin(*replay, '--overwrite-older')
+    if policy == 'compact':
+        replay = ('replay', '--topic', name, '--partition', '0', '--dry-run', *segment.parent.glob('*-fork-1.cutoff'))
+        assert 'Would produce 0' in west.admin(*replay, '--force').stdout
+    for sent in 1, 0:
+        assert f'Brought back {sent}' in undo(east, name).stdout
     wait_equal(west, east, name)
     assert east.values(name) == ['both', 'unflushed', 'unflushed', 'stray']
 
@@ -204,7 +215,7 @@ def test_the_replay_of_an_earlier_tail_does_not_hide_a_later_one(east, west):
     replay = ('replay', '--topic', 'tails', '--partition', '0')
     east.admin(*replay, earlier)
     refused = east.admin(*replay, later, check=False)
-    assert refused.returncode == 1 and '--overwrite-older' in refused.stderr
+    assert refused.returncode == 1 and 'either may be the newer one' in refused.stderr
     east.admin(*replay, later, '--overwrite-older')
     assert east.values('tails') == ['both', 'newest', 'old', 'new']
 
@@ -228,7 +239,8 @@ def test_replay_looks_for_newer_values_in_other_partitions_once_some_were_added(
     if count == 2:
         assert json.loads(west.admin(*replay).stdout)['records'] == 3
         return
-    assert '--placement hash' in west.admin(*replay, check=False).stderr
+    refused = undo(east, name, check=False)
+    assert refused.returncode == 1 and all(words in refused.stderr for words in ('more partitions', 'a topic of their own', 'kraft-dump'))
     assert json.loads(west.admin(*replay, '--placement', 'same', '--dry-run').stdout)['records'] == 1
     assert json.loads(west.admin(*replay, '--placement', 'unchanged', '--dry-run').stdout)['records'] == 3
     assert [json.loads(west.admin(*replay, '--placement', 'hash').stdout)['records'] for _ in range(2)] == [1, 0]
@@ -375,6 +387,20 @@ def test_a_transaction_that_spans_the_fork_undoes_nothing_that_followed_it_below
     assert 'lack records below the fork' in west.admin(*replay, 'undo', '--include-undecided', check=False).stderr
 
 
+def test_a_transaction_that_a_restored_source_commits_again_is_not_stored_twice(west, tmp_path):
+    west.create_topic('again', [[1]])
+    tail = tail_file(tmp_path, 1, stored(None, b'copied', 1), ended(1), stored(None, b'tail'))
+    data = tail.read_bytes()
+    west.produce('again', wire.batch([b'copied'], time=int.from_bytes(data[27:35], 'big')))
+    west.admin('replay', '--topic', 'again', '-p', '0', '--missing-only', tail)
+    assert west.values('again') == ['copied', 'tail']
+
+
+def test_the_help_of_replay_has_no_option_that_overrules_the_safe_way(west):
+    shown = west.admin('replay', '--help').stdout
+    assert '--dry-run' in shown and not any(f'--{name}' in shown for name in ('force', 'fork', 'overwrite', 'placement', 'include', 'no-transaction'))
+
+
 def test_a_tail_can_be_replayed_into_a_compacted_topic_in_a_drill(east, west, tmp_path):
     mirrored(east, west, 'rehearsed', {'cleanup.policy': 'compact'})
     west.admin('mirror', 'drill', 'rehearsed')
@@ -422,6 +448,32 @@ def test_a_replay_that_is_interrupted_leaves_nothing_or_says_where_to_continue(w
     assert (west.values(name) == []) == atomic
     west.admin(*replay, *advice)
     assert len(west.values(name)) == 8
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('atomic', [True, False])
+def test_an_undo_that_was_killed_stores_nothing_twice(east, west, atomic):
+    """A quota holds it up after its first record."""
+    name = f'killed-{atomic}'
+    mirrored(east, west, name)
+    west.promote(name, '--force')
+    values = [str(number) * 260000 for number in range(8)]
+    if atomic:
+        producer = txn_wire.Producer(east.nodes, name)
+        assert [producer.send(name, value) for value in values] + [producer.end()] == [0] * 9
+    else:
+        east.write(name, *[value.encode() for value in values])
+    west.admin('mirror', 'reverse', name)
+    entry = json.loads(undo(east, name, '--dry-run', '-o', 'json').stdout)['id']
+    end, quota = west.offset(name), ('quotas', 'set', '--client', 'kraft-admin', '--quota')
+    west.admin(*quota, 'producer_byte_rate=18000')
+    with subprocess.Popen([kraft.tool('kraft-admin'), 'undo', entry, '-b', east.bootstrap]) as command:
+        until('the first record', lambda: west.offset(name) > end)
+        command.kill()
+    west.admin(*quota, 'producer_byte_rate=1G')
+    assert len(west.values(name)) < 9
+    east.admin('undo', entry)
+    assert west.values(name) == ['both', *values]
 
 
 def test_replay_warns_of_either_bound_inside_a_committed_transaction(west, tmp_path):

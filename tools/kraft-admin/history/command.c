@@ -2,6 +2,7 @@
 // kraft-admin history, and the options of undo and accept.
 #include "core/controller/history/history.h"
 #include "tools/kraft-admin/history/history.h"
+#include "tools/kraft-admin/mirror/mirror.h"
 
 static void print_next_step(const json_t *row)
 {
@@ -65,9 +66,7 @@ static const struct args_option undo_options[] = {
     {"id", "ID", "the entry"},
     {"as", "NAME", "the name of the topic that comes back"},
     {"dry-run", NULL, "say what would come back, and change nothing"},
-    {"source-profile", "NAME", "for a failback: reach the cluster that this one mirrors with this profile"},
-    {"source-config", "FILE", "or with these client properties (default: no login)"},
-    {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"},
+    MIRROR_SOURCE_OPTIONS,
     {0}};
 static const struct args_option accept_options[] = {
     {"id", "ID", "the entry; repeatable"},
@@ -91,7 +90,7 @@ const struct admin_verb history_verbs[] = {
                  "the same command waits again. "
                  "Records that were set aside pass through this machine and its $TMPDIR, and arrive behind "
                  "newer ones; "
-                 "a second run sends none twice.",
+                 "a second run sends none twice. The tails of a failback go to the source of the mirror here.",
       .example = "kraft-admin undo 412 --as orders-old"},
      history_undo},
     {{.name = "accept",

@@ -247,37 +247,17 @@ static int deliver_there(struct admin *there)
     return deliver(there, d);
 }
 
-static void add_common_option(struct args *line, const char *name, const char *value)
-{
-    for (const struct args_option *o = line->program->options; value && o->name; o++)
-        if (strncmp(o->name, name, strlen(name)) == 0)
-            line->options[line->options_count++] = (struct args_given){o, value};
-}
-
-// An empty --command-config keeps the environment's login, which is this cluster's, from the other.
 static int deliver_to_source(struct admin *a, const mirror_report *m, struct delivery *d)
 {
-    const char *profile = args_value(&a->args, "source-profile"),
-               *file = args_value(&a->args, "source-config");
-    const char *servers = args_value(&a->args, "source-server");
-    if (profile && file)
-        return admin_usage(a, "give either --source-profile or --source-config");
-    if (!servers && !profile)
-        servers = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(mirror_report_setting(m, MIRROR_SOURCE)));
-    struct args line = {.program = a->args.program, .command = &d->verb.command};
-    add_common_option(&line, "bootstrap-server", servers);
-    add_common_option(&line, "profile", profile);
-    add_common_option(&line, "command-config", profile || file ? file : "");
-    add_common_option(&line, "timeout", args_value(&a->args, "timeout"));
-    int status = admin_run(&line);
-    if (status == ADMIN_OK || d->was_reached)
+    int status = mirror_run_at_source(a, m, &d->verb);
+    if (status == ADMIN_OK || status == ADMIN_USAGE || d->was_reached)
         return status;
     d->undoing->is_over = true;
     return admin_refused(a,
-                         "the records belong into %s at %s, which this cluster mirrors, and this command "
-                         "could not reach it or log in there. "
+                         "the records belong into %s at the source of mirror " SLICE_FMT
+                         ", and this command could not reach it or log in there. "
                          "Give --source-profile or --source-config, and --source-server for another address",
-                         d->order.topic, servers ? servers : profile);
+                         d->order.topic, SLICE_ARG(m->name));
 }
 
 // The records go where the topic is written now. What a drill writes is discarded.
@@ -392,6 +372,9 @@ int history_undo_files(struct admin *a, const struct history *h, const struct en
         status = admin_refused(a, "not all is back: %s", json_string_value(json_array_get(u.shortfalls, i)));
     if (count > SHORTFALLS_MAX)
         (void)admin_refused(a, "and %zu more; --output json has all", count - SHORTFALLS_MAX);
+    if (count > 0)
+        (void)admin_refused(a, "'kraft-admin history %s' lists the files, and 'kraft-dump log --records' reads them",
+                            e->id);
     if (status == ADMIN_OK && !u.dry_run && !a->json)
         (void)printf("'kraft-admin accept %s' closes the entry, and erases its files.\n", e->id);
     json_decref(u.shortfalls);

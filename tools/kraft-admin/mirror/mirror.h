@@ -24,6 +24,11 @@
         "topics", "PATTERN", "only these topics of the mirror: a regular expression; repeatable"             \
     }
 
+#define MIRROR_SOURCE_OPTIONS \
+    {"source-profile", "NAME", "reach the mirror's source with this profile"}, \
+    {"source-config", "FILE", "or with these client properties (default: no login)"}, \
+    {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"}
+
 typedef struct kp_alter_mirror_request_setting mirror_setting;
 
 // ---- mirror_survey.c
@@ -51,7 +56,13 @@ const char *mirror_first_failing(struct admin *a, const mirror_report *m,
 typedef const char *mirror_obstacle(struct admin *a, const mirror_report *m, void *data, bool *hopeless);
 // Polls until there is no obstacle. On failure, a->said has the reason, which is not printed.
 int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obstacle *obstacle, void *data);
+// Waits until the mirror has completed a round that began after this call, and so has its source's configs,
+// offsets and ACLs. It fails as mirror_wait does.
+int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms);
 bool mirror_wait_limit(struct admin *a, int64_t *limit_ms); // of --wait. False: a usage error was printed
+
+// Runs a command in a session with the mirror's source, as MIRROR_SOURCE_OPTIONS say.
+int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct admin_verb *verb);
 
 static inline bool mirror_is(const mirror_report *m, enum mirror_state state)
 {
@@ -82,6 +93,8 @@ bool mirror_matches(struct slice pattern, struct slice name); // an empty or bad
 bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,
                     int32_t *out);
 int mirror_check_upgraded(struct admin *a, const char *name); // the cluster can store switches
+// No ACL is copied while a site is in a drill. *obstacle says so if this one is, and is NULL otherwise.
+int mirror_find_drill(struct admin *site, const char **obstacle);
 // Begins a switch of the selection. The caller has filled in the action and what else that needs.
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id);

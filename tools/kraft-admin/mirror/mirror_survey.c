@@ -209,6 +209,30 @@ int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obst
     return waiting_poll(a, limit_ms, check, &(struct wait){name, obstacle, data});
 }
 
+struct round_wait {
+    const char *name;
+    int64_t began_ms;
+};
+
+static enum waiting_outcome check_round(struct admin *a, void *data, int *status)
+{
+    const struct round_wait *w = data;
+    const mirror_report *m;
+    int64_t waited_ms = kclient_now_ms() - w->began_ms; // before the question, which may take long
+    if ((*status = mirror_survey_one(a, w->name, &m)) != ADMIN_OK)
+        return WAITING_AGAIN;
+    if (m->sync_age_ms >= 0 && m->sync_age_ms + 1 < waited_ms)
+        return WAITING_DONE;
+    struct slice why = m->problems_count > 0 ? m->problems[0] : SLICE_LIT("the mirror has not compared configs and ACLs yet");
+    *status = admin_refused(a, SLICE_FMT, SLICE_ARG(why));
+    return WAITING_AGAIN;
+}
+
+int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms)
+{
+    return waiting_poll(a, limit_ms, check_round, &(struct round_wait){name, kclient_now_ms()});
+}
+
 bool mirror_wait_limit(struct admin *a, int64_t *limit_ms)
 {
     int64_t seconds;
@@ -218,4 +242,30 @@ bool mirror_wait_limit(struct admin *a, int64_t *limit_ms)
     }
     *limit_ms = 1000 * seconds;
     return true;
+}
+
+static void add_common_option(struct args *line, const char *name, const char *value)
+{
+    for (const struct args_option *o = line->program->options; value && o->name; o++)
+        if (strncmp(o->name, name, strlen(name)) == 0)
+            line->options[line->options_count++] = (struct args_given){o, value};
+}
+
+// An empty --command-config keeps the environment's login, which is this cluster's, from the source.
+int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct admin_verb *verb)
+{
+    const char *profile = args_value(&a->args, "source-profile");
+    const char *file = args_value(&a->args, "source-config");
+    const char *servers = args_value(&a->args, "source-server");
+    if (profile && file)
+        return admin_usage(a, "give either --source-profile or --source-config");
+    if (!servers && !profile)
+        servers = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(mirror_report_setting(m, MIRROR_SOURCE)));
+    struct args line = {.program = a->args.program, .command = &verb->command};
+    add_common_option(&line, "bootstrap-server", servers);
+    add_common_option(&line, "profile", profile);
+    add_common_option(&line, "command-config", profile || file ? file : "");
+    add_common_option(&line, "timeout", args_value(&a->args, "timeout"));
+    add_common_option(&line, "retry-connect", args_value(&a->args, "retry-connect"));
+    return admin_run(&line);
 }

@@ -79,7 +79,7 @@ static void explain_failure(const struct producer_transaction *t, bool commit, j
         (void)admin_refused(
             a, "transaction %s is not committed, so read_committed consumers get none of the records", id);
     if (kclient_now_ms() - t->begun_ms >= t->timeout_ms)
-        (void)admin_refused(a, "it has taken longer than --transaction-timeout %d", t->timeout_ms / 1000);
+        (void)admin_refused(a, "it has taken longer than %d s; --timeout raises that limit, up to 900", t->timeout_ms / 1000);
     else if (!commit && !response)
         (void)admin_refused(
             a, "it may hold them up until its timeout, or until you run: kraft-admin txn abort %s",

@@ -8,12 +8,13 @@
 
 #define BATCH_BYTES 500000     // as in kraft-admin produce
 #define TRANSACTION_SECONDS 60 // as in Java clients; a replay that is killed holds up readers for so long
+#define TRANSACTION_SECONDS_MAX 900 // the default of transaction.max.timeout.ms
 
 struct replay {
     struct producer producer;                // sends the records
     struct codec_cache *codecs;              // for reading batches
     int64_t from, to;                        // the offsets to replay, both included
-    bool dry_run, undecided, whole, by_hash; // options
+    bool dry_run, whole, missing_only; // options
     int64_t selected;                        // records that were to be sent
     int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
     struct hmap open_at_to; // committed transactions with records in the range, by the offset of their marker
@@ -44,7 +45,7 @@ static void catch_signal(int number)
 
 static bool is_wanted(const struct replay *c, enum batch_outcome outcome)
 {
-    return outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->undecided);
+    return outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->tail.overrides.undecided);
 }
 
 static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, log_offset to,
@@ -101,10 +102,18 @@ static bool splits_commit(const struct batch_files *files, log_offset from)
 static log_offset find_start(const struct replay *c, const struct batch_files *files,
                              const struct batch_cursor *at)
 {
-    return c->whole && batch_files_decided_at(files, at) >= c->from ? 0 : c->from;
+    log_offset from = c->whole && batch_files_decided_at(files, at) >= c->from ? 0 : c->from;
+    log_offset missing = replay_tail_first_missing(&c->tail, files, at);
+    return missing > from ? missing : from;
 }
 
-// Calls replay_held_watch for the records from --from on, or replay_held_take for those before it.
+// Whether the partition has a record of the files that is not to be sent, at the same offset.
+static bool is_shared(const struct replay *c, const struct record *r)
+{
+    return r->offset >= c->held.log_start && (c->tail.fork < 0 || r->offset < c->tail.fork);
+}
+
+// Calls replay_held_watch for the records that are to be sent, or replay_held_take for the shared ones.
 static void visit_held(struct replay *c, const struct batch_files *files, bool watches)
 {
     for (struct batch_cursor at = {0}; batch_files_next(files, &at);) {
@@ -117,24 +126,26 @@ static void visit_held(struct replay *c, const struct batch_files *files, bool w
         while (record_iter_next(&it, &r, NULL) == 0) {
             if (watches && r.offset >= from)
                 replay_held_watch(&c->held, &r);
-            else if (!watches && r.offset < from)
+            else if (!watches && r.offset < from && is_shared(c, &r))
                 (void)replay_held_take(&c->held, &r);
         }
         record_iter_fini(&it);
     }
 }
 
-// What the files have before --from is in the partition too, and must not pass for an equal later record.
-// What a tail has sent lies beyond its fork.
+// The search begins where the files do, also below a fork: a restored source commits a transaction again that
+// the partition has copied whole. A shared record must then not pass for an equal later one.
 static int find_held(struct replay *c, const struct batch_files *files)
 {
     struct batch_cursor first = {0};
     if (!batch_files_next(files, &first))
         return ADMIN_OK;
+    log_offset from = batch_base_offset(first.batch);
+    if (c->tail.fork >= 0 && c->tail.fork < from)
+        from = c->tail.fork;
     visit_held(c, files, true);
-    int status = replay_held_search(&c->held, c->producer.a, c->producer.topic, c->producer.only,
-                                    c->tail.fork >= 0 ? c->tail.fork : batch_base_offset(first.batch));
-    if (status == ADMIN_OK && c->tail.fork < 0)
+    int status = replay_held_search(&c->held, c->producer.a, c->producer.topic, c->producer.only, from);
+    if (status == ADMIN_OK)
         visit_held(c, files, false);
     return status;
 }
@@ -172,8 +183,6 @@ static int replay_files(struct replay *c, const struct batch_files *files)
         if (interrupted && c->producer.transaction)
             break;
         log_offset from = find_start(c, files, &at);
-        log_offset missing = replay_tail_first_missing(&c->tail, files, &at);
-        from = missing > from ? missing : from;
         enum batch_outcome outcome = replay_tail_outcome(&c->tail, files, &at);
         if (batch_is_control(at.batch) || batch_last_offset(at.batch) < from)
             continue;
@@ -264,11 +273,10 @@ static int open_transaction(struct replay *c, const struct batch_files *files)
     c->producer.transaction = &c->transaction;
     int status = producer_transaction_open(&c->transaction, a, id, (int32_t)c->transaction_seconds * 1000);
     if (status != ADMIN_OK)
-        (void)admin_refused(
-            a,
-            "nothing was sent: this tail has transactions, so it needs one itself, with "
-            "--transaction-timeout %lld. With --no-transaction, a failure can leave half of one",
-            (long long)c->transaction_seconds);
+        (void)admin_refused(a,
+                            "nothing was sent: these records have transactions, so they need one with the id "
+                            "%s and a timeout of %lld s",
+                            id, (long long)c->transaction_seconds);
     return status;
 }
 
@@ -278,13 +286,13 @@ static int send_files(struct replay *c, const struct batch_files *files)
     int status = ADMIN_OK;
     c->codecs = codec_cache_create();
     replay_held_init(&c->held);
-    if (c->tail.fork >= 0 && !c->dry_run && !args_flag(&a->args, "no-transaction"))
+    if (c->tail.fork >= 0 && !c->dry_run && !c->tail.overrides.no_transaction)
         status = open_transaction(c, files);
-    if (status == ADMIN_OK && args_flag(&a->args, "missing-only"))
+    if (status == ADMIN_OK && c->missing_only)
         status = find_held(c, files);
     if (status == ADMIN_OK && c->tail.fork >= 0)
-        status = replay_tail_find_newer(&c->tail, a, files, c->producer.topic, c->producer.only);
-    if (c->by_hash)
+        status = replay_tail_find_newer(&c->tail, a, files);
+    if (c->tail.overrides.placement == PLACEMENT_HASH)
         c->producer.only = -1;
     if (status == ADMIN_OK)
         status = producer_open(&c->producer);
@@ -322,6 +330,11 @@ static int open_and_replay(struct replay *c)
 
 static struct replay replay_to(struct admin *a, const char *topic)
 {
+    int64_t seconds = a->timeout_ms / 1000;
+    if (seconds < TRANSACTION_SECONDS)
+        seconds = TRANSACTION_SECONDS;
+    if (seconds > TRANSACTION_SECONDS_MAX)
+        seconds = TRANSACTION_SECONDS_MAX;
     return (struct replay){.producer = {.a = a,
                                         .topic = topic,
                                         .opts = BUILDER_OPTIONS_DEFAULT,
@@ -330,81 +343,105 @@ static struct replay replay_to(struct admin *a, const char *topic)
                                         .squeezes = true,
                                         .batch_bytes = BATCH_BYTES,
                                         .position_name = "offset"},
-                           .cut_until = -1};
+                           .tail = {.topic = topic, .fork = -1},
+ .transaction_seconds = seconds,
+ .cut_until = -1};
 }
 
-// The steps of a replay read their options from the command line, so an order gets one of its own. They
-// also reset the command's arena.
+// The steps of a replay reset the command's arena, so an order gets one of its own.
 int replay_carry_out(struct admin *a, const struct replay_order *order, struct replay_sum *sum)
 {
-    static const struct args_option known[] = {{"topic", "NAME", ""},
-                                               {"missing-only", NULL, ""},
-                                               {"fork", "OFFSET", ""},
-                                               {"placement", "HOW", ""},
-                                               {0}};
-    static const struct args_command command = {.name = "replay", .options = known};
-    const struct args typed = a->args;
-    const char *fork = arena_printf(&a->arena, "%lld", (long long)order->fork);
     const struct arena kept = a->arena;
     arena_init(&a->arena);
-    a->args = (struct args){.program = typed.program,
-                            .command = &command,
-                            .words = order->names,
-                            .words_count = order->files->files_count};
-    (void)args_add(&a->args, "topic", order->topic);
-    (void)args_add(&a->args, "missing-only", NULL);
-    if (order->spares_newer) {
-        (void)args_add(&a->args, "fork", fork);
-        (void)args_add(&a->args, "placement",
-                       "unchanged"); // without a promotion, nothing shows added partitions
-    }
     struct replay c = replay_to(a, order->topic);
-    c.producer.only = order->partition;
+    c.producer.only = c.tail.partition = order->partition;
     c.from = order->from;
     c.to = order->to;
     c.whole = order->whole_transactions;
     c.dry_run = order->dry_run;
-    c.transaction_seconds =
-        a->timeout_ms / 1000 > TRANSACTION_SECONDS ? a->timeout_ms / 1000 : TRANSACTION_SECONDS;
+    c.missing_only = true;
     c.sum = sum;
-    int status = replay_tail_open(&c.tail, a, order->partition);
+    if (order->spares_newer) {
+        c.tail.fork = order->fork;
+        c.tail.overrides.placement = PLACEMENT_UNCHANGED; // only a promotion shows added partitions
+    }
+    int status = replay_tail_open(&c.tail, a, order->names, order->files->files_count);
     if (status == ADMIN_OK)
         status = send_files(&c, order->files);
     sum->was_interrupted = interrupted;
     replay_tail_close(&c.tail);
     arena_fini(&a->arena);
     a->arena = kept;
-    a->args = typed;
     return status;
+}
+
+// ---- the command
+
+static int read_overrides(struct admin *a, struct replay_overrides *out)
+{
+    static const char *const placements[] = {
+        [PLACEMENT_HASH] = "hash", [PLACEMENT_SAME] = "same", [PLACEMENT_UNCHANGED] = "unchanged"};
+    *out = (struct replay_overrides){.undecided = args_flag(&a->args, "include-undecided"),
+                                     .overwrite = args_flag(&a->args, "overwrite"),
+                                     .overwrite_older = args_flag(&a->args, "overwrite-older"),
+                                     .force = args_flag(&a->args, "force"),
+                                     .no_transaction = args_flag(&a->args, "no-transaction")};
+    for (enum placement p = PLACEMENT_HASH; p <= PLACEMENT_UNCHANGED; p++)
+        if (args_is(&a->args, "placement", placements[p]))
+            out->placement = p;
+    if (args_flag(&a->args, "placement") && out->placement == PLACEMENT_UNKNOWN)
+        return admin_usage(a, "--placement is hash, same or unchanged");
+    return ADMIN_OK;
+}
+
+// A log that is copied anew leaves what lay in front of its tail beside it. Those operands are dropped.
+static int check_operands(struct admin *a)
+{
+    struct args *args = &a->args;
+    struct cutoff_name name;
+    bool has_tail = false, has_start = args_flag(args, "from") || args_flag(args, "fork");
+    for (int i = 0; i < args->words_count; i++)
+        has_tail |= replay_file_is(args->words[i], ASIDE_TAIL, &name);
+    int kept = 0;
+    for (int i = 0; i < args->words_count; i++) {
+        char *path = args->words[i];
+        if (!has_start && replay_file_is(path, ASIDE_RECOPIED, &name))
+            return admin_usage(
+                a, "%s is of a whole copy; give --from with the first offset that its source has lost", path);
+        if (has_tail && replay_file_is(path, ASIDE_REPLACED, &name))
+            (void)admin_refused(a, "warning: %s is no part of the tail, and is left out", path);
+        else
+            args->words[kept++] = path;
+    }
+    args->words_count = kept;
+    return kept > 0 ? ADMIN_OK : admin_usage(a, "no file was given");
 }
 
 static int replay(struct admin *a)
 {
     struct replay c = replay_to(a, admin_need(a, "topic"));
     c.dry_run = args_flag(&a->args, "dry-run");
-    c.undecided = args_flag(&a->args, "include-undecided");
     c.whole = args_flag(&a->args, "whole-transactions");
+    c.missing_only = args_flag(&a->args, "missing-only");
     int64_t partition;
     if (!c.producer.topic)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "partition", 0, INT32_MAX, -1, &partition) ||
-        !args_number(&a->args, "transaction-timeout", 1, INT32_MAX / 1000, TRANSACTION_SECONDS,
+        !args_number(&a->args, "transaction-timeout", 1, INT32_MAX / 1000, c.transaction_seconds,
                      &c.transaction_seconds) ||
+        !args_number(&a->args, "fork", 0, INT64_MAX, -1, &c.tail.fork) ||
         !args_number(&a->args, "from", 0, INT64_MAX, 0, &c.from) ||
         !args_number(&a->args, "to", 0, INT64_MAX, INT64_MAX, &c.to))
         return admin_usage(a, "%s", a->args.error);
     if (c.from - c.whole > c.to)
         return admin_usage(a, "--from is greater than --to");
-    if (a->args.words_count == 0)
-        return admin_usage(a, "no file was given");
-    const char *placement = args_value(&a->args, "placement");
-    c.by_hash = placement && strcmp(placement, "hash") == 0;
-    if (placement && !c.by_hash && strcmp(placement, "same") != 0 && strcmp(placement, "unchanged") != 0)
-        return admin_usage(a, "--placement is hash, same or unchanged");
-    c.producer.only = (int32_t)partition;
-    int status = replay_tail_open(&c.tail, a, c.producer.only);
-    if (status == ADMIN_OK && args_flag(&a->args, "missing-only") && (partition < 0 || c.tail.fork >= 0))
-        status = admin_usage(a, "--missing-only needs --partition, and is not for the tail of a failback");
+    if (c.missing_only && partition < 0)
+        return admin_usage(a, "--missing-only needs --partition");
+    int status = check_operands(a);
+    if (status != ADMIN_OK || (status = read_overrides(a, &c.tail.overrides)) != ADMIN_OK)
+        return status;
+    c.producer.only = c.tail.partition = (int32_t)partition;
+    status = replay_tail_open(&c.tail, a, a->args.words, a->args.words_count);
     if (status == ADMIN_OK)
         status = open_and_replay(&c);
     replay_tail_close(&c.tail);
@@ -414,42 +451,32 @@ static int replay(struct admin *a)
 static const struct args_option options[] = {
     {"topic", "NAME", "the topic to produce to (required)"},
     {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
-    {"placement", "HOW",
-     "after partitions were added: send a tail by key (hash) or to its --partition (same); unchanged: none "
-     "were added"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
     {"missing-only", NULL,
      "first read the partition, and leave out records that it has with the same timestamp, key, value and "
      "headers"},
-    {"fork", "OFFSET", "treat the files of a whole log as a tail that begins at this offset"},
     {"whole-transactions", NULL,
      "also send the other records of transactions that --from or --to would split"},
-    {"include-undecided", NULL, "also send records of transactions that are not whole in the files"},
-    {"overwrite", NULL,
-     "also send records of a tail whose key a compacted topic has got again since the fork"},
-    {"overwrite-older", NULL,
-     "as --overwrite, but only over values with a timestamp before the tail's and, unless partitions were "
-     "added, before the promotion"},
-    {"force", NULL, "send a tail although a compacted topic cannot show all keys that were changed since"},
-    {"transaction-timeout", "SECONDS",
-     "time limit for a tail with transactions, which is sent as one transaction (default: 60)"},
-    {"no-transaction", NULL,
-     "send such a tail as plain records; a failure can then leave half a transaction"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},
+};
+
+static const struct args_option unlisted[] = {
+    {"include-undecided", NULL, ""}, {"overwrite", NULL, ""}, {"overwrite-older", NULL, ""},
+    {"force", NULL, ""}, {"no-transaction", NULL, ""}, {"placement", "HOW", ""},
+    {"fork", "OFFSET", ""}, {"transaction-timeout", "SECONDS", ""}, {0},
 };
 
 const struct admin_verb replay_verbs[] = {
     {{.name = "replay",
       .purpose = "produce the records of cutoff files or segments again",
       .options = options,
+      .unlisted = unlisted,
       .operands = "FILE...",
       .details =
           "Records keep their key, value, headers and timestamp, and get new offsets. Aborted records and "
-          "damaged batches are left out. Of a failback's tail, only what the promoted topic lacks is sent; "
-          "keep the "
-          "names of its files, which tell the fork.",
+          "damaged batches are left out. The tail of a failback comes back with 'kraft-admin undo'.",
       .example = "kraft-admin replay --topic orders --partition 0 --missing-only "
                  "data/orders-0/*.committed-*.cutoff"},
      replay},

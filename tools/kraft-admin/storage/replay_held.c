@@ -63,7 +63,7 @@ int replay_held_search(struct replay_held *h, struct admin *a, const char *topic
                          .deliver = count_record,
                          .note_batch = note_progress,
                          .data = h};
-    int status = consumer_seek_from(&c, partition, from, NULL);
+    int status = consumer_seek_from(&c, partition, from, &h->log_start);
     c.committed = true;
     if (status == ADMIN_OK)
         status = consumer_run(&c);

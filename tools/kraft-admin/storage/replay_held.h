@@ -11,6 +11,7 @@
 struct replay_held {
     struct hmap counts; // by a record's digest: an int64_t, how often the partition holds it
     struct arena arena; // of those
+    log_offset log_start; // of the partition, once it is searched
 };
 
 void replay_held_init(struct replay_held *h);

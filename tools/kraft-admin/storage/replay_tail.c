@@ -6,7 +6,6 @@
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/record/marker.h"
-#include "storage/log/cutoff.h"
 #include "storage/log/log_dir.h"
 #include "tools/kraft-admin/records/consumer.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -16,7 +15,7 @@
 #define OPEN_TRANSACTION_MS 3000 // that the search for newer keys waits for one
 
 // The directory of a partition is named after its topic and index.
-static int check_directory(struct admin *a, const char *path, int32_t partition)
+static int check_directory(const struct replay_tail *t, struct admin *a, const char *path)
 {
     const char *end = strrchr(path, '/'), *start = end;
     while (start && start > path && start[-1] != '/')
@@ -27,74 +26,50 @@ static int check_directory(struct admin *a, const char *path, int32_t partition)
     if (!end ||
         !log_dir_parse_name(arena_printf(&a->arena, "%.*s", (int)(end - start), start), topic, &index, &kind))
         return ADMIN_OK;
-    if (strcmp(topic, args_value(&a->args, "topic")) != 0)
-        (void)admin_refused(a, "warning: this is a tail of %s, not of %s", topic,
-                            args_value(&a->args, "topic"));
-    else if (partition >= 0 && partition != index)
+    if (strcmp(topic, t->topic) != 0)
+        (void)admin_refused(a, "warning: this is a tail of %s, not of %s", topic, t->topic);
+    else if (t->partition >= 0 && t->partition != index)
         return admin_refused(a,
                              "nothing was sent: this is a tail of partition %d. To send it to partition %d, "
                              "copy it to another directory first",
-                             index, partition);
+                             index, t->partition);
     return ADMIN_OK;
 }
 
-static bool has_reason(const char *path, enum aside_reason reason, struct cutoff_name *name)
+bool replay_file_is(const char *path, enum aside_reason reason, struct cutoff_name *name)
 {
     const char *slash = strrchr(path, '/');
     return cutoff_name_parse(slash ? slash + 1 : path, name) && name->reason == reason;
 }
 
-// A log that is copied anew leaves what lay in front of its tail beside it.
-static void leave_out_replaced(struct admin *a)
+int replay_tail_open(struct replay_tail *t, struct admin *a, char *const *names, int count)
 {
-    struct cutoff_name name;
-    bool has_tail = false;
-    for (int i = 0; i < a->args.words_count; i++)
-        has_tail |= has_reason(a->args.words[i], ASIDE_TAIL, &name);
-    int kept = 0;
-    for (int i = 0; i < a->args.words_count; i++) {
-        if (has_tail && has_reason(a->args.words[i], ASIDE_REPLACED, &name))
-            (void)admin_refused(a, "warning: %s is no part of the tail, and is left out", a->args.words[i]);
-        else
-            a->args.words[kept++] = a->args.words[i];
-    }
-    a->args.words_count = kept;
-}
-
-int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
-{
-    *t = (struct replay_tail){.partition = partition, .fork = -1, .promoted_at = -1};
+    log_offset named_fork = -1;
+    t->promoted_at = -1;
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
     hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
-    leave_out_replaced(a);
-    int64_t given_fork;
-    if (!args_number(&a->args, "fork", 0, INT64_MAX, -1, &given_fork))
-        return admin_usage(a, "%s", a->args.error);
-    for (int i = 0; i < a->args.words_count; i++) {
-        const char *path = a->args.words[i];
+    for (int i = 0; i < count; i++) {
         struct cutoff_name name;
-        bool is_tail = has_reason(path, ASIDE_TAIL, &name);
-        if (is_tail && given_fork >= 0)
-            return admin_usage(a, "%s is a tail, which names its own fork; leave out --fork", path);
-        if (has_reason(path, ASIDE_RECOPIED, &name) && !args_flag(&a->args, "from") && given_fork < 0)
-            return admin_usage(
-                a, "%s is of a whole copy; give --from with the first offset that its source has lost", path);
-        if (i == 0 && is_tail && check_directory(a, path, partition) != ADMIN_OK)
+        bool is_tail = replay_file_is(names[i], ASIDE_TAIL, &name);
+        if (is_tail && t->fork >= 0)
+            return admin_usage(a, "%s is a tail, which names its own fork", names[i]);
+        if (i == 0 && is_tail && check_directory(t, a, names[i]) != ADMIN_OK)
             return ADMIN_REFUSED;
-        if (i > 0 && t->fork != (is_tail ? name.fork : -1))
+        if (i > 0 && named_fork != (is_tail ? name.fork : -1))
             return admin_usage(
                 a, "%s and %s are not of the same failback; replay one at a time, as in '*-fork-N.cutoff'",
-                a->args.words[0], path);
+                names[0], names[i]);
         if (i == 0 && is_tail) {
-            t->fork = name.fork;
+            named_fork = name.fork;
             t->start = name.begin > name.fork ? name.begin : 0;
             t->doubtful = name.begin > 0 ? -1 : name.offset;
             t->lacks_head = name.offset > name.begin || t->start > 0;
         }
     }
-    if (given_fork >= 0)
-        t->fork = given_fork;
+    t->is_named = named_fork >= 0;
+    if (t->is_named)
+        t->fork = named_fork;
     return ADMIN_OK;
 }
 
@@ -144,11 +119,15 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 // are searched. A promotion leaves a marker in every partition that has copied records. Counted from the end,
 // the markers therefore show the fork of another partition. One with too few of them is read from its start,
 // and may have been added later.
+//
+// A source that has lost copied records has a tail that begins below the promotion's marker. The topic's
+// records up to that marker are the lost ones, which the source had written before its tail.
 
 // All but `settled` is about the partition that is being searched.
 struct tail_key {
     bool rewritten;      // the partition has it beyond the fork
-    uint64_t newest;     // the sum of its last record there
+    bool is_early;     // its last record there lies in front of the first marker
+    uint64_t newest;     // the sum of that record
     time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
     log_offset settled; // the highest `replaced` of the partitions so far, or its last offset that was copied
@@ -157,7 +136,6 @@ struct tail_key {
 // Of one partition, from its fork to its present end.
 struct search {
     struct replay_tail *tail;
-    const char *topic;
     int32_t partition;
     log_offset fork;
     bool only_markers;     // it notes no keys
@@ -166,6 +144,7 @@ struct search {
     time_ms forked_at;     // -1 unknown
     log_offset *markers;   // of promotions; owned
     int markers_count;
+    bool is_hidden;    // an open transaction has kept it from the end
     const char *doubt; // why it may have missed a newer record or a deletion; NULL if it cannot have
 };
 
@@ -231,25 +210,21 @@ static void find_replayed(struct replay_tail *t, const struct record *r)
         key->replaced = r->offset;
 }
 
-// The replay of an earlier tail leaves records beyond the fork that are older than this one's. So does a
-// source that has lost copied records, since its tail begins below the promotion. After partitions were
-// added, the tail of another partition can have left an older value of any time.
-static bool supersedes(const struct replay_tail *t, const struct record *r)
+// A value beyond the fork with an older timestamp than the tail's gives way if it was copied. Otherwise it may
+// be a later write, or the replay of an earlier tail. After partitions were added, the tail of another
+// partition can have left such a value at any time.
+static void weigh_older(struct replay_tail *t, const struct record *r)
 {
-    const struct tail_key *key = key_of(t, r);
-    return key && key->replaced == INT64_MAX && (t->has_grown || key->time < t->promoted_at) &&
-           key->time < r->timestamp;
-}
-
-static void find_older(struct replay_tail *t, const struct record *r)
-{
-    t->meets_older |= supersedes(t, r);
-}
-
-static void overwrite_older(struct replay_tail *t, const struct record *r)
-{
-    if (supersedes(t, r))
-        key_of(t, r)->replaced = r->offset - 1;
+    struct tail_key *key = key_of(t, r);
+    if (!key || key->replaced != INT64_MAX || key->time >= r->timestamp)
+        return;
+    if (key->time >= t->promoted_at && !t->has_grown)
+        return;
+    bool was_copied = key->is_early && t->lost_copied;
+    if (t->overrides.overwrite_older || (was_copied && !t->overrides.force))
+        key->replaced = r->offset - 1;
+    else
+        t->meets_older = true;
 }
 
 static void settle_key(struct replay_tail *t, const struct record *r)
@@ -267,6 +242,7 @@ static void note_key(struct consumer *c, const struct source_partition *s, const
     struct tail_key *key = search->only_markers ? NULL : key_of(search->tail, r);
     if (key)
         *key = (struct tail_key){.rewritten = true,
+                                 .is_early = search->markers_count == 0,
                                  .newest = sum_of(r),
                                  .time = r->timestamp,
                                  .replaced = INT64_MAX,
@@ -306,8 +282,6 @@ static const char *find_doubt(const struct search *s, const struct consumer *c)
 {
     struct slice text;
     int64_t retention_ms;
-    if (c->sources[0].next < s->end)
-        return "an open transaction hides its newest records; try again when that has ended";
     if (s->start > s->fork)
         return "it no longer has all that was written since the fork";
     if (s->present >= s->end - s->fork)
@@ -322,9 +296,17 @@ static const char *find_doubt(const struct search *s, const struct consumer *c)
                               "delete.retention.ms";
 }
 
+// The first marker is that of the tail's promotion, unless that one was purged or the log was empty then.
+static bool lies_below_promotion(const struct search *s, const struct consumer *c)
+{
+    if (!s->tail->is_named || s->partition != s->tail->partition || s->markers_count == 0)
+        return false;
+    return s->markers[0] > s->fork && s->fork > 0 && c->purged_below <= s->fork;
+}
+
 static int run_search(struct search *s, struct admin *a, struct codec_cache *codecs)
 {
-    struct source_topic source = {.name = s->topic};
+    struct source_topic source = {.name = s->tail->topic};
     struct consumer c = {.a = a,
                          .topics = &source,
                          .topics_count = 1,
@@ -336,8 +318,13 @@ static int run_search(struct search *s, struct admin *a, struct codec_cache *cod
                          .note_batch = note_batch,
                          .data = s};
     int status = read_partition(s, &c);
-    if (status == ADMIN_OK && !s->only_markers)
+    if (status == ADMIN_OK && !s->only_markers) {
+        s->tail->lost_copied = lies_below_promotion(s, &c);
+        if (s->tail->lost_copied)
+            s->forked_at = s->tail->promoted_at;
+        s->is_hidden = c.sources[0].next < s->end;
         s->doubt = find_doubt(s, &c);
+    }
     consumer_drop_sources(&c);
     return status;
 }
@@ -353,11 +340,19 @@ static int count_promotions(const struct search *own)
 static int find_fork(const struct search *own, struct admin *a, struct codec_cache *codecs, int32_t partition,
                      log_offset *fork)
 {
-    struct search s = {.tail = own->tail, .topic = own->topic, .partition = partition, .only_markers = true};
+    struct search s = {.tail = own->tail, .partition = partition, .only_markers = true};
     int status = run_search(&s, a, codecs), promotions = count_promotions(own);
     *fork = s.markers_count >= promotions ? s.markers[s.markers_count - promotions] : -1;
     mem_free(s.markers);
     return status;
+}
+
+static int refuse(const struct replay_tail *t, struct admin *a, int32_t partition, const char *why)
+{
+    return admin_refused(a,
+                         "nothing was sent, because old values could come back to %s-%d: %s. 'kraft-admin "
+                         "replay --topic NEW FILE...' sends the records to a topic of their own",
+                         t->topic, partition, why);
 }
 
 // Takes over what a search has found, or refuses.
@@ -366,21 +361,21 @@ static int settle(const struct search *s, struct admin *a, const struct batch_fi
 {
     struct replay_tail *t = s->tail;
     visit_records(t, files, codecs, find_replayed);
-    visit_records(t, files, codecs, args_flag(&a->args, "overwrite-older") ? overwrite_older : find_older);
+    visit_records(t, files, codecs, weigh_older);
     visit_records(t, files, codecs, settle_key);
-    if (args_flag(&a->args, "force"))
+    if (t->overrides.force)
         return ADMIN_OK;
+    if (s->is_hidden)
+        return admin_refused(a,
+                             "nothing was sent: an open transaction hides the newest records of %s-%d; try "
+                             "again when it has ended",
+                             t->topic, s->partition);
     if (s->doubt)
-        return admin_refused(a,
-                             "nothing was sent, because old values could come back to %s-%d: %s. --force "
-                             "leaves out only the keys that are seen to be newer",
-                             s->topic, s->partition, s->doubt);
+        return refuse(t, a, s->partition, s->doubt);
     if (t->meets_older)
-        return admin_refused(a,
-                             "nothing was sent: beyond the fork, %s-%d has values with older timestamps "
-                             "than the tail's. They may be of an earlier tail, or records that the old "
-                             "source had lost. --overwrite-older replaces them, and --force keeps them",
-                             s->topic, s->partition);
+        return refuse(t, a, s->partition,
+                      "it has got values since the fork whose timestamps are older than the tail's, so "
+                      "either may be the newer one");
     return ADMIN_OK;
 }
 
@@ -388,7 +383,7 @@ static int search_other(const struct search *own, struct admin *a, const struct 
                         struct codec_cache *codecs, int32_t partition)
 {
     struct search s = {
-        .tail = own->tail, .topic = own->topic, .partition = partition, .forked_at = own->forked_at};
+        .tail = own->tail, .partition = partition, .forked_at = own->forked_at};
     int status = find_fork(own, a, codecs, partition, &s.fork);
     s.fork = s.fork < 0 ? 0 : s.fork;
     if (status == ADMIN_OK)
@@ -403,8 +398,7 @@ static int search_topic(struct search *own, struct admin *a, const struct batch_
     struct replay_tail *t = own->tail;
     log_offset last_fork = 0;
     int status = run_search(own, a, codecs);
-    bool is_unchanged = slice_equal_str(slice_str(args_value(&a->args, "placement")), "unchanged");
-    if (status == ADMIN_OK && t->partitions > 1 && !is_unchanged)
+    if (status == ADMIN_OK && t->partitions > 1 && t->overrides.placement != PLACEMENT_UNCHANGED)
         status = find_fork(own, a, codecs, t->partitions - 1, &last_fork);
     t->has_grown = last_fork < 0;
     if (status == ADMIN_OK)
@@ -421,47 +415,39 @@ static void find_moved(struct replay_tail *t, const struct record *r)
                          hash_murmur2_partition(r->key, t->partitions) != t->partition;
 }
 
-int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
-                           const char *topic, int32_t partition)
+int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files)
 {
     struct batch_cursor first = {0};
     bool begins_below = batch_files_next(files, &first) && batch_base_offset(first.batch) < t->fork;
-    bool overwrites = args_flag(&a->args, "overwrite");
+    bool overwrites = t->overrides.overwrite;
     if (overwrites && !begins_below)
         return ADMIN_OK;
     struct slice policy;
-    int status = configs_value(a, CONFIG_RESOURCE_TOPIC, topic, "cleanup.policy", &policy);
+    int status = configs_value(a, CONFIG_RESOURCE_TOPIC, t->topic, "cleanup.policy", &policy);
     if (status != ADMIN_OK || policy.len == 0 ||
         !memmem(policy.data, policy.len, "compact", strlen("compact")))
         return status;
-    if (partition < 0 && !overwrites)
+    if (t->partition < 0 && !overwrites)
         return admin_usage(
-            a, "%s is compacted; give the tail's --partition, in which to look for newer values", topic);
-    struct search own = {.tail = t, .topic = topic, .partition = partition, .fork = t->fork, .forked_at = -1};
+            a, "%s is compacted; give the tail's --partition, in which to look for newer values", t->topic);
+    struct search own = {.tail = t, .partition = t->partition, .fork = t->fork, .forked_at = -1};
     struct codec_cache *codecs = codec_cache_create();
     visit_records(t, files, codecs, add_key);
     bool has_gap = begins_below && !settle_below_fork(t, files, codecs);
     // A transaction with records in front of a gap is undecided.
-    if (has_gap && args_flag(&a->args, "include-undecided") && !args_flag(&a->args, "force"))
-        status = admin_refused(a,
-                               "nothing was sent, because old values could come back to %s: the files lack "
-                               "records below the fork, which may be newer than an undecided transaction. "
-                               "--force leaves out only the keys that are seen to be newer",
-                               topic);
+    if (has_gap && t->overrides.undecided && !t->overrides.force)
+        status = refuse(t, a, t->partition,
+                        "the files lack records below the fork, which may be newer than an undecided transaction");
     else if (!overwrites)
         status = search_topic(&own, a, files, codecs);
     if (t->has_grown)
         visit_records(t, files, codecs, find_moved);
     codec_cache_destroy(codecs);
     mem_free(own.markers);
-    if (status == ADMIN_OK && t->has_moved_keys && !args_flag(&a->args, "placement"))
-        return admin_refused(
-            a,
-            "nothing was sent: %s may have got more partitions since the fork, and only "
-            "its producers know where a key belongs now. Add --placement hash if they choose "
-            "by key as Java clients do, or --placement same to send all to partition %d. "
-            "If none were added, give --placement unchanged",
-            topic, partition);
+    if (status == ADMIN_OK && t->has_moved_keys && t->overrides.placement == PLACEMENT_UNKNOWN)
+        return refuse(t, a, t->partition,
+                      "the topic may have got more partitions since the fork, and only its producers know "
+                      "where a key belongs now");
     return status;
 }
 

@@ -6,17 +6,35 @@
 
 #include "core/base/hmap.h"
 #include "core/record/batch.h"
+#include "storage/log/cutoff.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/storage/batch_files.h"
 
+enum placement { PLACEMENT_UNKNOWN, PLACEMENT_HASH, PLACEMENT_SAME, PLACEMENT_UNCHANGED };
+
+// The unlisted options of replay, by which a person overrules the safe way. Without them it is all zero.
+struct replay_overrides {
+    bool undecided;           // sends transactions whose outcome the files lack
+    bool overwrite;           // also over the values that the topic has beyond the fork
+    bool overwrite_older;     // only over those with older timestamps
+    bool force;               // leaves out the keys that are seen to be newer, and refuses nothing
+    bool no_transaction;      // sends transactions as plain records
+    enum placement placement; // of keys, if partitions may have been added
+};
+
+// Start with the first four fields, and zero the rest.
 struct replay_tail {
+    const char *topic;
     int32_t partition;   // its own; -1 unknown
+    log_offset fork;     // -1: the files are no tail, unless their names say so
+    struct replay_overrides overrides;
     int32_t partitions;  // of the topic, once that is searched
-    log_offset fork;     // -1: the files are no tail
     log_offset start;    // of their log, if it had passed the fork; else 0
     log_offset doubtful; // the batch at this offset may begin with deleted records; -1 none
+    bool is_named;       // by its files, so a failback has cut it
     bool lacks_head;     // they begin later than the tail does
     time_ms promoted_at; // by the topic's first marker from the fork on; -1 unknown
+    bool lost_copied; // the partition being searched has copied records beyond the fork, which the source lost
     bool meets_older;    // the topic has one of its keys beyond the fork, but with an older timestamp
     bool has_grown;      // the topic has a partition that may have been added since the fork
     bool has_moved_keys; // and a key that is to be sent hashes to another partition than the tail's
@@ -25,15 +43,14 @@ struct replay_tail {
     struct arena arena;
 };
 
-// Reads the fork from --fork or the names of the files, the command's operands. These return ADMIN_OK, or an
-// exit code after printing the error. Close it in any case.
-int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition);
+bool replay_file_is(const char *path, enum aside_reason reason, struct cutoff_name *name);
+
+// Reads the fork from the names of the files. These return ADMIN_OK, or an exit code after printing the
+// error. Close it in any case.
+int replay_tail_open(struct replay_tail *t, struct admin *a, char *const *names, int count);
 // If the topic is compacted, reads what the partition has beyond the fork, or all partitions if some were
-// added since. Without --force, it refuses unless that shows all keys that have been written or deleted
-// since. With added partitions, it also needs --placement if a key to be sent hashes to another one.
-// With --overwrite, only the newer values that the files have below the fork count.
-int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
-                           const char *topic, int32_t partition);
+// added since. It refuses unless that shows which value of each key is the newest, and where the key belongs.
+int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files);
 void replay_tail_close(struct replay_tail *t);
 
 // The first offset of the batch that the topic lacks. Below the fork, that is only a transaction which was
