@@ -8,6 +8,8 @@
 #define MIRROR_LATE_MS 60000 // a longer lag is a warning, as in the alert KraftMirrorLagging
 // Begins the reason of a partition whose topic cannot be copied any further.
 #define MIRROR_RECREATED "the source's topic was created again"
+// Ends a line of what is not copied.
+#define MIRROR_SOURCE_DRILLS ", until the source has discarded its drill"
 
 typedef struct kp_describe_mirrors_response mirrors_report;
 typedef struct kp_describe_mirrors_response_mirror mirror_report;

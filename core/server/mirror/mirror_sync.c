@@ -159,7 +159,7 @@ static void end_round(struct sync_task *t)
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
         pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
         t->thorough_due = now + (pause < PAUSE_US_MAX ? pause : PAUSE_US_MAX);
-        if (!r->failed && t->state != MIRROR_PAUSED)
+        if (!r->failed && !r->refused && t->state != MIRROR_PAUSED)
             t->completed = r->started;
     }
     if (r->aborted)

@@ -228,7 +228,7 @@ static void add_listed(struct comparison *c, const struct kp_describe_acls_respo
             if (k)
                 k->listed = true;
             else if (sync_acl_is_copied(&a))
-                sync__note(t, "an ACL of the source is too long to be copied");
+                sync__refuse(t, "an ACL of the source is too long to be copied");
         }
     }
     if (of_cluster)

@@ -61,7 +61,7 @@ static bool judge(struct sync_task *t, const struct sync_topic *topic, const str
     if (plan->change == SYNC_RAISE || (plan->change == SYNC_SET && gives_way(last, c->name, plan->now)))
         return true;
     if (plan->change == SYNC_INVALID)
-        sync__note(t,
+        sync__refuse(t,
                    "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT
                    " is not valid here; give the mirror a setting " MIRROR_CONFIG_PREFIX SLICE_FMT,
                    SLICE_ARG(topic->name), SLICE_ARG(c->name), SLICE_ARG(c->value), SLICE_ARG(c->name));

@@ -130,7 +130,7 @@ static void take_altered(struct sync_task *t, void *data, const void *response, 
             if (error == KE_NONE && !sync__stores_rows(t))
                 remember(t, group, batch->seen[i]);
             if (error != KE_NONE && !sync__is_outdated(t, error))
-                sync__note(t,
+                sync__refuse(t,
                            "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",
                            SLICE_ARG(group),
                            sync__error(t, in->responses[k].error_code, in->responses[k].error_message));

@@ -271,7 +271,7 @@ bool sync__source_may_drill(struct sync_task *t, const char *what)
 {
     const struct sync_round *r = &t->round;
     if (r->peer.drills)
-        sync__omit(t, "%s, until the source has discarded its drill", what);
+        sync__omit(t, "%s" MIRROR_SOURCE_DRILLS, what);
     else if (!r->peer.answered && sync__has_reversed_topic(r))
         sync__fail(t, "%s are not copied, since the source does not say whether it is in a drill", what);
     else

@@ -80,6 +80,7 @@ struct sync_round {
     bool mutual;                          // a failback of the source would adopt what this mirror creates
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
+    bool refused; // a config or an ACL is not taken here, which holds up a switch but no offsets
     bool aborted;                         // the remaining stages are skipped
     bool lowering_failed;                 // so no records may be cut off
 };
@@ -145,9 +146,10 @@ void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker
                 void *data);
 void sync__forward(struct sync_task *t, const struct sync_api *api, const void *request, void *data);
 
-// Lists a problem. sync__fail also keeps the round from counting, and so from promoting.
+// Lists a problem. The two macros also keep the round from counting, and so from promoting.
 void sync__note(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 #define sync__fail(t, ...) ((t)->round.failed = true, sync__note((t), __VA_ARGS__))
+#define sync__refuse(t, ...) ((t)->round.refused = true, sync__note((t), __VA_ARGS__))
 // Lists something that the source has and that is not copied, which is no problem.
 void sync__omit(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 const char *sync__error(struct sync_task *t, int16_t code, struct slice message);

@@ -188,7 +188,7 @@ static void step_promotion(struct sync_task *t)
     t->level = level && (!takes || r->peer.in_switch) ? t->level + 1 : 0;
     if (t->level < LEVEL_ROUNDS)
         return;
-    if (r->failed)
+    if (r->failed || r->refused)
         t->level = 0; // a lasting problem must not make every round a thorough one
     else if (r->sw.phase == SWITCH_CHECKING)
         go_to(t, SWITCH_DRAINING);

@@ -241,7 +241,7 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
         if (sync__is_outdated(t, in->results[i].error_code))
             continue;
         t->round.failed |= !only_configs;
-        sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(asked->name),
+        sync__refuse(t, "topic " SLICE_FMT ": %s", SLICE_ARG(asked->name),
                    sync__error(t, in->results[i].error_code, in->results[i].error_message));
     }
 }

@@ -300,6 +300,34 @@ def test_a_mirror_of_the_standby_copies_nothing_of_a_drill(east, west, cluster):
     wait_equal(east, north, 'chain')
 
 
+def test_a_discard_that_could_not_reach_the_source_finishes_when_it_is_run_again(east, west):
+    east.create_topic('retried', [[1]])
+    west.mirror('retried', east, '--acls')
+    wait_equal(east, west, 'retried')
+    west.admin('mirror', 'drill', 'retried')
+    allow(east, 'meanwhile', 'retried')
+    with east.cut_off():
+        for _ in range(2):
+            assert 'Run this command again' in west.admin('mirror', 'discard', 'retried', '--wait', '0', check=False).stderr
+    west.admin('mirror', 'discard', 'retried')
+    assert principals(west, 'retried') == {'User:meanwhile'}
+
+
+def test_no_planned_switch_begins_while_a_drill_holds_its_acls_back(east, west):
+    for topic in 'held-drilled', 'held-moved':
+        east.create_topic(topic, [[1]])
+    west.mirror('held', east, '--acls')
+    wait_equal(east, west, 'held-moved')
+    west.admin('mirror', 'drill', 'held', '--topics', 'held-drilled')
+    allow(east, 'meanwhile', 'held-moved')
+    for verb in 'promote', 'reverse':
+        refused = west.admin('mirror', verb, 'held', '--topics', 'held-moved', check=False)
+        assert refused.returncode == 1 and 'no ACL is copied while held-drilled is in a drill' in refused.stderr
+    west.admin('mirror', 'discard', 'held')
+    west.admin('mirror', 'reverse', 'held', '--topics', 'held-moved')
+    assert principals(west, 'held-moved') == {'User:meanwhile'}
+
+
 def test_a_planned_switch_during_a_drill_takes_the_newest_offsets_along(east, west):
     drill_the_output_of_a_job(east, west, 'moved')
     west.admin('mirror', 'promote', 'moved', '--topics', 'moved-in', '--quiet-for', '300', '--wait', '0', check=False)

@@ -171,6 +171,45 @@ def test_a_reversal_refuses_a_cleanup_of_the_copy_that_would_reach_the_source(ea
     west.admin('mirror', 'reverse', name, '--keep')
 
 
+def test_a_failback_ends_only_when_the_old_source_has_the_configs_and_acls(east, cluster):
+    access = {key: east[1].extra[key] for key in ('authorizer.class.name', 'super.users', 'allow.everyone.if.no.acl.found')}
+    west = Site([cluster.single(extra=SINGLE | access)])
+    east.create_topic('whole', [[1]])
+    east.admin('acls', 'add', '--principal', 'User:gone', '--operation', 'read', '--topic', 'whole')
+    west.mirror('whole', east, '--acls', '--groups', 'whole')
+    wait_whole_round(east, west, 'whole')
+    west.promote('whole', '--force')
+    assert 'promoted by force' in west.admin('mirror', 'promote', 'whole', check=False).stderr
+    west.create_topic('whole-new', [[1]])
+    west.admin('acls', 'remove', '--principal', 'User:gone', '--yes')
+    west.admin('acls', 'add', '--principal', 'User:new', '--operation', 'read', '--topic', 'whole-new')
+    west.admin('topics', 'alter', 'whole', '-c', 'segment.ms=7200001')
+    west.admin('groups', 'alter', 'whole', '-c', 'consumer.session.timeout.ms=50001')
+    west.admin('mirror', 'reverse', 'whole')
+    assert (principals(east, 'whole'), principals(east, 'whole-new')) == (set(), {'User:new'})
+    assert '7200001' in config(east, 'topic', 'whole') and '50001' in config(east, 'group', 'whole')
+
+
+def test_a_config_that_a_site_refuses_keeps_a_switch_from_ending_with_0(east, cluster):
+    west = Site([cluster.single(extra=SINGLE | {'group.consumer.max.session.timeout.ms': 100000})])
+    east.create_topic('picky', [[1]])
+    west.mirror('picky', east, '--groups', 'picky')
+    wait_equal(east, west, 'picky')
+    west.promote('picky', '--force')
+    west.admin('groups', 'alter', 'picky', '-c', 'consumer.session.timeout.ms=90000')
+    done = west.admin('mirror', 'reverse', 'picky', '--wait', '6', '--deadline', '60', check=False)
+    assert done.returncode == 1 and 'has not taken over' in done.stderr and 'its configs are refused here' in done.stderr
+    west.admin('groups', 'alter', 'picky', '-c', 'consumer.session.timeout.ms=50000')
+    west.admin('mirror', 'reverse', 'picky')
+    assert '50000' in config(east, 'group', 'picky')
+
+    west.admin('groups', 'alter', 'picky', '-c', 'consumer.session.timeout.ms=90000')
+    done = east.admin('mirror', 'promote', 'picky', '--quiet-for', '0', '--wait', '4', check=False)
+    assert done.returncode == 1 and 'its configs are refused here' in done.stderr
+    east.admin('groups', 'alter', 'picky', '-c', 'consumer.session.timeout.ms=55000')
+    east.promote('picky')
+
+
 def test_a_switch_and_back_leaves_an_inherited_config_inherited(east, cluster):
     west = Site([cluster.single(extra=SINGLE | {'log.retention.ms': 86400000})])
     east.create_topic('inherits', [[1]])

@@ -92,7 +92,8 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
         else if (mirror_report_is_promoted(m, t))
             real = t;
     }
-    if (!real || (out->count > 0 && !is_named && !forced))
+    bool has_work = out->count > 0 || slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_DISCARD));
+    if (!real || (has_work && !is_named && !forced))
         return ADMIN_OK;
     return admin_refused(
         a, "nothing was changed: topic " SLICE_FMT " was promoted for good, not for a drill%s",
@@ -201,6 +202,17 @@ static const char *until_copying(struct admin *a, const mirror_report *m, void *
     return mirror_first_failing(a, part, is_copy);
 }
 
+static int await_groups(struct admin *a, int64_t id, int64_t limit_ms)
+{
+    if (mirror_wait_for_switch(a, args_value(&a->args, "mirror"),
+                               limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
+                               &(struct mirror_ending){.id = id}) == ADMIN_OK)
+        return ADMIN_OK;
+    return admin_refused(
+        a, "the discard goes on, and may not have rewound all groups yet: %s. Run this command again to finish",
+        a->said.text);
+}
+
 static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
                      int64_t limit_ms)
 {
@@ -213,22 +225,23 @@ static int carry_out(struct admin *a, const mirror_report *m, struct mirror_sele
         &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .shown_version = m->version}, &id);
     if (status != ADMIN_OK)
         return status;
-    if (mirror_wait_for_switch(a, name, limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
-                               &(struct mirror_ending){.id = id}) == ADMIN_OK)
-        return ADMIN_OK;
-    return admin_refused(a, "the discard goes on, and may not have rewound all groups yet: %s", a->said.text);
+    return await_groups(a, id, limit_ms);
 }
 
 static int await_source(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
 {
-    if (mirror_wait(a, args_value(&a->args, "mirror"), limit_ms, until_copying, chosen) == ADMIN_OK)
+    const char *name = args_value(&a->args, "mirror");
+    if (mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK &&
+        mirror_wait_for_round(a, name, limit_ms) == ADMIN_OK)
         return ADMIN_OK;
-    return admin_refused(
-        a, "the topics are copies again, and can be promoted, but do not follow the source yet: %s",
-        a->said.text);
+    return admin_refused(a,
+                         "the topics are copies again, and can be promoted, but do not follow the source yet: "
+                         "%s. Run this command again to finish",
+                         a->said.text);
 }
 
-static int discard_unless_read(struct admin *a, json_t *active_groups)
+// Takes over `partitions` and `acls`.
+static int report(struct admin *a, const mirror_report *m, json_t *partitions, json_t *acls)
 {
     static const struct view view = {.line = "{outcome} the writes to {topics|no topic} of mirror {mirror}",
                                      .rows = "partitions",
@@ -237,6 +250,33 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
                                                  {"FROM-OFFSET", "{from_offset|?}"},
                                                  {"OFFSETS", "{offsets|?}"},
                                                  {"RECORDS-ARE", "{kept?set aside:dropped}"}}};
+    return admin_print(a,
+                       json_pack("{s:o, s:s, s:o, s:o, s:o}", "mirror", admin_text(m->name), "outcome",
+                                 args_flag(&a->args, "dry-run") ? "would discard" : "discarded", "topics",
+                                 names_json(m), "partitions", partitions, "acls", acls),
+                       &view);
+}
+
+// With nothing to discard, the command waits for the end of the last discard, which a run may have missed.
+static int finish_last(struct admin *a, const mirror_report *m, int64_t limit_ms)
+{
+    struct mirror_selection cut = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *cut.names + 1), 0};
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!mirror_report_is_promoted(m, t) &&
+            (m->switch_topics_count == 0 || is_among(t->name, m->switch_topics, m->switch_topics_count)))
+            cut.names[cut.count++] = t->name;
+    bool was_discard = slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_DISCARD));
+    if (!was_discard || cut.count == 0 || args_flag(&a->args, "dry-run"))
+        return admin_refused(a, "nothing was changed: mirror " SLICE_FMT " has no %stopic in a drill",
+                             SLICE_ARG(m->name), args_flag(&a->args, "topics") ? "such " : "");
+    int status = await_groups(a, m->switch_id, limit_ms);
+    if (status != ADMIN_OK || (status = await_source(a, &cut, limit_ms)) != ADMIN_OK)
+        return status;
+    return report(a, mirror_narrow(a, m, &cut), json_array(), json_array());
+}
+
+static int discard_unless_read(struct admin *a, json_t *active_groups)
+{
     const mirror_report *m;
     struct mirror_selection selection, chosen;
     int64_t limit_ms;
@@ -244,8 +284,7 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     if (status != ADMIN_OK || (status = choose(a, m, selection.count > 0, &chosen)) != ADMIN_OK)
         return status;
     if (chosen.count == 0)
-        return admin_refused(a, "nothing was changed: mirror " SLICE_FMT " has no %stopic in a drill",
-                             SLICE_ARG(m->name), selection.count > 0 ? "such " : "");
+        return finish_last(a, m, limit_ms);
     m = mirror_narrow(a, m, &chosen);
     bool dry_run = args_flag(&a->args, "dry-run");
     for (int32_t i = 0; status == ADMIN_OK && i < m->topics_count; i++)
@@ -268,11 +307,7 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     if (!a->json)
         mirror_print_acl_changes(acls, "These ACLs are as before the drill again:", stdout);
     if (dry_run || (status = await_source(a, &chosen, limit_ms)) == ADMIN_OK)
-        status = admin_print(a,
-                             json_pack("{s:o, s:s, s:o, s:o, s:O}", "mirror", admin_text(m->name), "outcome",
-                                       dry_run ? "would discard" : "discarded", "topics", names_json(m),
-                                       "partitions", losses_json(m), "acls", acls),
-                             &view);
+        status = report(a, m, losses_json(m), json_incref(acls));
     json_decref(acls);
     return status;
 }

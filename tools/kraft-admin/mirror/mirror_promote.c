@@ -199,6 +199,30 @@ static int await(struct admin *a, const mirror_report *before, struct mirror_sel
     return waited == ADMIN_OK ? status : admin_refused(a, "%s", obstacle.text);
 }
 
+static bool is_all_forced(const mirror_report *m)
+{
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!slice_equal_str(t->promotion, promotion_name(PROMOTION_FORCED)))
+            return false;
+    return m->topics_count > 0;
+}
+
+// Refuses a planned promotion that could not be complete. Nothing is copied to a topic once it is promoted.
+static int check_planned(struct admin *a, const mirror_report *m)
+{
+    if (is_all_forced(m))
+        return admin_refused(a, "nothing was changed: these topics were promoted by force, and may lack records, "
+                                "configs and ACLs. 'kraft-admin mirror status' shows what the source has kept");
+    if (mirror_is(m, MIRROR_PROMOTED) || !slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true"))
+        return ADMIN_OK;
+    for (int32_t i = 0; i < m->not_copied_count; i++)
+        if (slice_equal_str(m->not_copied[i], "ACLs" MIRROR_SOURCE_DRILLS))
+            return admin_refused(a, "nothing was promoted: the mirror copies no ACLs" MIRROR_SOURCE_DRILLS);
+    const char *obstacle;
+    int status = mirror_find_drill(a, &obstacle);
+    return obstacle ? admin_refused(a, "nothing was promoted: %s", obstacle) : status;
+}
+
 static int promote(struct admin *a)
 {
     const char *name = admin_need(a, "mirror");
@@ -216,6 +240,8 @@ static int promote(struct admin *a)
         return status;
     before = mirror_narrow(a, before, &selection);
     bool forced = args_flag(&a->args, "force");
+    if (!forced && (status = check_planned(a, before)) != ADMIN_OK)
+        return status;
     if (mirror_is(before, MIRROR_PROMOTED))
         return await(a, before, &selection, id, limit_ms);
     struct mirror_sum sum = mirror_sum_of(before);

@@ -3,7 +3,8 @@
 //
 //   1. Show the plan, and wait until the copies are close behind.
 //   2. Store the switch here, and then at the source. From here on the two clusters finish it or undo it.
-//   3. Wait until the old source copies and has the ACLs. Retire the mirror here unless it has other topics.
+//   3. Wait until the old source copies, and has taken over the configs and ACLs.
+//   4. Retire the mirror here unless it has other topics.
 //
 // The clusters hold all progress, so the command can be run again.
 #include "core/metadata/mirror_configs.h"
@@ -312,14 +313,27 @@ static int await_following(struct admin *source, struct reversal *r)
     return ADMIN_OK;
 }
 
-// Only a warning, since a drill holds ACLs back, and an operator may have changed them since the plan.
-static void await_acls(struct admin *source, struct reversal *r)
+// A topic gets its ACLs only in a round that finds its copy.
+static const char *until_new_topics(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
-    if (field_at(r->plan, "acls", 0) &&
-        waiting_poll(source, r->limit_ms, mirror_check_acls_taken, r->plan) != ADMIN_OK)
-        (void)admin_refused(r->here,
-                            "warning: the ACLs may differ: %s. See 'kraft-admin mirror status %s' there",
-                            source->said.text, r->name);
+    const mirror_report *m = mirror_narrow(a, all, &(struct mirror_selection){0});
+    const json_t *name;
+    for (size_t i = 0; (name = field_at(data, "new_topics", i)); i++)
+        if (!mirror_find_topic(m, slice_str(json_string_value(name))))
+            return arena_printf(&a->arena, "it has no copy of %s; see 'kraft-admin mirror status' there",
+                                json_string_value(name));
+    return NULL;
+}
+
+static int await_takeover(struct admin *source, struct reversal *r)
+{
+    if (mirror_wait(source, r->name, r->limit_ms, until_new_topics, r->plan) == ADMIN_OK &&
+        mirror_wait_for_round(source, r->name, r->limit_ms) == ADMIN_OK)
+        return ADMIN_OK;
+    return admin_refused(r->here,
+                         "this cluster takes writes, but the old source has not taken over all topics, configs "
+                         "and ACLs yet: %s. Run this command again to finish",
+                         source->said.text);
 }
 
 static int finish(struct admin *source, struct reversal *r)
@@ -330,7 +344,7 @@ static int finish(struct admin *source, struct reversal *r)
                              here->said.text);
     int status = await_following(source, r);
     if (status == ADMIN_OK)
-        await_acls(source, r);
+        status = await_takeover(source, r);
     if (status == ADMIN_OK && r->selection.count == 0)
         status = mirror_alter(here, r->name, MIRROR_RETIRE, NULL, 0);
     return status == ADMIN_OK ? report(r, "reversed") : status;
@@ -408,27 +422,15 @@ static const char *own_address(struct admin *a, const struct kp_metadata_respons
     return list;
 }
 
-static void add_common_option(struct args *line, const char *name, const char *value)
-{
-    for (const struct args_option *o = line->program->options; value && o->name; o++)
-        if (strncmp(o->name, name, strlen(name)) == 0)
-            line->options[line->options_count++] = (struct args_given){o, value};
-}
-
 static int reverse(struct admin *a)
 {
     struct reversal r = {
         .verb = {{.name = a->verb}, run_reversal}, .here = a, .name = admin_need(a, "mirror")};
-    const char *profile = args_value(&a->args, "source-profile"),
-               *file = args_value(&a->args, "source-config"),
-               *servers = args_value(&a->args, "source-server");
     struct kp_metadata_response metadata;
     if (!r.name || !mirror_wait_limit(a, &r.limit_ms) ||
         !mirror_read_ms(a, "deadline", 1000, r.limit_ms > DEADLINE_MS_MIN ? r.limit_ms : DEADLINE_MS_MIN,
                         &r.deadline_ms))
         return ADMIN_USAGE;
-    if (profile && file)
-        return admin_usage(a, "give either --source-profile or --source-config");
     int status = mirror_survey_one(a, r.name, &r.mirror);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &metadata)) != ADMIN_OK)
         return status;
@@ -441,18 +443,7 @@ static int reverse(struct admin *a)
     r.mirror = mirror_narrow(a, r.mirror, &r.selection);
     r.cluster_id = metadata.cluster_id;
     r.address = args_flag(&a->args, "address") ? args_value(&a->args, "address") : own_address(a, &metadata);
-    if (!servers && !profile)
-        servers =
-            arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(mirror_report_setting(r.mirror, MIRROR_SOURCE)));
-
-    // An empty --command-config keeps the environment's login, which is this cluster's, from the source.
-    struct args line = {.program = a->args.program, .command = &r.verb.command};
-    add_common_option(&line, "bootstrap-server", servers);
-    add_common_option(&line, "profile", profile);
-    add_common_option(&line, "command-config", profile || file ? file : "");
-    add_common_option(&line, "timeout", args_value(&a->args, "timeout"));
-    add_common_option(&line, "retry-connect", args_value(&a->args, "retry-connect"));
-    return admin_run(&line);
+    return mirror_run_at_source(a, r.mirror, &r.verb);
 }
 
 static const struct args_option options[] = {
@@ -462,9 +453,7 @@ static const struct args_option options[] = {
     {"keep", NULL, "the source keeps the records that this cluster has deleted"},
     {"saved", NULL, NULL},
     {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
-    {"source-profile", "NAME", "reach the source with this profile"},
-    {"source-config", "FILE", "or with these client properties (default: no login)"},
-    {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"},
+    MIRROR_SOURCE_OPTIONS,
     {"address", "HOST:PORT",
      "where the source's brokers reach this cluster (default: its advertised addresses)"},
     {"credentials", "NAME", "they connect with the keys kraft.mirror.NAME.* of their config files"},

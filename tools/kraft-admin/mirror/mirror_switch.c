@@ -106,6 +106,23 @@ int mirror_check_upgraded(struct admin *a, const char *name)
                         "source");
 }
 
+int mirror_find_drill(struct admin *site, const char **obstacle)
+{
+    mirrors_report all;
+    int status = mirror_survey(site, NULL, &all);
+    *obstacle = NULL;
+    for (int32_t i = 0; status == ADMIN_OK && i < all.mirrors_count; i++) {
+        const mirror_report *m = &all.mirrors[i];
+        for (const mirror_topic_report *t = m->topics; !*obstacle && t < m->topics + m->topics_count; t++)
+            if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+                *obstacle = arena_printf(&site->arena,
+                                         "no ACL is copied while " SLICE_FMT " is in a drill. Run 'kraft-admin "
+                                         "mirror discard " SLICE_FMT "'",
+                                         SLICE_ARG(t->name), SLICE_ARG(m->name));
+    }
+    return status;
+}
+
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id)
 {

@@ -156,6 +156,15 @@ static void plan_acls(const struct takeover *t, json_t *plan)
     }
 }
 
+static int check_drill(struct admin *site, const char *where, json_t *plan)
+{
+    const char *obstacle;
+    int status = mirror_find_drill(site, &obstacle);
+    if (obstacle)
+        json_array_append_new(json_object_get(plan, "obstacles"), json_sprintf("%s %s", obstacle, where));
+    return status;
+}
+
 int mirror_plan_takeover(const struct takeover *t, json_t *plan)
 {
     const struct slice of_group = SLICE_LIT("group ");
@@ -173,43 +182,11 @@ int mirror_plan_takeover(const struct takeover *t, json_t *plan)
                               json_string("Its mirror gets keep=true, like this one. 'kraft-admin mirror "
                                           "alter --unset keep' there ends that."));
     int status = plan_new_topics(t, names);
-    if (status == ADMIN_OK && slice_equal_str(setting(t, MIRROR_ACLS), "true"))
-        plan_acls(t, plan);
-    return status;
-}
-
-// Rows are looked up by their text. Returns whether the set had it already.
-static bool add_to_set(json_t *set, const json_t *row)
-{
-    json_t *acl = json_deep_copy(row);
-    json_object_del(acl, "change");
-    char *key = json_dumps(acl, JSON_SORT_KEYS);
-    bool found = json_object_get(set, key) != NULL;
-    json_object_set_new(set, key, acl);
-    free(key);
-    return found;
-}
-
-enum waiting_outcome mirror_check_acls_taken(struct admin *source, void *plan, int *status)
-{
-    struct acl_list now;
-    *status = ADMIN_REFUSED;
-    if (!mirror_read_acls(source, &now))
-        return WAITING_AGAIN;
-    json_t *present = json_object();
-    for (int32_t i = 0; i < now.count; i++) {
-        json_t *row = acls_row(&now.items[i]);
-        (void)add_to_set(present, row);
-        json_decref(row);
-    }
-    size_t missing = 0;
-    const json_t *row;
-    for (size_t i = 0; (row = field_at(plan, "acls", i)); i++)
-        missing += add_to_set(present, row) != (strcmp(field_text(row, "change"), "added") == 0);
-    json_decref(present);
-    *status = missing > 0 ? admin_refused(source, "the old source lacks %zu of the changes of ACLs", missing)
-                          : ADMIN_OK;
-    return missing > 0 ? WAITING_AGAIN : WAITING_DONE;
+    if (status != ADMIN_OK || !slice_equal_str(setting(t, MIRROR_ACLS), "true"))
+        return status;
+    plan_acls(t, plan);
+    status = check_drill(t->here, "here", plan);
+    return status == ADMIN_OK ? check_drill(t->source, "at the source", plan) : status;
 }
 
 void mirror_print_takeover(json_t *plan, FILE *out)

@@ -16,8 +16,6 @@ struct takeover {
 // Adds the arrays `new_topics`, `acls` and `groups` to a plan. ADMIN_OK, or an exit code after printing the
 // error.
 int mirror_plan_takeover(const struct takeover *t, json_t *plan);
-// A check for waiting_poll, with the plan as its data: whether the source has made its changes of ACLs.
-enum waiting_outcome mirror_check_acls_taken(struct admin *source, void *plan, int *status);
 void mirror_print_takeover(json_t *plan, FILE *out);
 
 bool mirror_read_acls(struct admin *a, struct acl_list *out); // all of them, sorted; prints nothing
