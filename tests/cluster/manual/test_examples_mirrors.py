@@ -70,12 +70,10 @@ def test_a_lost_site(cluster, both):
     west[1].start()
     with open_page('lost-site', cluster, east, west) as page:
         west.wait_partition('dr', 'orders', state='retrying')
-        page.until('mirror status', status=1)
-        page.run('--force', 'groups describe')
+        page.run('--force')
         west.write('orders', b'new')
         east[1].start()
         until('the problem', lambda: 'mirror_writable_twice' in str(west.status('dr')['problems']))
-        page.until('mirror status', status=1)
         page.run('--dry-run', figures=[r'orders +0 +120 +7 '])
         page.run('mirror reverse')
         page.names['f731906-wmcb'] = re.search(r'(\S+) .* a failback', page.until('history'))[1]
