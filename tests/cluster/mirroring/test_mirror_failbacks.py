@@ -14,7 +14,7 @@ import monitoring
 import pytest
 import txn_wire
 import wire
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, Producer
 from sites import keyed, until, wait_equal
 from terminal import Terminal
 from test_mirror_drills import share_start
@@ -458,11 +458,16 @@ def test_an_undo_that_was_killed_stores_nothing_twice(east, west, atomic):
     mirrored(east, west, name)
     west.promote(name, '--force')
     values = [str(number) * 260000 for number in range(8)]
+    with_transaction = {'transactional.id': name} if atomic else {}
+    producer = Producer({'bootstrap.servers': east.bootstrap, 'batch.num.messages': 1, **with_transaction})
     if atomic:
-        producer = txn_wire.Producer(east.nodes, name)
-        assert [producer.send(name, value) for value in values] + [producer.end()] == [0] * 9
-    else:
-        east.write(name, *[value.encode() for value in values])
+        producer.init_transactions()
+        producer.begin_transaction()
+    for value in values:
+        producer.produce(name, value)
+    assert producer.flush(60) == 0
+    if atomic:
+        producer.commit_transaction()
     west.admin('mirror', 'reverse', name)
     entry = json.loads(undo(east, name, '--dry-run', '-o', 'json').stdout)['id']
     end, quota = west.offset(name), ('quotas', 'set', '--client', 'kraft-admin', '--quota')

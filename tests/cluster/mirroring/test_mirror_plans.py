@@ -12,7 +12,7 @@ import sites
 import wire
 from releases import FIFTH_RELEASE, release_tools
 from sites import keyed, until, wait_equal
-from test_mirror_failbacks import mirrored
+from test_mirror_failbacks import mirrored, undo
 
 pytestmark = pytest.mark.slow
 DESCRIBE_ACLS = 29
@@ -111,6 +111,19 @@ def test_damage_at_the_old_source_is_no_difference(east, west):
     assert cuts(west, 'flawed') == [(2, 1)]
     replay_tail(east, west, 'flawed')
     assert east.values('flawed') == ['both', 'flaw', 'tail']
+
+
+def test_the_tail_of_a_restored_source_replaces_the_values_that_it_had_lost_and_no_newer_ones(east, west, tmp_path):
+    restored(east, west, 'wins', tmp_path, {'cleanup.policy': 'compact'})
+    for key in b'lost-0', b'lost-4':
+        east.produce('wins', keyed(key, b'tail-' + key))
+    west.produce('wins', keyed(b'lost-4', b'newest'))
+    west.admin('topics', 'alter', 'wins', '-c', 'max.compaction.lag.ms=50')
+    until('the compaction', lambda: west.values('wins').count('lost') == 4)
+    assert cuts(west, 'wins') == [(3, 2)]
+    for sent in 1, 0:
+        assert f'Brought back {sent}' in undo(east, 'wins').stdout
+    assert west.values('wins')[-2:] == ['newest', 'tail-lost-0']
 
 
 def test_a_partition_that_cannot_be_compared_is_not_cut_and_holds_up_no_other(east, west):
