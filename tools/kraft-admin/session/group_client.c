@@ -20,7 +20,7 @@ int group_open(struct group_client *g, struct admin *a)
     for (int i = 0; i < a->args.options_count; i++) {
         const struct args_given *o = &a->args.options[i];
         bool sent = strcmp(o->option->name, "from-file") != 0 && !strstr(o->option->name, "-separator") &&
-                    strcmp(o->option->name, "null-text") != 0;
+                    strcmp(o->option->name, "null-text") != 0 && !strstr(o->option->name, "command-config");
         if (sent && o->value && (!*o->value || !slice_is_utf8(slice_str(o->value))))
             return admin_usage(a, "--%s is empty or not valid UTF-8", o->option->name);
     }
