@@ -121,12 +121,13 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 // and may have been added later.
 //
 // A source that has lost copied records has a tail that begins below the promotion's marker. The topic's
-// records up to that marker are the lost ones, which the source had written before its tail.
+// records up to that marker are the lost ones, which the source had written before its tail. If this
+// site was restored instead, they are the later ones. Only the timestamps tell the two cases apart.
 
 // All but `settled` is about the partition that is being searched.
 struct tail_key {
     bool rewritten;      // the partition has it beyond the fork
-    bool is_early;     // its last record there lies in front of the first marker
+    bool is_early;       // its last record there lies in front of the first marker
     uint64_t newest;     // the sum of that record
     time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
@@ -210,8 +211,8 @@ static void find_replayed(struct replay_tail *t, const struct record *r)
         key->replaced = r->offset;
 }
 
-// A value beyond the fork with an older timestamp than the tail's gives way if it was copied. Otherwise it may
-// be a later write, or the replay of an earlier tail. After partitions were added, the tail of another
+// A value beyond the fork with an older timestamp than the tail's gives way if it was copied. Otherwise it
+// may be a later write, or the replay of an earlier tail. After partitions were added, the tail of another
 // partition can have left such a value at any time.
 static void weigh_older(struct replay_tail *t, const struct record *r)
 {
@@ -382,8 +383,7 @@ static int settle(const struct search *s, struct admin *a, const struct batch_fi
 static int search_other(const struct search *own, struct admin *a, const struct batch_files *files,
                         struct codec_cache *codecs, int32_t partition)
 {
-    struct search s = {
-        .tail = own->tail, .partition = partition, .forked_at = own->forked_at};
+    struct search s = {.tail = own->tail, .partition = partition, .forked_at = own->forked_at};
     int status = find_fork(own, a, codecs, partition, &s.fork);
     s.fork = s.fork < 0 ? 0 : s.fork;
     if (status == ADMIN_OK)
@@ -436,8 +436,9 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
     bool has_gap = begins_below && !settle_below_fork(t, files, codecs);
     // A transaction with records in front of a gap is undecided.
     if (has_gap && t->overrides.undecided && !t->overrides.force)
-        status = refuse(t, a, t->partition,
-                        "the files lack records below the fork, which may be newer than an undecided transaction");
+        status =
+            refuse(t, a, t->partition,
+                   "the files lack records below the fork, which may be newer than an undecided transaction");
     else if (!overwrites)
         status = search_topic(&own, a, files, codecs);
     if (t->has_grown)
