@@ -81,6 +81,23 @@ static void add_step(struct plan_maker *m, unsigned site, uint64_t at, enum plan
     }
 }
 
+// All nodes of a site are killed, or lose power, or its brokers come back with older disks. In the last two
+// cases it gives the offsets of records that were copied to new ones.
+static void add_site_down(struct plan_maker *m, unsigned site, uint64_t at, uint64_t for_ms)
+{
+    static const enum plan_kind kinds[] = {PLAN_CRASH, PLAN_POWER, PLAN_RESTORE_OLD};
+    enum plan_kind kind = kinds[between(m, 0, 2)];
+    int64_t age_ms = (int64_t)plan_scaled(&m->random, 500, 4000);
+    for (int node = 0; node < (int)plan_nodes(m->p); node++) {
+        struct plan_event e = {.kind = kind, .at_ms = at, .for_ms = for_ms, .node = node};
+        if (kind == PLAN_RESTORE_OLD && plan_is_controller(m->p, node)) // the metadata is never lost
+            e.kind = PLAN_POWER;
+        else if (kind == PLAN_RESTORE_OLD)
+            e.a = age_ms;
+        add(m, site, e);
+    }
+}
+
 // The source is lost shortly before a forced promotion, so that it has records which the copy lacks.
 static void add_disaster(struct plan_maker *m, unsigned source, uint64_t at)
 {
@@ -88,11 +105,8 @@ static void add_disaster(struct plan_maker *m, unsigned source, uint64_t at)
     struct plan_event e = {
         .kind = PLAN_SITE_LINK, .at_ms = at - before, .for_ms = before + after, .node = -1};
     add(m, source, e);
-    if (!plan_chance(&m->random, 30))
-        return;
-    e = (struct plan_event){.kind = PLAN_CRASH, .at_ms = at, .for_ms = after};
-    for (e.node = 0; e.node < (int)plan_nodes(m->p); e.node++)
-        add(m, source, e);
+    if (plan_chance(&m->random, 60))
+        add_site_down(m, source, at, after);
 }
 
 // The link fails in the middle of a switch, sometimes for longer than its deadline.

@@ -285,6 +285,32 @@ static void consecutive_seeds_test_every_promise_with_plans_that_read_back(void 
     assert_null(next->pause);
 }
 
+static uint32_t count_at(const struct plan *p, uint64_t at_ms, enum plan_kind kind)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < p->events_count; i++)
+        count += p->events[i].at_ms == at_ms && p->events[i].kind == kind;
+    return count;
+}
+
+static void a_source_loses_power_or_its_newest_disks_at_a_forced_promotion(void **state)
+{
+    unsigned power_cuts = 0, restores = 0;
+    for (uint64_t seed = 1; seed <= 1000; seed++) {
+        struct plan p;
+        plan_make(&p, seed, &(struct plan_filter){.mirror = true});
+        for (const struct plan_event *e = p.events; e < p.events + p.events_count; e++) {
+            if (e->kind != PLAN_MIRROR || e->a != PLAN_MIRROR_FORCE)
+                continue;
+            power_cuts += count_at(&p, e->at_ms, PLAN_POWER) >= plan_nodes(&p);
+            restores += count_at(&p, e->at_ms, PLAN_RESTORE_OLD) >= 3;
+        }
+        plan_free(&p);
+    }
+    assert_true(power_cuts > 0);
+    assert_true(restores > 0);
+}
+
 TEST_GROUP("plan")
 {
     const struct CMUnitTest tests[] = {
@@ -299,6 +325,7 @@ TEST_GROUP("plan")
         cmocka_unit_test(damaged_text_is_refused_with_its_line),
         cmocka_unit_test(the_pauses_of_the_manual_and_the_promises_are_the_same),
         cmocka_unit_test(consecutive_seeds_test_every_promise_with_plans_that_read_back),
+        cmocka_unit_test(a_source_loses_power_or_its_newest_disks_at_a_forced_promotion),
         cmocka_unit_test(comments_and_order_do_not_matter),
     };
     return cmocka_run_group_tests_name("plan", tests, NULL, NULL);
