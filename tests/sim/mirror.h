@@ -29,6 +29,7 @@ struct mirror_split {
     uint64_t promised_until_ms;    // what was acknowledged before this time is on both
     const struct ledger_loss *cut; // that has ended it; NULL: none yet
     unsigned cut_site;
+    uint64_t cut_made_ms; // when a leader was known to have made it; 0: none is
 };
 
 static inline bool mirror_split_is_of(const struct mirror_split *split, const char *topic, int32_t partition)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// copies-are-equal and mirror-stops-for-a-reason: what a mirror holds, and when it may give up.
+// copies-are-equal, cut-is-exact and mirror-stops-for-a-reason: what a mirror holds, where a failback cuts,
+// and when a copy may give up.
 //
 // At the end the leaders' files are compared; replicas-are-equal covers the followers. Each side compacts by
 // itself, so of a compacted topic the batches that both still have must agree, and the value of every key.
@@ -14,6 +15,7 @@
 #include "tests/sim/cluster/replica.h"
 
 #define EQUAL "copies-are-equal"
+#define EXACT "cut-is-exact"
 #define STOPS "mirror-stops-for-a-reason"
 
 static void *make(struct sim *s)
@@ -222,6 +224,88 @@ const struct sim_checker check_copies_are_equal = {
     .peer_note = note,
     .changed = forget_skipped,
     .at_end = at_end,
+};
+
+// ---- cuts
+// The files of a leader, which need not run.
+struct leader_files {
+    const struct vfs_faulty *disk;
+    char dir[300];
+    struct disk_log_cursor cursor;
+};
+
+static bool open_files(struct leader_files *l, const struct sim *s, const struct ledger_partition *p)
+{
+    const struct image_partition *ip = image_partition(sim_committed(s), p->topic_id, p->partition);
+    if (ip->leader < 0)
+        return false;
+    const struct sim_node *n = sim_broker(s, ip->leader);
+    *l = (struct leader_files){.disk = world_host_disk(n->host)};
+    return disk_log_dir(n, p, l->dir, sizeof l->dir);
+}
+
+// SLICE_NULL: it is deleted, damaged or changed by compaction, and cannot be compared.
+static struct slice whole_batch_at(struct leader_files *l, log_offset offset)
+{
+    struct slice batch = disk_log_find(l->disk, l->dir, offset, false, &l->cursor);
+    return is_compacted_away(batch) ? SLICE_NULL : batch;
+}
+
+// A producer's retry can put the same batch in the place of a lost one.
+static bool was_written_again(const struct ledger_partition *p, log_offset offset)
+{
+    const struct ledger_loss *loss = sim_ledger_loss_since(p, offset, 0);
+    while (loss && !(loss->why != EXCUSE_NONE && loss->from <= offset && offset < loss->to))
+        loss = loss->next;
+    return loss != NULL;
+}
+
+static void check_cut(const struct mirror_pair *p)
+{
+    struct leader_files old, new;
+    if (!open_files(&old, p->sim, p->copy) || !open_files(&new, p->sim->peer, p->source))
+        return;
+    log_offset cut = p->state.cut_offset;
+    log_offset start = p->copy->committed_start > p->source->committed_start ? p->copy->committed_start
+                                                                             : p->source->committed_start;
+    uint64_t now_ms = world_now(p->sim->world) / 1000;
+    uint64_t compared_ms = now_ms > MIRROR_COMPARISON_MS ? now_ms - MIRROR_COMPARISON_MS : 0;
+    for (log_offset at = start; at <= cut && at < p->copy->committed && at < p->source->committed; at++) {
+        struct slice own = whole_batch_at(&old, at), other = whole_batch_at(&new, at);
+        if (slice_is_null(own) || slice_is_null(other) || are_equal(own, other) == (at < cut))
+            continue;
+        if (at < cut && sim_ledger_lost_from(p->source, compared_ms) <= at &&
+            sim_excused(p->sim, EXCUSE_SITES_DIFFER))
+            return;
+        if (at < cut)
+            sim_fail(p->sim, EXACT, "%s-%d is cut at %lld, but the sites differ at %lld", p->copy->topic,
+                     p->copy->partition, (long long)cut, (long long)at);
+        if (!was_written_again(p->copy, at))
+            sim_fail(p->sim, EXACT, "%s-%d is cut at %lld, but both sites have that batch", p->copy->topic,
+                     p->copy->partition, (long long)cut);
+    }
+}
+
+// The controller has just stored the cut, so no replica has made it.
+static void check_new_cuts(void *state, struct sim_node *n, unsigned what)
+{
+    struct sim *s = state;
+    if (!s->mirror || !(what & CHANGED_IMAGE))
+        return;
+    for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
+        if (p.state.cut_epoch <= p.copy->compared_cut)
+            continue;
+        p.copy->compared_cut = p.state.cut_epoch;
+        if (p.source && p.state.cut_kind == CUT_OF_TAIL)
+            check_cut(&p);
+    }
+}
+
+const struct sim_checker check_cut_is_exact = {
+    .name = EXACT,
+    .what = "a failback cuts the old source at the first batch in which the sites differ",
+    .make = make,
+    .changed = check_new_cuts,
 };
 
 // ---- stops

@@ -5,26 +5,38 @@
 // checkers when the sites may differ (struct mirror_split).
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "core/record/batch.h"
+#include "core/record/builder.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
+#include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/format.h"
 
 #define NAME "tail-is-kept"
 
+enum tail_content { TAIL_NOTHING, TAIL_RECORD, TAIL_COMMIT, TAIL_ABORT };
+struct tail_batch {
+    enum tail_content content;
+    log_offset offset;
+    leader_epoch epoch;
+    int64_t producer_id;
+};
+
 struct tail {
     struct tail *next;
     struct ledger_partition *partition;
-    leader_epoch epoch;        // of the cut
+    const struct ledger_loss *cut;
+    leader_epoch epoch;        // of it
     log_offset from;           // its offset
     struct ledger_slot *slots; // from there on; the flags of one that was found are cleared
     size_t count;
-    bool of_drill;    // so it need not be kept
-    uint32_t holders; // the brokers that have had the partition since, as bits by id
-    bool disk_lost;   // one of them has had its disk changed
-    bool uploaded;    // so the partition has stopped instead, and keeps it in its log
+    bool of_drill;              // so it need not be kept
+    uint32_t holders;           // the brokers that have had the partition since, as bits by id
+    bool disk_lost;             // one of them has had its disk changed
+    bool uploaded;              // so the partition has stopped instead, and keeps it in its log
+    struct tail_batch *batches; // of transactions, that the search has found
+    size_t batches_count;
 };
 
 struct failbacks {
@@ -53,6 +65,7 @@ static void drop(void *state)
         struct tail *t = f->tails;
         f->tails = t->next;
         free(t->slots);
+        free(t->batches);
         free(t);
     }
     free(f->records.list);
@@ -153,7 +166,8 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
         p->slots[p->count] = (struct ledger_slot){0};
     }
     struct ledger_slot next = t->slots[0];
-    count_tail(f, t, end_split(pair, sim_ledger_cut(sim_checks_ledger(f->sim->checks), p, epoch, from)));
+    t->cut = sim_ledger_cut(sim_checks_ledger(f->sim->checks), p, epoch, from);
+    count_tail(f, t, end_split(pair, t->cut));
     // After an election that lost records on either site, a batch may span the fork. It is cut whole.
     for (; t->count > 0 && p->count > 0 && mirror_pair_may_differ(pair, from - 1); from--) {
         struct ledger_slot *last = &p->slots[p->count - 1];
@@ -171,12 +185,23 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
     while (p->trimmed >= from && p->count > 0)
         p->slots[--p->count] = (struct ledger_slot){0};
 
+    if (!of_drill)
+        p->failed_back_ms = t->cut->at_ms;
     p->surely_deleted = 0;
     log_offset kept = is_copied_anew || sim_topic_is_compacted(f->sim, p->topic) ? 0 : from;
     p->promised = p->promised < kept ? p->promised : kept;
 
     sim_trace(f->sim, "failback", "%s-%d is cut at %lld in epoch %d", p->topic, p->partition, (long long)from,
               epoch);
+}
+
+static void note_cut_made(const struct mirror_pair *p)
+{
+    for (struct mirror_split *split = p->sim->mirror->splits; split && p->state.cut_done; split = split->next)
+        if (mirror_split_is_of(split, p->copy->topic, p->copy->partition) && split->cut &&
+            split->cut_site == p->sim->site && split->cut->epoch == p->state.cut_epoch &&
+            split->cut_made_ms == 0 && !mirror_pair_is_uncut(p))
+            split->cut_made_ms = world_now(p->sim->world) / 1000;
 }
 
 static void changed(void *state, struct sim_node *n, unsigned what)
@@ -189,6 +214,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
             cut(f, &p);
         if (p.state.mode == MIRROR_MODE_PROMOTED)
             promoted(&p);
+        note_cut_made(&p);
         const struct image_partition *ip = topic_partition(p.topic, p.copy->partition);
         for (struct tail *t = f->tails; t; t = t->next) {
             t->uploaded |=
@@ -209,6 +235,30 @@ static void note(void *state, const struct sim_note *n)
         f->sim->mirror->aborted_ms[f->sim->site] = world_now(f->sim->world) / 1000;
 }
 
+static enum tail_content content_of(const uint8_t *batch)
+{
+    if (!batch_is_control(batch))
+        return TAIL_RECORD;
+    struct record_iter it;
+    struct record r;
+    record_iter_init(&it, batch, NULL, NULL);
+    bool commits = record_iter_next(&it, &r, NULL) == 0 && control_type_of(r.key) == CONTROL_COMMIT;
+    record_iter_fini(&it);
+    return commits ? TAIL_COMMIT : TAIL_ABORT;
+}
+
+static void note_batch(struct tail *t, const uint8_t *batch)
+{
+    if (batch_count(batch) == 0 || batch_leader_epoch(batch) >= t->epoch || batch_check_crc(batch, NULL) != 0)
+        return;
+    t->batches = realloc(t->batches, (t->batches_count + 1) * sizeof *t->batches);
+    MUST(t->batches != NULL);
+    t->batches[t->batches_count++] = (struct tail_batch){.content = content_of(batch),
+                                                         .offset = batch_base_offset(batch),
+                                                         .epoch = batch_leader_epoch(batch),
+                                                         .producer_id = batch_producer_id(batch)};
+}
+
 static void search_file(void *data, const char *name)
 {
     struct failbacks *f = data;
@@ -217,6 +267,8 @@ static void search_file(void *data, const char *name)
     (void)snprintf(path, sizeof path, "%s/%s", f->dir, name);
     struct slice file = strstr(name, "-fork-") ? vfs_faulty_peek(f->disk, path, false) : SLICE_NULL;
     for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
+        if (batch_is_transactional(it.batch))
+            note_batch(t, it.batch);
         if (sim_records_read(&f->records, slice_of(it.batch, it.size)) != 0)
             continue;
         for (const struct sim_record *r = f->records.list; r < f->records.list + f->records.count; r++) {
@@ -241,12 +293,17 @@ static void search_folder(void *data, const char *name)
 }
 
 // A replica that had lost the tail may have been elected before any other has set it aside.
-static bool may_be_missing(struct failbacks *f, const struct tail *t, log_offset offset)
+static enum excuse excuse_of(const struct tail *t, log_offset offset)
 {
     for (const struct ledger_loss *loss = t->partition->losses; loss; loss = loss->next)
         if (loss->why != EXCUSE_NONE && loss->epoch >= t->epoch && loss->from <= offset)
-            return sim_excused(f->sim, loss->why);
-    return t->disk_lost && sim_excused(f->sim, EXCUSE_TAIL_LOST);
+            return loss->why;
+    return t->disk_lost ? EXCUSE_TAIL_LOST : EXCUSE_NONE;
+}
+
+static bool is_kept(const struct failbacks *f, const struct tail *t)
+{
+    return !t->of_drill && !t->uploaded && image_topic(sim_committed(f->sim), t->partition->topic_id);
 }
 
 static void check_tail(struct failbacks *f, struct tail *t)
@@ -263,23 +320,87 @@ static void check_tail(struct failbacks *f, struct tail *t)
     }
     for (size_t i = 0; i < t->count; i++)
         if ((t->slots[i].flags & SLOT_ACKED) && t->from + (log_offset)i >= p->trimmed &&
-            !may_be_missing(f, t, t->from + (log_offset)i))
+            !sim_excused(f->sim, excuse_of(t, t->from + (log_offset)i)))
             sim_fail(f->sim, NAME,
                      "%s-%d was cut at %lld, and no cutoff file has the acknowledged offset %lld", p->topic,
                      p->partition, (long long)t->from, (long long)t->from + (long long)i);
+}
+
+// ---- transactions
+// What the files say about one batch: nothing, that they have it, or which marker follows it.
+static enum tail_content outcome_in(const struct tail *t, int64_t producer_id, log_offset offset)
+{
+    const struct tail_batch *record = NULL, *marker = NULL, *end = t->batches + t->batches_count;
+    for (const struct tail_batch *b = t->batches; b < end; b++)
+        if (b->content == TAIL_RECORD && b->producer_id == producer_id && b->offset == offset &&
+            (!record || b->epoch > record->epoch))
+            record = b;
+    if (!record)
+        return TAIL_NOTHING;
+    for (const struct tail_batch *b = t->batches; b < end; b++)
+        if (b->content != TAIL_RECORD && b->producer_id == producer_id && b->offset > offset &&
+            b->epoch >= record->epoch && (!marker || b->offset < marker->offset))
+            marker = b;
+    return marker ? marker->content : TAIL_RECORD;
+}
+
+// Returns why it could not demand anything.
+static enum excuse check_write(struct failbacks *f, const struct transaction *txn,
+                               const struct stored_batch *w, const struct mirror_split *split)
+{
+    static const char *const words[] = {"does not have it", "has no marker for it", "commits it",
+                                        "aborts it"};
+    const struct sim_transactions *all = sim_checks_transactions(f->sim->checks);
+    const struct tail *t = f->tails;
+    while (t && (t->cut != split->cut))
+        t = t->next;
+    MUST(t != NULL);
+    if (!is_kept(f, t))
+        return split->why;
+    enum excuse why = sim_transaction_has_lost_state(all, txn) ? EXCUSE_TORN_TRANSACTION
+                                                               : excuse_of(t, txn->ends[w->partition]);
+    if (sim_excuse_is_allowed(f->sim, why))
+        return why;
+    enum tail_content found = outcome_in(t, txn->producer_id, w->offset);
+    bool is_compacted = found == TAIL_NOTHING && sim_transaction_may_be_compacted(all, w);
+    bool must_commit = txn->committed && !is_compacted, may_commit = txn->commit_sent && !txn->aborted;
+    if (found == TAIL_COMMIT ? !may_commit : must_commit)
+        sim_fail(f->sim, NAME,
+                 "transaction %td %s committed, but the tail with offset %lld of partition %d %s",
+                 txn - all->list + 1, txn->committed ? "was" : "was not", (long long)w->offset, w->partition,
+                 words[found]);
+    return EXCUSE_NONE;
+}
+
+// A replay goes by the markers in the files.
+static void check_transaction(struct failbacks *f, const struct transaction *txn)
+{
+    enum excuse why = EXCUSE_NONE;
+    for (const struct stored_batch *w = txn->writes; w < txn->writes + SIM_TXN_WRITES_MAX; w++) {
+        const struct mirror_split *split = w->stored ? sim_transaction_cut_by(txn, w) : NULL;
+        enum excuse of_write = split ? check_write(f, txn, w, split) : EXCUSE_NONE;
+        why = of_write != EXCUSE_NONE ? of_write : why;
+    }
+    if (sim_transaction_is_set_aside(sim_checks_transactions(f->sim->checks), txn, &(uint64_t){0}))
+        sim_count(f->sim, SUBJECT_TRANSACTIONS, why, 1);
 }
 
 static void at_end(void *state)
 {
     struct failbacks *f = state;
     for (struct tail *t = f->tails; t; t = t->next)
-        if (!t->of_drill && !t->uploaded && image_topic(sim_committed(f->sim), t->partition->topic_id))
+        if (is_kept(f, t))
             check_tail(f, t);
+    const struct sim_transactions *all = sim_checks_transactions(f->sim->checks);
+    for (const struct transaction *txn = all->list; f->tails && txn < all->list + all->count; txn++)
+        if (txn->home == f->sim)
+            check_transaction(f, txn);
 }
 
 const struct sim_checker check_failback = {
     .name = NAME,
-    .what = "the acknowledged records that a failback cuts off stay in cutoff files",
+    .what = "the acknowledged records that a failback cuts off stay in cutoff files, with their "
+            "transactions' markers",
     .make = make,
     .note = note,
     .changed = changed,

@@ -33,17 +33,16 @@ static bool ends_last_pass(const struct sim_txn *e)
 
 // ---- committed-reads-are-exact
 
-static bool may_be_compacted_away(const struct sim_transactions *all, const struct stored_batch *w)
+// A failback's tail has left both sites. tail-is-kept looks for it in the files.
+static void check_is_not_set_aside(const struct sim_transactions *all, const struct transaction *t,
+                                   const struct sim_txn *e)
 {
-    if (!all->sim->plan->purge_ms || w->tombstone)
-        return w->tombstone;
-    for (const struct transaction *t = all->list; t < all->list + all->count; t++)
-        for (const struct stored_batch *later = t->writes; later < t->writes + SIM_TXN_WRITES_MAX; later++)
-            if (later->stored && later->partition == w->partition && later->key == w->key &&
-                later->offset > w->offset &&
-                (t->commit_sent || sim_transaction_excuse(all, t, TRANSACTION_NOW) != EXCUSE_NONE))
-                return true;
-    return false;
+    uint64_t since_ms;
+    if (sim_transaction_is_set_aside(all, t, &since_ms) &&
+        (t->home != all->sim || e->asked_us / 1000 > since_ms))
+        sim_fail(all->sim, EXACT,
+                 "transaction %u was cut off by a failback, but offset %lld of partition %d has it",
+                 e->number, (long long)e->offset, e->partition);
 }
 
 static void check_all_were_read(const struct sim_transactions *all, const struct sim_txn *e)
@@ -52,7 +51,8 @@ static void check_all_were_read(const struct sim_transactions *all, const struct
         const struct transaction *t = &all->list[i];
         for (const struct stored_batch *w = t->writes; t->committed && w < t->writes + SIM_TXN_WRITES_MAX;
              w++)
-            if (w->stored && !w->in_last_pass && !may_be_compacted_away(all, w) && !is_excused(all, t, e))
+            if (w->stored && !w->in_last_pass && !sim_transaction_may_be_compacted(all, w) &&
+                !is_excused(all, t, e))
                 sim_fail(all->sim, EXACT, "transaction %zu: %s, but offset %lld of partition %d is missing",
                          i + 1, t->committed, (long long)w->offset, w->partition);
     }
@@ -70,6 +70,8 @@ static void note_exact(void *state, const struct sim_note *n)
         check_all_were_read(all, e);
     if (!t)
         return;
+    if (e->kind == TXN_READ || e->kind == TXN_SKIPPED)
+        check_is_not_set_aside(all, t, e);
     if (t->committed && !t->commit_sent && !is_excused(all, t, e))
         sim_fail(s, EXACT, "transaction %u: %s, but its producer did not commit", e->number, t->committed);
     if (e->kind == TXN_READ && e->offset >= e->limit)
@@ -92,16 +94,20 @@ static bool has_written(const struct transaction *t)
 }
 
 // Each site counts its own. An excuse of the other site counts only if that one has some of its records.
-// What a drill has written is deleted on request.
+// What a drill has written is deleted on request. tail-is-kept counts those that it has to look for.
 static void count_transactions(void *state)
 {
     struct sim *s = state;
     const struct sim_transactions *all = sim_checks_transactions(s->checks),
                                   *peer = s->peer ? sim_checks_transactions(s->peer->checks) : NULL;
     for (size_t i = 0; i < all->count; i++) {
+        if (sim_transaction_is_set_aside(all, &all->list[i], &(uint64_t){0}))
+            continue;
         enum excuse why = sim_transaction_excuse(all, &all->list[i], TRANSACTION_NOW);
         if (why == EXCUSE_NONE && peer && peer->list[i].was_read)
             why = sim_transaction_excuse(peer, &peer->list[i], TRANSACTION_NOW);
+        if (why == EXCUSE_NONE && sim_transaction_has_lost_offset(all, &all->list[i]))
+            why = EXCUSE_GROUP_FORGETS;
         if (all->list[i].home == s && has_written(&all->list[i]) && why != EXCUSE_DRILL)
             sim_count(s, SUBJECT_TRANSACTIONS, why, 1);
     }
@@ -117,12 +123,17 @@ const struct sim_checker check_committed_reads = {
 
 // ---- transactions-are-atomic
 
+static bool may_lack_offset(const struct sim_transactions *all, const struct transaction *t)
+{
+    return sim_transaction_has_lost_offset(all, t) && sim_excused(all->sim, EXCUSE_GROUP_FORGETS);
+}
+
 static void check_newest_offset(const struct sim_transactions *all, const struct sim_txn *e)
 {
     for (size_t i = e->number; i < all->count; i++) {
         const struct transaction *t = &all->list[i];
         if (t->committed && t->home == all->sim && t->offset_partition == e->partition &&
-            !is_excused(all, t, e))
+            !is_excused(all, t, e) && !may_lack_offset(all, t))
             sim_fail(all->sim, ATOMIC, "transaction %zu: %s, but the group has the offset of transaction %u",
                      i + 1, t->committed, e->number);
     }

@@ -47,6 +47,7 @@ extern const struct sim_checker check_share_group;
 extern const struct sim_checker check_copies_are_equal;
 extern const struct sim_checker check_promotion;
 extern const struct sim_checker check_mirror_stops;
+extern const struct sim_checker check_cut_is_exact;
 extern const struct sim_checker check_failback;
 extern const struct sim_checker check_mirrored_offsets;
 extern const struct sim_checker check_local_data_goes_after_commit;

@@ -126,9 +126,10 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "torn-transaction",
             .cause =
                 "committed records are lost in a transaction's partitions, its state or its group's offsets",
-            .scope = "transactions that had not settled when the first of those was committed",
-            .ends =
-                "with the loss; after one of their state, when the producer has an epoch that it never had",
+            .scope = "transactions with a lost batch or marker that the reading site lacks, those that had "
+                     "not settled at a loss of state, and those under way at either end of a loss of offsets",
+            .ends = "with the loss, or when a mirror has copied them back; after a loss of state, when the "
+                    "producer has an epoch that it never had",
             .row = "Records, markers or state of a transaction",
             .is_loss = true,
         },
@@ -189,7 +190,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "forced-promotion",
             .cause = "a partition is promoted by force",
-            .scope = "what the other site has beyond the fork, and the transactions that reach there",
+            .scope =
+                "what the other site has beyond the fork, and the transactions that lie on both sides of it",
             .ends = "with the failback's cut",
             .row = "`mirror promote --force`",
         },
@@ -223,7 +225,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "sites-differ",
             .cause = "either site loses committed records of a mirrored partition",
             .scope = "the comparison of both sites from that offset on, and a stop of the copy",
-            .ends = "when the copy is made anew",
+            .ends = "with a failback's cut, or when the copy is made anew",
             .row = "Either site loses records",
             .is_loss = true,
         },

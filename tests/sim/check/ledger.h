@@ -51,6 +51,8 @@ struct ledger_loss {
     uint64_t until_ms;        // when a leader of an earlier epoch last ran; at least at_ms
     leader_epoch epoch;       // the first one without those records; 0 for an only replica
     bool untraceable;         // a disk was exchanged in a way that no node can tell
+    log_offset kept_to;       // the other site of a mirror has not lost those below
+    log_offset missing_from;  // `from`, or how far they have been copied back from there
 };
 static inline bool ledger_loss_took_records(const struct ledger_loss *loss)
 {
@@ -105,6 +107,8 @@ struct ledger_partition {
     uint64_t unclean_until_ms;         // until when one without an answer may take effect
     struct replica_set replicas;       // replicated plans only
     leader_epoch fork_epoch;           // mirror plans: of the last promotion that was seen; 0: none
+    leader_epoch compared_cut;         // mirror plans: the epoch of the last cut that cut-is-exact has seen
+    uint64_t failed_back_ms;           // mirror plans: when a failback last cut it; 0: never
     log_offset trimmed;                // mirror plans: the highest start that a leader has set on request
     log_offset promised;               // and the end of what a planned promotion must keep
     struct hmap sent;                  // number after the highest that a client sent, by client (boxed)
@@ -163,6 +167,8 @@ const struct ledger_loss *sim_ledger_topic_loss_during(struct sim_ledger *l, con
                                                        uint64_t from_ms, uint64_t to_ms);
 // The lowest offset that it has lost at that time or later; INT64_MAX: none.
 log_offset sim_ledger_lost_from(const struct ledger_partition *p, uint64_t since_ms);
+// The same for the cuts of a mirror.
+log_offset sim_ledger_cut_from(const struct ledger_partition *p, uint64_t since_ms);
 // A deposed leader may still answer from the history that a loss or a cut has ended; that proves nothing.
 const struct ledger_loss *sim_ledger_outdated_by(const struct ledger_partition *p, const struct sim_note *n);
 

@@ -8,6 +8,15 @@
 #include "tests/sim/check/ledger_priv.h"
 #include "tests/sim/cluster/replica.h"
 
+static void note_copied_back(struct ledger_partition *p)
+{
+    for (struct ledger_loss *loss = p->losses; loss; loss = loss->next) {
+        log_offset end = p->committed < loss->kept_to ? p->committed : loss->kept_to;
+        if (end > loss->missing_from)
+            loss->missing_from = end;
+    }
+}
+
 static void commit_up_to(struct sim_ledger *l, struct ledger_partition *p, const struct partition *leader)
 {
     log_offset end = leader->state.high_watermark;
@@ -20,6 +29,8 @@ static void commit_up_to(struct sim_ledger *l, struct ledger_partition *p, const
     for (; p->committed < end; p->committed++)
         p->commits[p->committed] = (struct ledger_commit){
             .epoch = loaded ? epoch_cache_at(&loaded->epochs, p->committed) : -1, .at_ms = ledger__now_ms(l)};
+    if (p->losses && ledger__is_copy(l, p))
+        note_copied_back(p);
     ledger__settle_acks(l, p);
 }
 

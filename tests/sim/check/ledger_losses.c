@@ -8,6 +8,7 @@
 #include "core/metadata/tier_heads.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger_priv.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/replica.h"
 
@@ -37,9 +38,38 @@ bool sim_ledger_has_kept_end(struct sim_ledger *l, const struct ledger_partition
     return agrees_until(l, p, n, true) >= p->committed;
 }
 
+bool ledger__is_copy(const struct sim_ledger *l, const struct ledger_partition *p)
+{
+    struct mirror_pair pair;
+    return l->sim->mirror && mirror_pair_named(l->sim, p->topic, p->partition, &pair) && pair.copy == p &&
+           pair.state.mode == MIRROR_MODE_COPY;
+}
+
+// That site keeps what it has now, and can no longer count on this one for what it has lost itself.
+static void compare_with_other_site(struct sim_ledger *l, const struct ledger_partition *p,
+                                    struct ledger_loss *loss)
+{
+    struct sim *peer = l->sim->peer;
+    const struct image_topic *t = peer ? image_topic_named(sim_committed(peer), slice_str(p->topic)) : NULL;
+    const struct ledger_partition *other =
+        t ? sim_ledger_find(sim_checks_ledger(peer->checks), topic_id(t), p->partition) : NULL;
+    if (!other)
+        return;
+    if (ledger__is_copy(l, p))
+        loss->kept_to = INT64_MAX;
+    else if (other->committed > loss->from)
+        loss->kept_to = other->committed;
+    bool takes_records = loss->why == EXCUSE_NONE || loss->from < p->committed;
+    for (struct ledger_loss *earlier = other->losses; earlier && takes_records; earlier = earlier->next)
+        if (earlier->kept_to > loss->from)
+            earlier->kept_to = loss->from > earlier->from ? loss->from : earlier->from;
+}
+
 static struct ledger_loss *add_loss(struct sim_ledger *l, struct ledger_partition *p, struct ledger_loss loss)
 {
     loss.at_ms = loss.until_ms = ledger__now_ms(l);
+    loss.missing_from = loss.kept_to = loss.from;
+    compare_with_other_site(l, p, &loss);
     loss.to = p->committed > loss.from ? p->committed : loss.from;
     loss.since_ms = loss.from < p->committed ? p->commits[loss.from].at_ms : loss.at_ms;
     struct ledger_loss **at = &p->losses;
@@ -146,6 +176,15 @@ log_offset sim_ledger_lost_from(const struct ledger_partition *p, uint64_t since
     log_offset from = INT64_MAX;
     for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
         if (ledger_loss_took_records(loss) && loss->until_ms >= since_ms && loss->from < from)
+            from = loss->from;
+    return from;
+}
+
+log_offset sim_ledger_cut_from(const struct ledger_partition *p, uint64_t since_ms)
+{
+    log_offset from = INT64_MAX;
+    for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
+        if (loss->why == EXCUSE_NONE && loss->at_ms >= since_ms && loss->from < from)
             from = loss->from;
     return from;
 }

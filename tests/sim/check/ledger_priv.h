@@ -22,6 +22,7 @@ static inline uint64_t ledger__now_ms(const struct sim_ledger *l)
 
 // ledger.c
 void ledger__settle_acks(struct sim_ledger *l, struct ledger_partition *p); // after p->committed has changed
+bool ledger__is_copy(const struct sim_ledger *l, const struct ledger_partition *p); // of a mirror, now
 // ledger_losses.c
 void ledger__note_fault(struct sim_ledger *l, const struct sim_note *n);
 

@@ -44,11 +44,22 @@ bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, str
     return out->topic && fill(out, index);
 }
 
-// What one of them had lost before the other was made cannot have been copied.
+// What one of them had lost before the other was made cannot have been copied. A failback makes both equal
+// again, as they were when it compared them.
+static log_offset lost_from(const struct ledger_partition *p, const struct ledger_partition *other)
+{
+    uint64_t since_ms = p->failed_back_ms;
+    if (other && other->made_ms > since_ms)
+        since_ms = other->made_ms;
+    if (other && other->failed_back_ms > since_ms + MIRROR_COMPARISON_MS)
+        since_ms = other->failed_back_ms - MIRROR_COMPARISON_MS;
+    return sim_ledger_lost_from(p, since_ms);
+}
+
 log_offset mirror_pair_lost_from(const struct mirror_pair *p)
 {
-    log_offset copy = sim_ledger_lost_from(p->copy, p->source ? p->source->made_ms : 0);
-    log_offset source = sim_ledger_lost_from(p->source, p->copy->made_ms);
+    log_offset copy = lost_from(p->copy, p->source);
+    log_offset source = p->source ? lost_from(p->source, p->copy) : INT64_MAX;
     return copy < source ? copy : source;
 }
 

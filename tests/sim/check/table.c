@@ -16,6 +16,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_broker_epochs,
     &check_producer_ids,
     // mirrors; they tell the ledger what the other cluster has done
+    &check_cut_is_exact,
     &check_failback,
     &check_copies_are_equal,
     &check_promotion,

@@ -50,31 +50,81 @@ static bool may_reuse_an_epoch(const struct sim_transactions *all, const struct 
     if (!sim_ledger_topic_loss_during(ledger, SIM_TXN_STATE_TOPIC, 0, t->begun_ms))
         return false;
     for (const struct transaction *earlier = all->list; earlier < t; earlier++)
-        if (earlier->producer_id == t->producer_id && earlier->producer_epoch + 1 >= t->producer_epoch)
+        if (earlier->home == t->home && earlier->producer_id == t->producer_id &&
+            earlier->producer_epoch + 1 >= t->producer_epoch)
             return sim_ledger_topic_loss_during(ledger, SIM_TXN_STATE_TOPIC, earlier->begun_ms,
                                                 t->begun_ms) != NULL;
     return false;
 }
 
-static bool has_lost_state(const struct sim_transactions *all, const struct transaction *t)
+static bool is_under_way(const struct transaction *t, uint64_t from_ms, uint64_t to_ms)
+{
+    return t->begun_ms <= to_ms && t->settled_ms >= from_ms;
+}
+
+// The markers of one that has settled are in its partitions, so it needs its state no more.
+static bool takes_its_state(const struct ledger_loss *loss, const struct transaction *t)
+{
+    return is_under_way(t, loss->at_ms, loss->until_ms);
+}
+
+// Its offset may have stayed without its marker, or its marker may come without its offset.
+static bool parts_its_offset(const struct ledger_loss *loss, const struct transaction *t)
+{
+    return is_under_way(t, loss->since_ms, loss->since_ms) || is_under_way(t, loss->at_ms, loss->until_ms);
+}
+
+static bool takes_its_offset(const struct ledger_loss *loss, const struct transaction *t)
+{
+    return is_under_way(t, loss->since_ms, loss->until_ms);
+}
+
+static bool has_loss(const struct transaction *t, const char *topic,
+                     bool (*touches)(const struct ledger_loss *loss, const struct transaction *t))
 {
     struct sim_ledger *ledger = sim_checks_ledger(t->home->checks);
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        const struct ledger_partition *p = sim_ledger_at(ledger, i);
+        for (const struct ledger_loss *loss = p->losses; loss; loss = loss->next)
+            if (ledger_loss_took_records(loss) && strcmp(p->topic, topic) == 0 && touches(loss, t))
+                return true;
+    }
+    return false;
+}
+
+bool sim_transaction_has_lost_state(const struct sim_transactions *all, const struct transaction *t)
+{
     bool may_have_offset = t->offset_partition >= 0 || !t->commit_sent; // it may have had no answer
-    return sim_ledger_topic_loss_during(ledger, SIM_TXN_STATE_TOPIC, t->begun_ms, t->settled_ms) ||
-           (may_have_offset &&
-            sim_ledger_topic_loss_during(ledger, SIM_OFFSETS_TOPIC, t->begun_ms, t->settled_ms)) ||
+    return has_loss(t, SIM_TXN_STATE_TOPIC, takes_its_state) ||
+           (may_have_offset && has_loss(t, SIM_OFFSETS_TOPIC, parts_its_offset)) ||
            may_reuse_an_epoch(all, t);
 }
 
-// The other site of a mirror may still have the lost records where this one has given their offsets to
-// others.
-static bool has_lost_records(struct sim *s, const struct transaction *t, const struct stored_batch *w)
+// A batch that has taken the offset of a lost record is not on the other site, if that has the lost one,
+// until one of the two is cut.
+static bool is_hidden_by_lost_record(const struct ledger_loss *loss, struct sim *reader,
+                                     const struct transaction *t, const struct stored_batch *w)
 {
-    const struct ledger_partition *p = sim_transactions_partition(s, w->partition);
-    for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
-        if (ledger_loss_took_records(loss) && t->ends[w->partition] > loss->from &&
-            (t->begun_ms <= loss->until_ms || (s->mirror && w->offset < loss->to)))
+    if (t->settled_ms < loss->at_ms || t->ends[w->partition] <= loss->from || w->offset >= loss->to)
+        return false;
+    log_offset cut = sim_ledger_cut_from(sim_transactions_partition(reader, w->partition), loss->at_ms);
+    return reader == t->home ? t->ends[w->partition] > cut : w->offset < cut;
+}
+
+// Whether a loss on `site` keeps `reader` from showing this batch or its marker.
+static bool has_lost_records(struct sim *site, struct sim *reader, const struct transaction *t,
+                             const struct stored_batch *w)
+{
+    const struct ledger_partition *p = sim_transactions_partition(site, w->partition);
+    for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next) {
+        if (!ledger_loss_took_records(loss))
+            continue;
+        log_offset from = site == reader ? loss->missing_from : loss->kept_to;
+        if (t->begun_ms <= loss->until_ms && from < loss->to && t->ends[w->partition] > from)
             return true;
+        if (t->home == site && is_hidden_by_lost_record(loss, reader, t, w))
+            return true;
+    }
     return false;
 }
 
@@ -115,9 +165,9 @@ bool sim_transaction_is_torn(const struct sim_transactions *all, const struct tr
 {
     struct sim *s = all->sim;
     for (const struct stored_batch *w = t->writes; w < t->writes + SIM_TXN_WRITES_MAX; w++)
-        if (w->stored && (has_lost_records(s, t, w) || (s->peer && has_lost_records(s->peer, t, w))))
+        if (w->stored && (has_lost_records(s, s, t, w) || (s->peer && has_lost_records(s->peer, s, t, w))))
             return true;
-    return has_lost_state(all, t);
+    return sim_transaction_has_lost_state(all, t);
 }
 
 enum excuse sim_transaction_excuse(const struct sim_transactions *all, const struct transaction *t,
@@ -132,6 +182,76 @@ enum excuse sim_transaction_excuse(const struct sim_transactions *all, const str
     return sim_transaction_is_torn(all, t) ? EXCUSE_TORN_TRANSACTION : EXCUSE_NONE;
 }
 
+const struct mirror_split *sim_transaction_cut_by(const struct transaction *t, const struct stored_batch *w)
+{
+    const struct mirror_split *first = NULL;
+    for (const struct mirror_split *split = t->home->mirror->splits; split; split = split->next)
+        if (mirror_split_is_of(split, PLAN_TXN_TOPIC_NAME, w->partition) && split->cut &&
+            split->cut_site == t->home->site && split->cut->until_ms >= t->begun_ms &&
+            split->cut->from <= w->offset)
+            first = split;
+    if (!first || first->why == EXCUSE_DRILL || first->cut_made_ms == 0 || first->cut->at_ms < w->stored_ms)
+        return NULL;
+    const struct ledger_partition *p = sim_transactions_partition(t->home, w->partition);
+    const struct ledger_loss *loss = sim_ledger_loss_since(p, t->ends[w->partition] - 1, t->begun_ms);
+    return loss && loss->at_ms <= first->cut->at_ms ? NULL : first;
+}
+
+static bool was_never_copied(const struct mirror_split *split, const struct transaction *t,
+                             const struct stored_batch *w)
+{
+    const struct ledger_partition *p = sim_transactions_partition(t->home, w->partition);
+    for (const struct ledger_loss *loss = p ? p->losses : NULL; loss && loss != split->cut; loss = loss->next)
+        if (ledger_loss_took_records(loss) && loss->from <= w->offset && w->offset < loss->kept_to &&
+            w->offset < loss->to)
+            return true; // the other site has the lost record in its place
+    log_offset fork = split->forks[!split->cut_site];
+    return was_written_while_promoted(split, t, w, split->cut_site) || (fork >= 0 && w->offset >= fork);
+}
+
+bool sim_transaction_is_set_aside(const struct sim_transactions *all, const struct transaction *t,
+                                  uint64_t *since_ms)
+{
+    *since_ms = 0;
+    for (const struct stored_batch *w = t->writes; all->sim->mirror && w < t->writes + SIM_TXN_WRITES_MAX;
+         w++) {
+        if (!w->stored)
+            continue;
+        const struct mirror_split *split = sim_transaction_cut_by(t, w);
+        if (!split || !was_never_copied(split, t, w))
+            return false;
+        uint64_t cut_ms =
+            split->cut_made_ms > split->cut->until_ms ? split->cut_made_ms : split->cut->until_ms;
+        *since_ms = cut_ms > *since_ms ? cut_ms : *since_ms;
+    }
+    return *since_ms > 0;
+}
+
+bool sim_transaction_may_be_compacted(const struct sim_transactions *all, const struct stored_batch *w)
+{
+    if (!all->sim->plan->purge_ms || w->tombstone)
+        return w->tombstone;
+    for (const struct transaction *t = all->list; t < all->list + all->count; t++)
+        for (const struct stored_batch *later = t->writes; later < t->writes + SIM_TXN_WRITES_MAX; later++)
+            if (later->stored && later->partition == w->partition && later->key == w->key &&
+                later->offset > w->offset &&
+                (t->commit_sent || sim_transaction_excuse(all, t, TRANSACTION_NOW) != EXCUSE_NONE))
+                return true;
+    return false;
+}
+
+bool sim_transaction_has_lost_offset(const struct sim_transactions *all, const struct transaction *t)
+{
+    if (!t->committed || t->offset_partition < 0 || !has_loss(t, SIM_OFFSETS_TOPIC, takes_its_offset))
+        return false;
+    for (const struct transaction *later = all->list + all->count - 1; later > t; later--)
+        if (later->committed && later->home == t->home && later->offset_partition == t->offset_partition &&
+            !has_loss(later, SIM_OFFSETS_TOPIC, takes_its_offset) &&
+            sim_transaction_excuse(all, later, TRANSACTION_NOW) == EXCUSE_NONE)
+            return false;
+    return true;
+}
+
 // It goes by time, because the batch that has opened it may never have been acknowledged.
 bool sim_transaction_may_hang(const struct sim_transactions *all, const struct ledger_partition *p,
                               int64_t producer_id, log_offset first_offset)
@@ -141,7 +261,7 @@ bool sim_transaction_may_hang(const struct sim_transactions *all, const struct l
     uint64_t at_ms = p->commits[first_offset].at_ms;
     for (const struct transaction *t = all->list; t < all->list + all->count; t++)
         if (t->producer_id == producer_id && t->begun_ms <= at_ms && at_ms <= t->settled_ms &&
-            (has_lost_state(all, t) || sim_ledger_loss_during(p, t->begun_ms, t->settled_ms)))
+            (sim_transaction_has_lost_state(all, t) || sim_ledger_loss_during(p, t->begun_ms, t->settled_ms)))
             return true;
     return false;
 }

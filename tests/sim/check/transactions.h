@@ -3,7 +3,7 @@
 // it.
 //
 // A transaction has *settled* once its producer has written in a later one. Its markers and its state are
-// committed by then, so a loss of what was committed afterwards does not touch it.
+// committed by then, so it is touched neither by a later loss of state nor by a loss of later records.
 #ifndef KRAFT_SIM_TRANSACTIONS_H
 #define KRAFT_SIM_TRANSACTIONS_H
 
@@ -21,6 +21,7 @@ struct stored_batch {
     bool tombstone;
 };
 
+struct mirror_split;
 struct transaction {
     struct stored_batch writes[SIM_TXN_WRITES_MAX];
     int32_t offset_partition; // for which it commits an offset; -1: none
@@ -54,6 +55,19 @@ struct transaction *sim_transaction_of(const struct sim_transactions *all, const
 enum excuse sim_transaction_excuse(const struct sim_transactions *all, const struct transaction *t,
                                    uint64_t asked_ms);
 bool sim_transaction_is_torn(const struct sim_transactions *all, const struct transaction *t); // by a loss
+// The same by a loss of its state or its offsets.
+bool sim_transaction_has_lost_state(const struct sim_transactions *all, const struct transaction *t);
+// The split whose failback has moved this batch to a tail; NULL: none has, or that is not certain.
+const struct mirror_split *sim_transaction_cut_by(const struct transaction *t, const struct stored_batch *w);
+// Whether all of it lies in tails, and none of it on the other site. If so, `since_ms` is set to when its own
+// site showed it last.
+bool sim_transaction_is_set_aside(const struct sim_transactions *all, const struct transaction *t,
+                                  uint64_t *since_ms);
+// Whether compaction may have removed the batch.
+bool sim_transaction_may_be_compacted(const struct sim_transactions *all, const struct stored_batch *w);
+// Whether its group may lack its offset, and no later transaction must have replaced that. It excuses nothing
+// about its records.
+bool sim_transaction_has_lost_offset(const struct sim_transactions *all, const struct transaction *t);
 // Whether the transaction that this producer has open at that offset is one that a loss has torn.
 bool sim_transaction_may_hang(const struct sim_transactions *all, const struct ledger_partition *p,
                               int64_t producer_id, log_offset first_offset);

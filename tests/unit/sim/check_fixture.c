@@ -242,10 +242,15 @@ void check_commit(struct check_fixture *f, leader_epoch epoch, const struct meta
 
 void check_commit_topic(struct check_fixture *f)
 {
+    check_commit_named_topic(f, "t");
+}
+
+void check_commit_named_topic(struct check_fixture *f, const char *name)
+{
     static const int32_t replicas[] = {1};
     struct metadata_record r[2];
     metadata_record_init(&r[0], METADATA_TOPIC, 0);
-    r[0].body.topic.name = SLICE_LIT("t");
+    r[0].body.topic.name = slice_str(name);
     r[0].body.topic.topic_id = CHECK_TOPIC;
     metadata_record_init(&r[1], METADATA_PARTITION, 0);
     r[1].body.partition.topic_id = CHECK_TOPIC;

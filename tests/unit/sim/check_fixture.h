@@ -53,6 +53,7 @@ void check_commit(struct check_fixture *f, leader_epoch epoch, const struct meta
                   unsigned count);
 #define CHECK_TOPIC ((struct uuid){{1}})
 void check_commit_topic(struct check_fixture *f); // topic "t" of one partition on node 0 (broker 1)
+void check_commit_named_topic(struct check_fixture *f, const char *name);
 
 // The statement makes the run fail by this name.
 #define assert_caught_as(f, name, statement)                                                                 \

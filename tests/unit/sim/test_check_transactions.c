@@ -27,17 +27,43 @@ static void commit(uint32_t number, int16_t epoch)
     tell(TXN_COMMITTED, number, epoch);
 }
 
-// The coordinator's partition commits one record now.
-static struct ledger_partition *commit_state(void)
+// The partition commits up to that end now.
+static struct ledger_partition *commit_records(struct ledger_partition *p, log_offset end)
 {
     world_run(f.sim.world, 10);
-    struct ledger_partition *p =
-        sim_ledger_named(sim_checks_ledger(f.sim.checks), SIM_TXN_STATE_TOPIC, (struct uuid){{2}}, 0);
-    p->commits = malloc(sizeof *p->commits);
+    p->commits = realloc(p->commits, (size_t)end * sizeof *p->commits);
     assert_non_null(p->commits);
-    p->commits[0] = (struct ledger_commit){.at_ms = world_now(f.sim.world) / 1000};
-    p->committed = 1;
+    while (p->committed < end)
+        p->commits[p->committed++] = (struct ledger_commit){.at_ms = world_now(f.sim.world) / 1000};
     return p;
+}
+
+static struct ledger_partition *commit_to(const char *topic)
+{
+    return commit_records(sim_ledger_named(sim_checks_ledger(f.sim.checks), topic, (struct uuid){{2}}, 0), 1);
+}
+
+static struct ledger_partition *commit_state(void)
+{
+    return commit_to(SIM_TXN_STATE_TOPIC);
+}
+
+static struct ledger_partition *add_topic(struct check_fixture *site)
+{
+    check_commit_named_topic(site, PLAN_TXN_TOPIC_NAME);
+    return sim_ledger_named(sim_checks_ledger(site->sim.checks), PLAN_TXN_TOPIC_NAME, CHECK_TOPIC, 0);
+}
+
+static void commit_with_offset(uint32_t number)
+{
+    commit(number, (int16_t)number);
+    tell(TXN_OFFSET_WRITTEN, number, 0);
+}
+
+static void read_last_offset(uint32_t number)
+{
+    struct sim_txn e = {.kind = TXN_OFFSET_READ, .number = number, .last_pass = true};
+    check_note(&f, &(struct sim_note){.kind = NOTE_TXN, .txn = &e});
 }
 
 // A broker with an empty disk is elected.
@@ -70,6 +96,55 @@ static void a_loss_of_state_excuses_only_the_transactions_that_had_not_settled(v
     tell(TXN_SKIPPED, 3, 0); // the markers of the one before have its epoch
     assert_caught(&f, tell(TXN_SKIPPED, 1, 0));
     assert_caught(&f, tell(TXN_SKIPPED, 4, 0));
+}
+
+static void a_transaction_that_has_settled_needs_its_state_no_more(void **state)
+{
+    struct ledger_partition *p = commit_state();
+    commit(1, 1);
+    commit(2, 2);
+    world_run(f.sim.world, 10);
+    lose(p);
+    tell(TXN_SKIPPED, 2, 0);
+    assert_caught(&f, tell(TXN_SKIPPED, 1, 0));
+}
+
+static void a_lost_offset_excuses_no_record_and_only_until_the_next_commit(void **state)
+{
+    struct ledger_partition *p = commit_to(SIM_OFFSETS_TOPIC);
+    commit_with_offset(1);
+    commit_with_offset(2);
+    lose(p);
+    read_last_offset(0);
+    commit_with_offset(3);
+    assert_caught(&f, read_last_offset(0));
+    assert_caught(&f, tell(TXN_SKIPPED, 1, 0));
+}
+
+static void a_loss_excuses_the_other_site_only_for_what_that_lacks(void **state)
+{
+    static struct check_fixture other;
+    other.sim = (struct sim){.plan = &f.plan, .world = f.sim.world, .site = 1};
+    other.sim.checks = sim_checks_new_of(&other.sim, f.table);
+    f.sim.peer = &other.sim;
+    struct ledger_partition *source = add_topic(&f), *copy = add_topic(&other);
+    for (uint32_t number = 1; number <= 3; number++) {
+        commit_records(source, number + 1);
+        commit(number, (int16_t)number);
+    }
+    commit_records(copy, 3);
+    world_run(f.sim.world, 10);
+    lose(source);
+    const struct sim_transactions *here = sim_checks_transactions(f.sim.checks),
+                                  *there = sim_checks_transactions(other.sim.checks);
+    other.sim.peer = &f.sim;
+    assert_true(sim_transaction_is_torn(here, &here->list[0]));
+    assert_false(sim_transaction_is_torn(there, &there->list[0]));
+    assert_true(sim_transaction_is_torn(there, &there->list[1]));
+    (void)sim_ledger_cut(sim_checks_ledger(other.sim.checks), copy, 6, 0);
+    assert_true(sim_transaction_is_torn(there, &there->list[0]));
+    f.sim.peer = NULL;
+    sim_checks_free(other.sim.checks);
 }
 
 static void an_election_that_loses_nothing_excuses_nothing(void **state)
@@ -108,15 +183,38 @@ static void a_drill_excuses_its_own_readers_and_nobody_after_its_discard(void **
     f.sim.mirror = NULL;
 }
 
+static void nobody_may_read_a_transaction_that_lies_wholly_in_a_tail(void **state)
+{
+    check_fixture_fini(&f);
+    check_fixture_init(&f, &check_committed_reads);
+    struct ledger_loss cut = {.from = 2};
+    struct mirror_split split = {
+        .topic = PLAN_TXN_TOPIC_NAME, .why = EXCUSE_FORCED_PROMOTION, .from = 2, .forks = {INT64_MAX, 2}};
+    struct sim_mirror mirror = {.splits = &split};
+    commit(1, 1);
+    commit(2, 2);
+    f.sim.mirror = &mirror;
+    tell(TXN_READ, 2, 0);
+    cut.at_ms = cut.until_ms = split.cut_made_ms = world_now(f.sim.world) / 1000;
+    split.cut = &cut;
+    tell(TXN_READ, 1, 0);
+    assert_caught(&f, tell(TXN_READ, 2, 0));
+    f.sim.mirror = NULL;
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 TEST_GROUP("check_transactions")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_loss_of_state_excuses_only_the_transactions_that_had_not_settled),
+        TEST(a_transaction_that_has_settled_needs_its_state_no_more),
+        TEST(a_lost_offset_excuses_no_record_and_only_until_the_next_commit),
+        TEST(a_loss_excuses_the_other_site_only_for_what_that_lacks),
         TEST(an_election_that_loses_nothing_excuses_nothing),
         TEST(a_plan_that_keeps_the_promises_excuses_no_loss),
         TEST(a_drill_excuses_its_own_readers_and_nobody_after_its_discard),
+        TEST(nobody_may_read_a_transaction_that_lies_wholly_in_a_tail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
