@@ -350,6 +350,19 @@ static void a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it(void
     assert_int_equal(last_offset(p), 5);
 }
 
+static void a_fork_that_confirms_the_cut_shares_all_that_was_copied(void **state)
+{
+    promoted_copy("t", 5);
+    assert_int_equal(request(MIRROR_DISCARD, "t", version_now()), KE_NONE);
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+    struct kp_commit_mirror_request_report r = {.topic_id = id_of("t"),
+                                                .leader_epoch = cluster_part(k, "t", 0)->epoch,
+                                                .fork_offset = 9,
+                                                .cut_done = true};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
+    assert_int_equal(last_offset(part("t", 0)), 9);
+}
+
 static void a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has(void **state)
 {
     promoted_copy("t", 5);
@@ -535,6 +548,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
         TEST(a_late_discard_leaves_a_real_promotion_alone),
         TEST(a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it),
+        TEST(a_fork_that_confirms_the_cut_shares_all_that_was_copied),
         TEST(a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has),
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),

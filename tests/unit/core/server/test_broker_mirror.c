@@ -25,7 +25,8 @@ static void compact_t(struct record_list *l)
                       SLICE_LIT("compact"));
 }
 
-static log_offset fork_after_promotion(bool compacted, bool drill)
+// With `has_copied`, the records beyond the cut are of its epoch.
+static log_offset fork_after_promotion(bool compacted, bool drill, bool has_copied)
 {
     log_offset base;
     struct written_fork fork;
@@ -42,7 +43,7 @@ static log_offset fork_after_promotion(bool compacted, bool drill)
     world_leave(f.world, world_host_node(f.host)); // what these calls allocate is the broker's
     struct partition *p = replica_manager_find(f.broker.replicas, &id, 0);
     partition_set_mirror(p, &(struct mirrored_partition){.mode = MIRROR_MODE_PROMOTED,
-                                                         .cut_epoch = epoch,
+                                                         .cut_epoch = has_copied ? 0 : epoch,
                                                          .cut_offset = CUT,
                                                          .fork_epoch = epoch,
                                                          .fork_offset = -1,
@@ -51,23 +52,29 @@ static log_offset fork_after_promotion(bool compacted, bool drill)
     partition_unref(p);
     (void)world_enter_none(f.world);
     fixture_stop(&f);
-    assert_int_equal(fork.keeps_tail, fork.offset > CUT);
+    assert_int_equal(fork.keeps_tail, fork.offset > CUT && !has_copied);
+    assert_int_equal(fork.follows_cut, has_copied);
     return fork.offset;
 }
 
 static void a_promotion_makes_the_cut_that_is_due(void **state)
 {
-    assert_int_equal(fork_after_promotion(false, false), CUT);
+    assert_int_equal(fork_after_promotion(false, false, false), CUT);
 }
 
 static void a_promotion_leaves_a_compacted_log_whole(void **state)
 {
-    assert_int_equal(fork_after_promotion(true, false), RECORDS);
+    assert_int_equal(fork_after_promotion(true, false, false), RECORDS);
 }
 
 static void a_drill_empties_a_compacted_log_that_still_has_its_tail(void **state)
 {
-    assert_int_equal(fork_after_promotion(true, true), 0);
+    assert_int_equal(fork_after_promotion(true, true, false), 0);
+}
+
+static void a_fork_confirms_a_cut_that_the_copy_has_passed(void **state)
+{
+    assert_int_equal(fork_after_promotion(false, false, true), RECORDS);
 }
 
 TEST_GROUP("broker_mirror")
@@ -76,6 +83,7 @@ TEST_GROUP("broker_mirror")
         cmocka_unit_test(a_promotion_makes_the_cut_that_is_due),
         cmocka_unit_test(a_promotion_leaves_a_compacted_log_whole),
         cmocka_unit_test(a_drill_empties_a_compacted_log_that_still_has_its_tail),
+        cmocka_unit_test(a_fork_confirms_a_cut_that_the_copy_has_passed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
