@@ -4,6 +4,7 @@ import json
 
 import kraft
 import pytest
+import replicated
 import sites
 import txn_wire
 import wire
@@ -106,3 +107,21 @@ def test_a_site_of_0_4_takes_part_in_promotions_failbacks_and_going_home(cluster
             standby.write('t', b'planned')
             wait_equal(standby, source, 't')
             assert source.values('t') == values and source.try_to_write('t') == wire.POLICY_VIOLATION
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize('old', ['broker', 'controller'])
+def test_a_site_in_the_middle_of_its_upgrade_from_0_4_fails_back(cluster, old):
+    with kraft.Cluster() as other:
+        east = sites.Site([other.single(extra=dict(sites.SINGLE))])
+        west = sites.Site(replicated.start(cluster, 1, extra=dict(sites.SINGLE)).nodes)
+        east.create_topic('t', [[1]])
+        east.write('t', b'first')
+        values = ['first']
+        west.mirror('t', east)
+        wait_equal(east, west, 't')
+        force_and_fail_back(east, west, values)
+        restart_as(west[11] if old == 'broker' else cluster.nodes[0], str(release_tools(FIFTH_RELEASE) / 'kraft-server'))
+        wait_equal(west, east, 't')
+        for source, standby in ((west, east), (east, west), (west, east)):
+            force_and_fail_back(source, standby, values)
