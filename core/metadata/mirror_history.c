@@ -58,12 +58,6 @@ log_offset mirror_history_cut(const struct mirror_history *own, const struct mir
     return here > there ? here : there;
 }
 
-log_offset mirror_history_bound(log_offset cut, log_offset epoch_end, log_offset log_start)
-{
-    log_offset bound = epoch_end > log_start ? epoch_end : log_start;
-    return epoch_end >= 0 && bound < cut ? bound : cut;
-}
-
 struct slice mirror_history_text(const struct mirror_history *h, struct arena *arena)
 {
     const char *text = arena_printf(arena, "%d", h->count);

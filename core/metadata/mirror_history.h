@@ -41,11 +41,6 @@ bool mirror_history_continues(const struct mirror_history *h, const struct mirro
 // continues the other. If neither does, as after a restore, it is an upper bound. -1: not known yet.
 log_offset mirror_history_cut(const struct mirror_history *own, const struct mirror_history *other);
 
-// A site that has lost records since they were copied has given their offsets to others, in later epochs. So
-// its cut is no higher than the end of the last epoch that was copied from it. `epoch_end` is the answer of
-// OffsetForLeaderEpoch, and -1 if the log has not come to that epoch.
-log_offset mirror_history_bound(log_offset cut, log_offset epoch_end, log_offset log_start);
-
 // The text, in rows and requests, is COUNT and then SITE EPOCH OFFSET PROMOTED for each entry.
 struct slice mirror_history_text(const struct mirror_history *h, struct arena *arena);
 // Takes a history off the front of a text. False: the text does not begin with one.

@@ -18,7 +18,7 @@
 
 static bool is_open(const struct log_search *s)
 {
-    return s->low < s->high && !s->failure;
+    return (s->low < s->high || s->bounding_epoch >= 0) && !s->failure;
 }
 
 // What is still open after the last step counts as different, so that it is kept.
@@ -78,14 +78,27 @@ static void step(struct log_search *s)
     }
 }
 
+// A site that has lost copied records has given their offsets to others, in later epochs. So its cut is no
+// higher than the end of the bounding epoch in its log, which is -1 if the log has not come to that epoch.
+static void begin(struct log_search *s, log_offset epoch_end)
+{
+    s->bounding_epoch = -1;
+    if (epoch_end >= 0 && epoch_end < s->cut && s->low < s->cut)
+        s->cut = epoch_end > s->low ? epoch_end : s->low;
+    s->high = s->cut < s->high ? s->cut : s->high;
+    s->probe = s->middle = s->high - 1;
+}
+
 // ---- fetches
 
 struct log_comparison *log_comparison_new(struct log_search *searches, size_t count, struct arena *arena)
 {
     for (struct log_search *s = searches; s < searches + count; s++) {
         s->equal_end = s->low;
-        s->probe = s->middle = s->high - 1;
         s->bytes = PARTITION_BYTES_MIN;
+        s->probe = s->high + 1; // a fetch beyond the end diverges, and tells where its last epoch ends
+        if (s->bounding_epoch < 0)
+            begin(s, -1);
     }
     struct log_comparison c = {.searches = searches, .count = count, .arena = arena};
     c.asked = (struct log_search **)arena_alloc(arena, (count + 1) * sizeof *c.asked);
@@ -132,9 +145,12 @@ bool log_comparison_next(struct log_comparison *c)
 {
     if (choose(c, OLD_SOURCE) || choose(c, NEW_SOURCE))
         return true;
-    for (struct log_search *s = c->searches; s < c->searches + c->count; s++)
+    for (struct log_search *s = c->searches; s < c->searches + c->count; s++) {
         if (is_open(s))
             step(s);
+        if (s->differs)
+            s->cut = s->equal_end;
+    }
     return choose(c, OLD_SOURCE);
 }
 
@@ -150,8 +166,8 @@ void log_comparison_build(const struct log_comparison *c, struct kp_fetch_reques
         kp_fetch_request_fetch_partition_init(p);
         p->partition = s->index;
         p->fetch_offset = s->probe;
-        if (s->is_outside) // an offset beyond the end then diverges, and only one below the start is refused
-            p->last_fetched_epoch = 0;
+        p->last_fetched_epoch =
+            s->is_outside ? 0 : s->bounding_epoch; // with 0, only a deleted offset is refused
         p->partition_max_bytes = s->bytes;
         out->topics[out->topics_count++] = (struct kp_fetch_request_fetch_topic){
             .topic_id = s->topic[c->side], .partitions = p, .partitions_count = 1};
@@ -191,11 +207,14 @@ static bool take_answer(struct log_comparison *c, struct log_search *s,
                         const struct kp_fetch_response_partition_data *p)
 {
     struct batch_iter it = batch_iter_of(p->records.bytes);
-    if (p->error_code == KE_OFFSET_OUT_OF_RANGE && !s->is_outside) {
+    if (s->bounding_epoch >= 0 && (p->error_code == KE_NONE || p->error_code == KE_OFFSET_OUT_OF_RANGE)) {
+        begin(s, p->diverging_epoch.epoch >= 0 ? p->diverging_epoch.end_offset : -1);
+    } else if (p->error_code == KE_OFFSET_OUT_OF_RANGE && !s->is_outside) {
         s->is_outside = true;
     } else if (p->error_code == KE_OFFSET_OUT_OF_RANGE) { // deleted, with all in front of it
         narrow(s, s->probe + 1, s->high);
-    } else if (p->error_code == KE_CORRUPT_MESSAGE) { // no repair is expected; the strides double
+    } else if (p->error_code == KE_CORRUPT_MESSAGE &&
+               s->bounding_epoch < 0) { // no repair is expected; the strides double
         skip_to(s, s->probe + (s->probe - s->middle) + 1);
     } else if (p->error_code != KE_NONE) {
         fail(c, s, kafka_error_name(p->error_code));

@@ -14,16 +14,18 @@
 
 enum log_side { OLD_SOURCE, NEW_SOURCE, LOG_SIDES };
 
-// Of one partition. The caller sets the first four fields, and zeroes the rest.
+// Of one partition. The caller sets the fields up to `high`, and zeroes the rest.
 struct log_search {
     struct uuid topic[LOG_SIDES];
     broker_id leader[LOG_SIDES]; // -1 none
     partition_id index;
-    log_offset low, high; // the offsets that are still open; at first those of the old source below its cut
+    leader_epoch bounding_epoch; // the old source's last one that was copied, until its end is known; -1 none
+    log_offset cut;              // where the histories part; in the end, where the logs do
+    log_offset low, high;        // the offsets that are still open; at first the old source's whole log
 
     const char *failure;  // why the search has not finished, or NULL
-    bool differs;         // the old source may have records of its own,
-    log_offset equal_end; // from here on: behind the last batch that was found equal, or at the first `low`
+    bool differs;         // the batches have lowered the cut,
+    log_offset equal_end; // to here: behind the last one that was found equal, or else to the log start
 
     log_offset middle, probe; // the offsets from `middle` up to `probe` cannot be compared
     bool is_outside;          // `probe` was out of range, and the next fetch finds out at which end

@@ -38,12 +38,11 @@ struct sync_call {
 
 typedef sync_step *stage_start;
 static const stage_start stages[SYNC_STAGES] = {
-    sync__list_topics,  sync__read_source_mirrors, sync__read_copied,
-    sync__copy_topics,  sync__store_copied,        sync__read_status,
-    sync__bound_cuts,   sync__compare_logs,        sync__lower_groups,
-    sync__cut,          sync__copy_group_configs,  sync__copy_groups,
-    sync__copy_acls,    sync__store_copied,        sync__list_users,
-    sync__compare_ends, sync__list_new_topics,     sync__store_writers,
+    sync__list_topics,   sync__read_source_mirrors, sync__read_copied,  sync__copy_topics,
+    sync__store_copied,  sync__read_status,         sync__compare_logs, sync__lower_groups,
+    sync__cut,           sync__copy_group_configs,  sync__copy_groups,  sync__copy_acls,
+    sync__store_copied,  sync__list_users,          sync__compare_ends, sync__list_new_topics,
+    sync__store_writers,
 };
 
 static struct node_loop *loop_of(const struct sync_task *t)

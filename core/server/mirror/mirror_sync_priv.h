@@ -13,7 +13,7 @@
 #include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
 
-#define SYNC_STAGES 18
+#define SYNC_STAGES 17
 #define SYNC_LINES_MAX 8 // problems that one stage lists
 #define SYNC_USERS_MAX 100
 
@@ -80,9 +80,9 @@ struct sync_round {
     bool mutual;                          // a failback of the source would adopt what this mirror creates
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
-    bool refused; // a config or an ACL is not taken here, which holds up a switch but no offsets
-    bool aborted;                         // the remaining stages are skipped
-    bool lowering_failed;                 // so no records may be cut off
+    bool refused;         // a config or an ACL is not taken here, which holds up a switch but no offsets
+    bool aborted;         // the remaining stages are skipped
+    bool lowering_failed; // so no records may be cut off
 };
 
 // Follows one mirror.
@@ -166,8 +166,8 @@ void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
 
 // The stages, in their order.
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
-sync_step sync__bound_cuts, sync__compare_logs, sync__lower_groups, sync__cut, sync__copy_groups,
-    sync__copy_acls, sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
+sync_step sync__compare_logs, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
+    sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
 // ---- switches

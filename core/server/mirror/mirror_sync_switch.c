@@ -4,8 +4,6 @@
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
-#include "core/protocol/gen/offset_for_leader_epoch_request.h"
-#include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/replica/log_comparison.h"
 #include "core/server/mirror/mirror_sync_priv.h"
@@ -65,14 +63,6 @@ static bool has_cut_due(const struct sync_round *r)
     return false;
 }
 
-static void ask_leaders(struct sync_task *t, const struct sync_api *api)
-{
-    struct sync_round *r = &t->round;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
-        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
-            sync__send(t, t->local, b->id, api, arena_dup(&r->arena, &b->id, sizeof b->id));
-}
-
 void sync__read_status(struct sync_task *t)
 {
     static const struct sync_api api = {.what = "ask a broker here for its partitions",
@@ -85,72 +75,14 @@ void sync__read_status(struct sync_task *t)
         return;
     }
     bool needed = r->sw.phase <= SWITCH_READY || (r->thorough && t->groups) || has_cut_due(r);
-    if (needed && t->state != MIRROR_PROMOTED)
-        ask_leaders(t, &api);
+    if (!needed || t->state == MIRROR_PROMOTED)
+        return;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
+        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
+            sync__send(t, t->local, b->id, &api, arena_dup(&r->arena, &b->id, sizeof b->id));
 }
 
 // ---- a failback's cuts
-
-static void build_bounds(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct sync_round *r = &t->round;
-    struct kp_offset_for_leader_epoch_request *out = request;
-    out->replica_id = -1;
-    out->topics = SYNC_ARRAY(arena, out->topics, r->topics_count);
-    out->topics_count = 0;
-    for (size_t i = 0; i < r->topics_count; i++) {
-        const struct sync_topic *topic = r->topics[i];
-        struct kp_offset_for_leader_epoch_request_offset_for_leader_topic *to =
-            &out->topics[out->topics_count];
-        for (int32_t j = 0; topic->local.waiting > 0 && j < topic->local.partitions; j++) {
-            const struct image_partition *led = image_partition(r->image, topic->local.id, j);
-            if (topic->partitions[j].bounding_epoch < 0 || led->leader != *(const broker_id *)data)
-                continue;
-            if (to->partitions_count == 0) {
-                to->topic = topic->name;
-                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->local.partitions - j);
-                out->topics_count++;
-            }
-            to->partitions[to->partitions_count++] =
-                (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
-                    .partition = j,
-                    .current_leader_epoch = led->epoch,
-                    .leader_epoch = topic->partitions[j].bounding_epoch};
-        }
-    }
-}
-
-static void take_bounds(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_offset_for_leader_epoch_response *in = response;
-    for (int32_t i = 0; i < in->topics_count; i++) {
-        const struct sync_topic *topic = hmap_get(&t->round.by_name, in->topics[i].topic);
-        for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
-            const struct kp_offset_for_leader_epoch_response_epoch_end_offset *from =
-                &in->topics[i].partitions[j];
-            struct sync_partition *p = sync__partition(topic, from->partition);
-            if (p && from->error_code == KE_NONE) {
-                p->source_fork = mirror_history_bound(p->source_fork, from->end_offset, p->log_start);
-                p->bounding_epoch = -1;
-            } else if (p) {
-                sync__note(t, "partition " SLICE_FMT "-%d cannot be cut yet: its leader here says %s",
-                           SLICE_ARG(topic->name), from->partition, kafka_error_name(from->error_code));
-            }
-        }
-    }
-}
-
-void sync__bound_cuts(struct sync_task *t)
-{
-    static const struct sync_api api = {.what = "ask a broker here for its leader epochs",
-                                        .key = KP_API_OFFSET_FOR_LEADER_EPOCH,
-                                        .version_min = 4,
-                                        .version_max = 4,
-                                        .build = build_bounds,
-                                        .take = take_bounds};
-    if (t->round.sw.phase != SWITCH_REWINDING && has_cut_due(&t->round))
-        ask_leaders(t, &api);
-}
 
 // A partition that waits begins no transaction, so one that has outlived every timeout has no coordinator.
 static bool has_outlived_transactions(const struct sync_task *t)
@@ -164,7 +96,7 @@ static bool has_outlived_transactions(const struct sync_task *t)
 static bool is_ready_for_cut(struct sync_task *t, const struct sync_topic *topic, int32_t index)
 {
     const struct sync_partition *p = &topic->partitions[index];
-    if (!p->waiting || p->source_fork < 0 || p->bounding_epoch >= 0 || !slice_equal_str(p->state, "waiting"))
+    if (!p->waiting || p->source_fork < 0 || !slice_equal_str(p->state, "waiting"))
         return false;
     if (!p->open_transaction || has_outlived_transactions(t))
         return true;
@@ -204,8 +136,8 @@ static void take_search(struct sync_task *t, const struct log_search *s)
     if (s->failure)
         sync__note(t, "partition " SLICE_FMT "-%d is cut once it has been compared: %s", SLICE_ARG(name),
                    s->index, s->failure);
-    else if (s->differs)
-        p->source_fork = s->equal_end;
+    else
+        p->source_fork = s->cut;
 }
 
 static void compare_further(struct sync_task *t)
@@ -249,8 +181,10 @@ void sync__compare_logs(struct sync_task *t)
                     .topic = {topic->local.id, topic->source.id},
                     .leader = {image_partition(r->image, topic->local.id, j)->leader, p->source_leader},
                     .index = j,
+                    .bounding_epoch = p->bounding_epoch,
+                    .cut = p->source_fork,
                     .low = p->log_start,
-                    .high = p->source_fork < p->log_end ? p->source_fork : p->log_end};
+                    .high = p->log_end};
         }
     }
     r->comparison = log_comparison_new(searches, count, &r->arena);

@@ -11,8 +11,6 @@
 #include "core/metadata/seen_configs.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
-#include "core/protocol/gen/offset_for_leader_epoch_request.h"
-#include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/replica/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
@@ -46,8 +44,7 @@ struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
-    log_offset *bounds;          // by partition: where its bounding epoch ends (mirror_history.h); -1 nowhere
-    struct log_search *searches; // in the order of `listed`
+    struct log_search *searches;                     // in the order of `listed`
     topic_configs configs;
 };
 
@@ -227,54 +224,6 @@ static struct mirror_history history_of(const mirror_topic_report *t, partition_
     return mirror_history_reported(&t->partitions[index]);
 }
 
-static int read_bounds_from(struct planner *p, const struct original *o, broker_id leader)
-{
-    const mirror_topic_report *back = mirror_find_topic(p->theirs, o->copy->name);
-    struct kp_offset_for_leader_epoch_request_offset_for_leader_topic topic = {
-        .topic = o->copy->name,
-        .partitions = arena_alloc(&p->source->arena,
-                                  (size_t)o->listed->partitions_count * sizeof *topic.partitions + 1)};
-    for (int32_t at = 0; at < o->listed->partitions_count; at++) {
-        partition_id index = o->listed->partitions[at].partition_index;
-        struct mirror_history theirs = history_of(back, index), ours = history_of(o->copy, index);
-        if (index < 0 || index >= o->copy->partitions_count || !mirror_history_continues(&ours, &theirs))
-            continue;
-        leader_epoch epoch = o->copy->partitions[index].copied_epoch;
-        if (epoch >= 0 && o->listed->partitions[at].leader_id == leader)
-            topic.partitions[topic.partitions_count++] =
-                (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
-                    .partition = index, .current_leader_epoch = -1, .leader_epoch = epoch};
-    }
-    if (topic.partitions_count == 0)
-        return ADMIN_OK;
-    const struct kp_offset_for_leader_epoch_request q = {
-        .replica_id = -1, .topics = &topic, .topics_count = 1};
-    struct kp_offset_for_leader_epoch_response r;
-    int rc = admin_call_node(p->source, leader, KP_API_OFFSET_FOR_LEADER_EPOCH, -1, &q, &r);
-    if (rc != 0)
-        return admin_failed(p->source, rc);
-    for (int32_t i = 0; r.topics_count == 1 && i < r.topics->partitions_count; i++) {
-        const struct kp_offset_for_leader_epoch_response_epoch_end_offset *end = &r.topics->partitions[i];
-        if (end->error_code != KE_NONE)
-            say(p, "obstacles", SLICE_FMT "-%d cannot be compared: the source says %s",
-                SLICE_ARG(topic.topic), end->partition, kafka_error_name(end->error_code));
-        else if (end->partition >= 0 && end->partition < o->copy->partitions_count)
-            o->bounds[end->partition] = end->end_offset;
-    }
-    return ADMIN_OK;
-}
-
-static int read_bounds(struct planner *p, struct original *o)
-{
-    o->bounds = arena_alloc(&p->source->arena, (size_t)o->copy->partitions_count * sizeof *o->bounds + 1);
-    for (int32_t i = 0; i < o->copy->partitions_count; i++)
-        o->bounds[i] = -1;
-    int status = ADMIN_OK;
-    for (int32_t i = 0; status == ADMIN_OK && i < p->all->brokers_count; i++)
-        status = read_bounds_from(p, o, p->all->brokers[i].node_id);
-    return status;
-}
-
 static const listed_topic *find_own(const struct planner *p, struct slice name)
 {
     for (int32_t i = 0; i < p->own.topics_count; i++)
@@ -288,14 +237,6 @@ static log_offset shared_end(const struct planner *p, const struct original *o, 
     struct mirror_history theirs = history_of(mirror_find_topic(p->theirs, o->copy->name), index);
     struct mirror_history ours = history_of(o->copy, index);
     return index < o->copy->partitions_count ? mirror_history_cut(&theirs, &ours) : -1;
-}
-
-static broker_id own_leader(const listed_topic *own, partition_id index)
-{
-    for (int32_t i = 0; own && i < own->partitions_count; i++)
-        if (own->partitions[i].partition_index == index)
-            return own->partitions[i].leader_id;
-    return -1;
 }
 
 static void fetch_headers(struct admin *a, struct log_comparison *c)
@@ -318,21 +259,25 @@ static void fetch_headers(struct admin *a, struct log_comparison *c)
 // The same comparison as the source makes before it cuts.
 static void compare_logs(struct planner *p, struct original *o)
 {
-    const listed_topic *own = find_own(p, o->copy->name);
+    const mirror_topic_report *back = mirror_find_topic(p->theirs, o->copy->name);
     size_t count = (size_t)o->listed->partitions_count, failed = 0;
     o->searches = arena_zalloc(&p->source->arena, count * sizeof *o->searches + 1);
     for (size_t at = 0; at < count; at++) {
         partition_id index = o->ends[at].partition;
         log_offset start = o->starts[at].offset, end = o->ends[at].offset;
+        o->searches[at].bounding_epoch = -1;
         if (index < 0 || index >= o->copy->partitions_count || start < 0 || end < 0)
             continue;
-        log_offset cut = mirror_history_bound(shared_end(p, o, index), o->bounds[index], start);
-        o->searches[at] =
-            (struct log_search){.topic = {o->listed->topic_id, o->copy->topic_id},
-                                .leader = {o->listed->partitions[at].leader_id, own_leader(own, index)},
-                                .index = index,
-                                .low = start,
-                                .high = cut < end ? cut : end};
+        const mirror_partition_report *own = &o->copy->partitions[index];
+        struct mirror_history theirs = history_of(back, index), ours = history_of(o->copy, index);
+        o->searches[at] = (struct log_search){
+            .topic = {o->listed->topic_id, o->copy->topic_id},
+            .leader = {o->listed->partitions[at].leader_id, own->leader_id},
+            .index = index,
+            .bounding_epoch = mirror_history_continues(&ours, &theirs) ? own->copied_epoch : -1,
+            .cut = shared_end(p, o, index),
+            .low = start,
+            .high = end};
     }
     struct log_comparison *c = log_comparison_new(o->searches, count, &p->source->arena);
     while (log_comparison_next(c))
@@ -367,17 +312,15 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
     log_offset fork = shared_end(p, o, index);
-    log_offset cut = mirror_history_bound(fork, o->bounds[index], start);
+    const struct log_search *search = &o->searches[at];
+    log_offset cut = search->cut;
     if (cut < 0)
         say(p, "obstacles",
             SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
             SLICE_ARG(name), index);
-    const struct log_search *search = &o->searches[at];
     bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
     if (search->differs || (search->failure && compacted && cut < end))
         require_comparing_source(p, o, index);
-    if (search->differs)
-        cut = search->equal_end;
     if (cut < 0 || cut >= end)
         return end;
     if (cut < fork)
@@ -491,7 +434,6 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     if (status != ADMIN_OK ||
         (status = offsets_of(p->source, listed, OFFSET_LATEST, false, &o.ends)) != ADMIN_OK ||
         (promoted && (status = offsets_of(p->source, listed, OFFSET_LATEST, true, &o.stable)) != ADMIN_OK) ||
-        (promoted && (status = read_bounds(p, &o)) != ADMIN_OK) ||
         (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
         return status;
     if (promoted)

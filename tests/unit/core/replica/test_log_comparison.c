@@ -16,6 +16,7 @@
 // has a delete horizon. '_' is deleted, '.' compacted away, '#' damaged for good and '?' awaits its repair.
 static const char *logs[PARTITIONS_MAX][LOG_SIDES];
 static struct log_search searches[PARTITIONS_MAX];
+static log_offset epoch_end; // of epoch 1 at the old source; -1: it has not come to that
 static unsigned fetches;
 static struct arena arena;
 
@@ -38,6 +39,12 @@ static void serve(const char *log, const struct kp_fetch_request_fetch_partition
     log_offset end = (log_offset)strlen(log), at = in->fetch_offset;
     *out = (struct kp_fetch_response_partition_data){
         .partition_index = in->partition, .high_watermark = end, .diverging_epoch.epoch = -1};
+    if (in->last_fetched_epoch == 1) {
+        out->error_code = epoch_end < 0 ? KE_OFFSET_OUT_OF_RANGE : KE_NONE;
+        out->diverging_epoch.epoch = epoch_end < 0 ? -1 : 1;
+        out->diverging_epoch.end_offset = epoch_end;
+        return;
+    }
     while (at < end && log[at] == '.')
         at++;
     if (at > end && in->last_fetched_epoch == 0)
@@ -72,6 +79,8 @@ static void add(partition_id index, const char *old, const char *new, broker_id 
     logs[index][NEW_SOURCE] = new;
     searches[index] = (struct log_search){.leader = {1, new_leader},
                                           .index = index,
+                                          .bounding_epoch = -1,
+                                          .cut = (log_offset)strlen(old),
                                           .low = (log_offset)strspn(old, "_"),
                                           .high = (log_offset)strlen(old)};
 }
@@ -98,7 +107,7 @@ static log_offset cut_of(const char *old, const char *new)
     run(1);
     if (searches->failure)
         return FAILED;
-    return searches->differs ? searches->equal_end : NO_DIFFERENCE;
+    return searches->differs ? searches->cut : NO_DIFFERENCE;
 }
 
 static void equal_logs_take_one_fetch_at_each_site(void **state)
@@ -185,6 +194,24 @@ static void gaps_that_exhaust_the_steps_keep_the_records(void **state)
     assert_int_equal(cut_of(old, new), 0);
 }
 
+static log_offset bounded_cut_of(const char *old, const char *new, log_offset end)
+{
+    add(0, old, new, 1);
+    searches->bounding_epoch = 1;
+    epoch_end = end;
+    run(1);
+    assert_null(searches->failure);
+    return searches->cut;
+}
+
+static void the_end_of_the_last_copied_epoch_bounds_the_cut_where_no_batch_can(void **state)
+{
+    assert_int_equal(bounded_cut_of("aaabbb", "aa....x", 3), 3);
+    assert_int_equal(bounded_cut_of("aaabbb", "aa....x", -1), 6);
+    assert_int_equal(bounded_cut_of("____bb", "aa....x", 3), 4);
+    assert_int_equal(bounded_cut_of("abbccc", "aaaaaax", 3), 1);
+}
+
 static void failing_partitions_hold_up_no_other(void **state)
 {
     for (partition_id i = 0; i < PARTITIONS_MAX - 1; i++)
@@ -195,7 +222,7 @@ static void failing_partitions_hold_up_no_other(void **state)
     assert_string_equal(searches[1].failure, "KAFKA_STORAGE_ERROR at the new source");
     assert_string_equal(searches[2].failure, "connection refused at the new source");
     assert_null(searches[PARTITIONS_MAX - 1].failure);
-    assert_int_equal(searches[PARTITIONS_MAX - 1].equal_end, 2);
+    assert_int_equal(searches[PARTITIONS_MAX - 1].cut, 2);
     assert_true(fetches < 12);
 }
 
@@ -211,6 +238,7 @@ TEST_GROUP("log_comparison")
         cmocka_unit_test(damage_is_no_difference_and_hides_none),
         cmocka_unit_test(a_tombstone_that_compaction_has_stamped_is_told_by_its_time),
         cmocka_unit_test(gaps_that_exhaust_the_steps_keep_the_records),
+        cmocka_unit_test(the_end_of_the_last_copied_epoch_bounds_the_cut_where_no_batch_can),
         cmocka_unit_test(failing_partitions_hold_up_no_other),
     };
     arena_init(&arena);
