@@ -3,6 +3,9 @@
 //
 // Logs that have parted do not meet again, so an equal last batch ends a search in its first step. An offset
 // that either side has deleted, compacted away or lost to damage tells nothing, and the search looks past it.
+//
+// The epochs bound a cut too low if the copy's leader died before it had reported the last one. So batches
+// beyond that bound are compared too, and those that are equal stay out of the tail.
 #include "core/replica/log_comparison.h"
 
 #include "core/protocol/gen/errors.h"
@@ -21,6 +24,13 @@ static bool is_open(const struct log_search *s)
     return (s->low < s->high || s->bounding_epoch >= 0) && !s->failure;
 }
 
+// What lies beyond the bound is a tail anyway.
+static void note_difference(struct log_search *s)
+{
+    if (!s->is_beyond_bound)
+        s->differs = true;
+}
+
 // What is still open after the last step counts as different, so that it is kept.
 static void probe_at(struct log_search *s, log_offset offset)
 {
@@ -28,7 +38,7 @@ static void probe_at(struct log_search *s, log_offset offset)
     s->is_outside = false;
     s->probe = offset;
     if (is_open(s) && ++s->steps == STEPS_MAX) {
-        s->differs = true;
+        note_difference(s);
         s->high = s->low;
     }
 }
@@ -73,20 +83,33 @@ static void step(struct log_search *s)
         s->equal_end = batch_next_offset(old);
         narrow(s, s->equal_end, s->high);
     } else {
-        s->differs = true;
+        note_difference(s);
         narrow(s, s->low, s->middle);
     }
 }
 
-// A site that has lost copied records has given their offsets to others, in later epochs. So its cut is no
-// higher than the end of the bounding epoch in its log, which is -1 if the log has not come to that epoch.
+// A site that has lost copied records has given their offsets to others, in later epochs. So its cut is
+// bounded by the end of the bounding epoch in its log, which is -1 if the log has not come to that epoch.
 static void begin(struct log_search *s, log_offset epoch_end)
 {
     s->bounding_epoch = -1;
+    s->fork = s->cut < s->high ? s->cut : s->high;
     if (epoch_end >= 0 && epoch_end < s->cut && s->low < s->cut)
         s->cut = epoch_end > s->low ? epoch_end : s->low;
+    s->bound = s->cut;
     s->high = s->cut < s->high ? s->cut : s->high;
     s->probe = s->middle = s->high - 1;
+}
+
+// It begins at the bound, where a source that has lost records differs at once.
+static void go_beyond_bound(struct log_search *s)
+{
+    if (is_open(s) || s->failure || s->differs || s->is_beyond_bound || s->bound >= s->fork)
+        return;
+    s->is_beyond_bound = true;
+    s->low = s->middle = s->equal_end = s->bound;
+    s->high = s->fork;
+    probe_at(s, s->low);
 }
 
 // ---- fetches
@@ -148,7 +171,8 @@ bool log_comparison_next(struct log_comparison *c)
     for (struct log_search *s = c->searches; s < c->searches + c->count; s++) {
         if (is_open(s))
             step(s);
-        if (s->differs)
+        go_beyond_bound(s);
+        if (s->differs || s->is_beyond_bound)
             s->cut = s->equal_end;
     }
     return choose(c, OLD_SOURCE);
@@ -198,7 +222,7 @@ static void take_end(struct log_search *s, log_offset end)
         probe_at(s, s->probe);
         return;
     }
-    s->differs = true;
+    note_difference(s);
     narrow(s, s->low, end < s->middle ? end : s->middle);
 }
 

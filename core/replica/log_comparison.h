@@ -27,6 +27,9 @@ struct log_search {
     bool differs;         // the batches have lowered the cut,
     log_offset equal_end; // to here: behind the last one that was found equal, or else to the log start
 
+    log_offset bound;         // the cut as the epochs alone give it
+    log_offset fork;          // the cut as the histories give it, but at most the old source's end
+    bool is_beyond_bound;     // nothing below `bound` differs, and the search goes on up to `fork`
     log_offset middle, probe; // the offsets from `middle` up to `probe` cannot be compared
     bool is_outside;          // `probe` was out of range, and the next fetch finds out at which end
     unsigned steps;

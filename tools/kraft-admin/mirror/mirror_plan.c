@@ -288,8 +288,7 @@ static void compare_logs(struct planner *p, struct original *o)
                 SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
-// Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
-static void require_comparing_source(struct planner *p, const struct original *o, partition_id index)
+static bool source_compares(struct planner *p)
 {
     if (!p->releases.told.data)
         p->releases = releases_read(p->source);
@@ -298,7 +297,13 @@ static void require_comparing_source(struct planner *p, const struct original *o
         struct slice release = kp_tag_find_release(p->releases.told, p->all->brokers[i].node_id);
         compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
     }
-    if (!compares)
+    return compares;
+}
+
+// Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
+static void require_comparing_source(struct planner *p, const struct original *o, partition_id index)
+{
+    if (!source_compares(p))
         say(p, "obstacles",
             SLICE_FMT "-%d may differ below the fork, and only Kraft 0.5 or later sets those records aside. "
                       "Upgrade the source, or leave the topic out with --topics",
@@ -321,6 +326,8 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
     if (search->differs || (search->failure && compacted && cut < end))
         require_comparing_source(p, o, index);
+    if (search->is_beyond_bound && cut > search->bound && !source_compares(p))
+        cut = search->bound;
     if (cut < 0 || cut >= end)
         return end;
     if (cut < fork)

@@ -212,6 +212,22 @@ static void the_end_of_the_last_copied_epoch_bounds_the_cut_where_no_batch_can(v
     assert_int_equal(bounded_cut_of("abbccc", "aaaaaax", 3), 1);
 }
 
+// The copy's leader has died before it reported the epoch that begins at the bound.
+static void equal_batches_beyond_the_bound_stay_out_of_the_tail(void **state)
+{
+    assert_int_equal(bounded_cut_of("aabbbb", "aabbbbx", 2), 6);
+    assert_int_equal(bounded_cut_of("aabbcc", "aabbbbx", 2), 4);
+    assert_int_equal(bounded_cut_of("aabbbb", "aa..b.x", 2), 5);
+    assert_int_equal(bounded_cut_of("__bbbb", "__bbbbx", 2), 6);
+}
+
+static void the_bound_holds_for_what_is_not_found_equal(void **state)
+{
+    assert_int_equal(bounded_cut_of("aacccc", "..bbbbx", 2), 2);
+    assert_false(searches->differs);
+    assert_int_equal(bounded_cut_of("aacbbb", "aabbbbx", 2), 2); // a retry has met its lost self
+}
+
 static void failing_partitions_hold_up_no_other(void **state)
 {
     for (partition_id i = 0; i < PARTITIONS_MAX - 1; i++)
@@ -239,6 +255,8 @@ TEST_GROUP("log_comparison")
         cmocka_unit_test(a_tombstone_that_compaction_has_stamped_is_told_by_its_time),
         cmocka_unit_test(gaps_that_exhaust_the_steps_keep_the_records),
         cmocka_unit_test(the_end_of_the_last_copied_epoch_bounds_the_cut_where_no_batch_can),
+        cmocka_unit_test(equal_batches_beyond_the_bound_stay_out_of_the_tail),
+        cmocka_unit_test(the_bound_holds_for_what_is_not_found_equal),
         cmocka_unit_test(failing_partitions_hold_up_no_other),
     };
     arena_init(&arena);
