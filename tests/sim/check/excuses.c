@@ -225,7 +225,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "sites-differ",
             .cause = "either site loses committed records of a mirrored partition",
             .scope = "the comparison of both sites from that offset on, and a stop of the copy",
-            .ends = "with a failback's cut, or when the copy is made anew",
+            .ends = "with a failback's cut, or when the copy has fetched what it lost or is made anew",
             .row = "Either site loses records",
             .is_loss = true,
         },

@@ -53,7 +53,12 @@ static log_offset lost_from(const struct ledger_partition *p, const struct ledge
         since_ms = other->made_ms;
     if (other && other->failed_back_ms > since_ms + MIRROR_COMPARISON_MS)
         since_ms = other->failed_back_ms - MIRROR_COMPARISON_MS;
-    return sim_ledger_lost_from(p, since_ms);
+    log_offset from = INT64_MAX;
+    for (const struct ledger_loss *loss = p->losses; loss; loss = loss->next)
+        if (loss->why != EXCUSE_NONE && loss->until_ms >= since_ms && loss->missing_from < loss->to &&
+            loss->missing_from < from)
+            from = loss->missing_from;
+    return from;
 }
 
 log_offset mirror_pair_lost_from(const struct mirror_pair *p)

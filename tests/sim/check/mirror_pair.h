@@ -26,7 +26,8 @@ const struct image *sim_committed(const struct sim *s);
 bool mirror_pair_next(struct mirror_pair *p);
 // False: the partition does not exist, or has never been mirrored.
 bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, struct mirror_pair *out);
-// The lowest committed offset that either side has lost since their last failback; INT64_MAX: none.
+// The lowest committed offset that either side has lost since their last failback, and not copied again;
+// INT64_MAX: none.
 log_offset mirror_pair_lost_from(const struct mirror_pair *p);
 // Whether that is at or below `offset`, which then excuses that the sites differ there.
 bool mirror_pair_may_differ(const struct mirror_pair *p, log_offset offset);
