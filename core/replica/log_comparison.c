@@ -66,11 +66,16 @@ static log_offset end_of_gap(const uint8_t *batch, log_offset probe)
     return end > probe ? end : probe;
 }
 
-// A delete horizon changes the checksum, and then only the time tells two tombstones at one offset apart.
+// Compaction changes the checksum, and then only a time tells two batches without a producer apart. It keeps
+// the first timestamp unless a delete horizon takes its place, and the highest one unless it removes records.
 static bool is_equal(const uint8_t *a, const uint8_t *b)
 {
+    if (!mirror_is_same_batch(a, b))
+        return false;
+    if (!batch_has_delete_horizon(a) && !batch_has_delete_horizon(b))
+        return batch_base_timestamp(a) == batch_base_timestamp(b);
     bool is_whole = batch_count(a) > batch_last_offset_delta(a) && batch_count(b) == batch_count(a);
-    return mirror_is_same_batch(a, b) && (!is_whole || batch_max_timestamp(a) == batch_max_timestamp(b));
+    return !is_whole || batch_max_timestamp(a) == batch_max_timestamp(b);
 }
 
 static void step(struct log_search *s)

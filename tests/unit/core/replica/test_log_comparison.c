@@ -14,21 +14,27 @@
 
 // A letter for each offset, which is a batch of its own. Equal letters are equal batches, and a capital one
 // has a delete horizon. '_' is deleted, '.' compacted away, '#' damaged for good and '?' awaits its repair.
+// The batch of a letter begins at a ':' in front of it, and at a '-' whose record compaction has removed.
 static const char *logs[PARTITIONS_MAX][LOG_SIDES];
 static struct log_search searches[PARTITIONS_MAX];
 static log_offset epoch_end; // of epoch 1 at the old source; -1: it has not come to that
 static unsigned fetches;
 static struct arena arena;
 
-static struct slice batch_at(log_offset offset, char letter)
+static struct slice batch_at(const char *log, log_offset offset)
 {
+    log_offset last = offset + (log[offset] == ':' || log[offset] == '-');
+    log_offset base = last - (last > 0 && strchr(":-", log[last - 1]));
+    char letter = log[last];
     uint8_t *b = arena_zalloc(&arena, BATCH_HEADER_BYTES);
-    batch_set_base_offset(b, offset);
+    batch_set_base_offset(b, base);
+    batch_set_last_offset_delta(b, (int32_t)(last - base));
     batch_set_length(b, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
     batch_set_magic(b, BATCH_MAGIC);
     batch_set_attributes(b, letter < 'a' ? BATCH_DELETE_HORIZON : 0);
     batch_set_max_timestamp(b, letter | ('a' - 'A'));
-    batch_set_count(b, 1);
+    batch_set_base_timestamp(b, letter);
+    batch_set_count(b, log[base] == ':' ? 2 : 1);
     batch_seal(b);
     return slice_of(b, BATCH_HEADER_BYTES);
 }
@@ -56,7 +62,7 @@ static void serve(const char *log, const struct kp_fetch_request_fetch_partition
     else if (log[at] == '?')
         out->error_code = KE_KAFKA_STORAGE_ERROR;
     else if (at < end)
-        out->records.bytes = batch_at(at, log[at]);
+        out->records.bytes = batch_at(log, at);
 }
 
 static void answer(struct log_comparison *c)
@@ -228,6 +234,14 @@ static void the_bound_holds_for_what_is_not_found_equal(void **state)
     assert_int_equal(bounded_cut_of("aacbbb", "aabbbbx", 2), 2); // a retry has met its lost self
 }
 
+static void batches_that_compaction_has_thinned_are_told_by_their_time(void **state)
+{
+    assert_int_equal(cut_of(":a:a:a", "-a-a-ax"), NO_DIFFERENCE);
+    assert_int_equal(cut_of(":a:a:a", "-a-a-Ax"), NO_DIFFERENCE);
+    assert_int_equal(cut_of(":a:b:b", "-a-a-ax"), 2);
+    assert_int_equal(bounded_cut_of(":a-b-b", ":a:a:ax", 2), 2);
+}
+
 static void failing_partitions_hold_up_no_other(void **state)
 {
     for (partition_id i = 0; i < PARTITIONS_MAX - 1; i++)
@@ -257,6 +271,7 @@ TEST_GROUP("log_comparison")
         cmocka_unit_test(the_end_of_the_last_copied_epoch_bounds_the_cut_where_no_batch_can),
         cmocka_unit_test(equal_batches_beyond_the_bound_stay_out_of_the_tail),
         cmocka_unit_test(the_bound_holds_for_what_is_not_found_equal),
+        cmocka_unit_test(batches_that_compaction_has_thinned_are_told_by_their_time),
         cmocka_unit_test(failing_partitions_hold_up_no_other),
     };
     arena_init(&arena);
