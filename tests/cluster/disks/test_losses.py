@@ -179,6 +179,22 @@ def test_the_printed_replay_leaves_out_what_was_sent_again(cluster):
     assert kraft.admin(node.address, 'consume', 't', '--from-beginning', '-e').stdout.split() == ['same', 'twin', 'retried', 'same', 'twin']
 
 
+@pytest.mark.extended
+def test_a_replay_counts_what_an_earlier_run_has_left_uncommitted(cluster, tmp_path):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]], {'min.insync.replicas': 2})
+    brokers[12].stop()
+    brokers.wait_isr('t', [11])
+    segment = tmp_path / f'{0:020}.log'
+    segment.write_bytes(wire.batch([b'in flight']))
+    brokers.append('t', segment.read_bytes())
+    replay = (brokers[11].address, 'replay', '--topic', 't', '-p', '0', '--missing-only', '-o', 'json', str(segment))
+    assert 'its replicas lag' in kraft.admin(*replay, '--dry-run', check=False).stderr
+    brokers[12].start()
+    brokers.wait_isr('t', [11, 12])
+    assert json.loads(kraft.admin(*replay).stdout)['present'] == 1
+
+
 def test_a_wait_for_health_ends_at_a_loss(cluster):
     node, _ = one_node(cluster)
     remove_the_partition(node)
