@@ -373,16 +373,13 @@ static enum excuse check_write(struct failbacks *f, const struct transaction *tx
 }
 
 // A replay goes by the markers in the files.
-static void check_transaction(struct failbacks *f, const struct transaction *txn)
+static void check_transaction(struct failbacks *f, struct transaction *txn)
 {
-    enum excuse why = EXCUSE_NONE;
-    for (const struct stored_batch *w = txn->writes; w < txn->writes + SIM_TXN_WRITES_MAX; w++) {
+    for (struct stored_batch *w = txn->writes; w < txn->writes + SIM_TXN_WRITES_MAX; w++) {
         const struct mirror_split *split = w->stored ? sim_transaction_cut_by(txn, w) : NULL;
-        enum excuse of_write = split ? check_write(f, txn, w, split) : EXCUSE_NONE;
-        why = of_write != EXCUSE_NONE ? of_write : why;
+        if (split)
+            w->tail_excuse = check_write(f, txn, w, split);
     }
-    if (sim_transaction_is_set_aside(sim_checks_transactions(f->sim->checks), txn, &(uint64_t){0}))
-        sim_count(f->sim, SUBJECT_TRANSACTIONS, why, 1);
 }
 
 static void at_end(void *state)
@@ -392,7 +389,7 @@ static void at_end(void *state)
         if (is_kept(f, t))
             check_tail(f, t);
     const struct sim_transactions *all = sim_checks_transactions(f->sim->checks);
-    for (const struct transaction *txn = all->list; f->tails && txn < all->list + all->count; txn++)
+    for (struct transaction *txn = all->list; f->tails && txn < all->list + all->count; txn++)
         if (txn->home == f->sim)
             check_transaction(f, txn);
 }

@@ -22,7 +22,7 @@ static void *make(struct sim *s)
 static bool is_excused(const struct sim_transactions *all, const struct transaction *t,
                        const struct sim_txn *e)
 {
-    return sim_excused(all->sim, sim_transaction_excuse(all, t, e->asked_us / 1000));
+    return sim_excused(all->sim, sim_transaction_event_excuse(all, t, e));
 }
 
 // The last pass reads the offsets after all records.
@@ -37,12 +37,15 @@ static bool ends_last_pass(const struct sim_txn *e)
 static void check_is_not_set_aside(const struct sim_transactions *all, const struct transaction *t,
                                    const struct sim_txn *e)
 {
-    uint64_t since_ms;
-    if (sim_transaction_is_set_aside(all, t, &since_ms) &&
-        (t->home != all->sim || e->asked_us / 1000 > since_ms))
-        sim_fail(all->sim, EXACT,
-                 "transaction %u was cut off by a failback, but offset %lld of partition %d has it",
-                 e->number, (long long)e->offset, e->partition);
+    const struct mirror_split *split = sim_transaction_set_aside_by(t, &t->writes[e->write]);
+    if (!split)
+        return;
+    uint64_t asked_ms = e->asked_us / 1000;
+    if (t->home != all->sim || (asked_ms > split->cut_made_ms && asked_ms > split->cut->until_ms))
+        sim_fail(
+            all->sim, EXACT,
+            "batch %u of transaction %u was cut off by a failback, but offset %lld of partition %d has it",
+            e->write, e->number, (long long)e->offset, e->partition);
 }
 
 static void check_all_were_read(const struct sim_transactions *all, const struct sim_txn *e)
@@ -52,7 +55,7 @@ static void check_all_were_read(const struct sim_transactions *all, const struct
         for (const struct stored_batch *w = t->writes; t->committed && w < t->writes + SIM_TXN_WRITES_MAX;
              w++)
             if (w->stored && !w->in_last_pass && !sim_transaction_may_be_compacted(all, w) &&
-                !is_excused(all, t, e))
+                !sim_excused(all->sim, sim_transaction_batch_excuse(all, t, w, e->asked_us / 1000)))
                 sim_fail(all->sim, EXACT, "transaction %zu: %s, but offset %lld of partition %d is missing",
                          i + 1, t->committed, (long long)w->offset, w->partition);
     }
@@ -93,22 +96,51 @@ static bool has_written(const struct transaction *t)
     return t->offset_partition >= 0;
 }
 
-// Each site counts its own. An excuse of the other site counts only if that one has some of its records.
-// What a drill has written is deleted on request. tail-is-kept counts those that it has to look for.
+// A batch that lies beyond the other site's fork or end needs no excuse there, unless that site shows it.
+static enum excuse excuse_of_other_site(const struct sim_transactions *peer, size_t index, int write)
+{
+    const struct transaction *t = &peer->list[index];
+    const struct stored_batch *w = &t->writes[write];
+    enum excuse why =
+        w->stored && t->was_read ? sim_transaction_batch_excuse(peer, t, w, TRANSACTION_NOW) : EXCUSE_NONE;
+    return w->was_read || why == EXCUSE_TORN_TRANSACTION ? why : EXCUSE_NONE;
+}
+
+static enum excuse excuse_of_batch(const struct sim_transactions *all, size_t index, int write)
+{
+    const struct transaction *t = &all->list[index];
+    const struct stored_batch *w = &t->writes[write];
+    if (w->stored && sim_transaction_set_aside_by(t, w))
+        return w->tail_excuse;
+    enum excuse why = w->stored ? sim_transaction_batch_excuse(all, t, w, TRANSACTION_NOW) : EXCUSE_NONE;
+    if (why == EXCUSE_NONE && all->sim->peer)
+        why = excuse_of_other_site(sim_checks_transactions(all->sim->peer->checks), index, write);
+    return why;
+}
+
+static enum excuse excuse_of_any_part(const struct sim_transactions *all, size_t index)
+{
+    for (int write = 0; write < SIM_TXN_WRITES_MAX; write++) {
+        enum excuse why = excuse_of_batch(all, index, write);
+        if (why != EXCUSE_NONE)
+            return why;
+    }
+    if (sim_transaction_has_lost_state(all, &all->list[index]))
+        return EXCUSE_TORN_TRANSACTION;
+    return sim_transaction_has_lost_offset(all, &all->list[index]) ? EXCUSE_GROUP_FORGETS : EXCUSE_NONE;
+}
+
+// Each site counts its own. One is checked in full if each of its batches was demanded with its outcome, in a
+// log or in a tail. What a drill has written is deleted on request.
 static void count_transactions(void *state)
 {
     struct sim *s = state;
-    const struct sim_transactions *all = sim_checks_transactions(s->checks),
-                                  *peer = s->peer ? sim_checks_transactions(s->peer->checks) : NULL;
+    const struct sim_transactions *all = sim_checks_transactions(s->checks);
     for (size_t i = 0; i < all->count; i++) {
-        if (sim_transaction_is_set_aside(all, &all->list[i], &(uint64_t){0}))
+        if (all->list[i].home != s || !has_written(&all->list[i]))
             continue;
-        enum excuse why = sim_transaction_excuse(all, &all->list[i], TRANSACTION_NOW);
-        if (why == EXCUSE_NONE && peer && peer->list[i].was_read)
-            why = sim_transaction_excuse(peer, &peer->list[i], TRANSACTION_NOW);
-        if (why == EXCUSE_NONE && sim_transaction_has_lost_offset(all, &all->list[i]))
-            why = EXCUSE_GROUP_FORGETS;
-        if (all->list[i].home == s && has_written(&all->list[i]) && why != EXCUSE_DRILL)
+        enum excuse why = excuse_of_any_part(all, i);
+        if (why != EXCUSE_DRILL)
             sim_count(s, SUBJECT_TRANSACTIONS, why, 1);
     }
 }

@@ -126,7 +126,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "torn-transaction",
             .cause =
                 "committed records are lost in a transaction's partitions, its state or its group's offsets",
-            .scope = "transactions with a lost batch or marker that the reading site lacks, those that had "
+            .scope = "a batch which the reading site lacks, or whose marker it lacks; transactions that had "
                      "not settled at a loss of state, and those under way at either end of a loss of offsets",
             .ends = "with the loss, or when a mirror has copied them back; after a loss of state, when the "
                     "producer has an epoch that it never had",
@@ -190,8 +190,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "forced-promotion",
             .cause = "a partition is promoted by force",
-            .scope =
-                "what the other site has beyond the fork, and the transactions that lie on both sides of it",
+            .scope = "what the other site has beyond the fork, and a transaction's batches that have their "
+                     "marker there",
             .ends = "with the failback's cut",
             .row = "`mirror promote --force`",
         },
@@ -216,7 +216,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "copy-stopped",
             .cause = "a copy has stopped for a true reason",
-            .scope = "the source's transactions that reach beyond its end, on the copy alone",
+            .scope = "the source's batches whose marker lies beyond its end, on the copy alone",
             .ends = "when it is resumed, promoted or copied anew",
             .row = "A copy [has stopped]",
         },

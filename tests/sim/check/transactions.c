@@ -161,11 +161,16 @@ static enum excuse excuse_of_mirror(struct sim *s, const struct transaction *t, 
     return t->ends[w->partition] > end ? EXCUSE_COPY_STOPPED : EXCUSE_NONE;
 }
 
+static bool is_lost(struct sim *reader, const struct transaction *t, const struct stored_batch *w)
+{
+    return has_lost_records(reader, reader, t, w) ||
+           (reader->peer && has_lost_records(reader->peer, reader, t, w));
+}
+
 bool sim_transaction_is_torn(const struct sim_transactions *all, const struct transaction *t)
 {
-    struct sim *s = all->sim;
     for (const struct stored_batch *w = t->writes; w < t->writes + SIM_TXN_WRITES_MAX; w++)
-        if (w->stored && (has_lost_records(s, s, t, w) || (s->peer && has_lost_records(s->peer, s, t, w))))
+        if (w->stored && is_lost(all->sim, t, w))
             return true;
     return sim_transaction_has_lost_state(all, t);
 }
@@ -180,6 +185,24 @@ enum excuse sim_transaction_excuse(const struct sim_transactions *all, const str
             return why;
     }
     return sim_transaction_is_torn(all, t) ? EXCUSE_TORN_TRANSACTION : EXCUSE_NONE;
+}
+
+enum excuse sim_transaction_batch_excuse(const struct sim_transactions *all, const struct transaction *t,
+                                         const struct stored_batch *w, uint64_t asked_ms)
+{
+    enum excuse why = all->sim->mirror ? excuse_of_mirror(all->sim, t, w, asked_ms) : EXCUSE_NONE;
+    if (why != EXCUSE_NONE)
+        return why;
+    return is_lost(all->sim, t, w) || sim_transaction_has_lost_state(all, t) ? EXCUSE_TORN_TRANSACTION
+                                                                             : EXCUSE_NONE;
+}
+
+enum excuse sim_transaction_event_excuse(const struct sim_transactions *all, const struct transaction *t,
+                                         const struct sim_txn *e)
+{
+    if (e->kind == TXN_WRITTEN || e->kind == TXN_READ || e->kind == TXN_SKIPPED)
+        return sim_transaction_batch_excuse(all, t, &t->writes[e->write], e->asked_us / 1000);
+    return sim_transaction_excuse(all, t, e->asked_us / 1000);
 }
 
 const struct mirror_split *sim_transaction_cut_by(const struct transaction *t, const struct stored_batch *w)
@@ -209,22 +232,11 @@ static bool was_never_copied(const struct mirror_split *split, const struct tran
     return was_written_while_promoted(split, t, w, split->cut_site) || (fork >= 0 && w->offset >= fork);
 }
 
-bool sim_transaction_is_set_aside(const struct sim_transactions *all, const struct transaction *t,
-                                  uint64_t *since_ms)
+const struct mirror_split *sim_transaction_set_aside_by(const struct transaction *t,
+                                                        const struct stored_batch *w)
 {
-    *since_ms = 0;
-    for (const struct stored_batch *w = t->writes; all->sim->mirror && w < t->writes + SIM_TXN_WRITES_MAX;
-         w++) {
-        if (!w->stored)
-            continue;
-        const struct mirror_split *split = sim_transaction_cut_by(t, w);
-        if (!split || !was_never_copied(split, t, w))
-            return false;
-        uint64_t cut_ms =
-            split->cut_made_ms > split->cut->until_ms ? split->cut_made_ms : split->cut->until_ms;
-        *since_ms = cut_ms > *since_ms ? cut_ms : *since_ms;
-    }
-    return *since_ms > 0;
+    const struct mirror_split *split = t->home->mirror ? sim_transaction_cut_by(t, w) : NULL;
+    return split && was_never_copied(split, t, w) ? split : NULL;
 }
 
 bool sim_transaction_may_be_compacted(const struct sim_transactions *all, const struct stored_batch *w)
@@ -235,7 +247,8 @@ bool sim_transaction_may_be_compacted(const struct sim_transactions *all, const 
         for (const struct stored_batch *later = t->writes; later < t->writes + SIM_TXN_WRITES_MAX; later++)
             if (later->stored && later->partition == w->partition && later->key == w->key &&
                 later->offset > w->offset &&
-                (t->commit_sent || sim_transaction_excuse(all, t, TRANSACTION_NOW) != EXCUSE_NONE))
+                (t->commit_sent ||
+                 sim_transaction_batch_excuse(all, t, later, TRANSACTION_NOW) != EXCUSE_NONE))
                 return true;
     return false;
 }
@@ -344,10 +357,12 @@ void sim_transactions_note(struct sim_transactions *all, struct sim *from, const
         t->committed_ms = now_ms;
     t->commit_sent |= e->kind == TXN_COMMIT_SENT;
     t->was_read |= of_reader;
+    if (e->kind == TXN_READ || e->kind == TXN_SKIPPED)
+        t->writes[e->write].was_read = true;
     if (e->kind == TXN_READ && e->last_pass)
         t->writes[e->write].in_last_pass = true;
     bool is_news = (commits[e->kind] && !t->committed) || (aborts[e->kind] && !t->aborted);
-    if (!is_news || (of_reader && sim_excused(all->sim, sim_transaction_excuse(all, t, e->asked_us / 1000))))
+    if (!is_news || (of_reader && sim_excused(all->sim, sim_transaction_event_excuse(all, t, e))))
         return;
     t->committed = t->committed ? t->committed : commits[e->kind];
     t->aborted = t->aborted ? t->aborted : aborts[e->kind];

@@ -13,12 +13,14 @@
 
 struct stored_batch {
     bool stored;       // it was acknowledged or read
+    bool was_read;     // this site has shown it to a reader
     bool in_last_pass; // the last pass read it
     int32_t partition; // where it is stored
     log_offset offset;
     uint64_t stored_ms; // when that was first known
     uint8_t key;
     bool tombstone;
+    enum excuse tail_excuse; // why tail-is-kept could not demand it in the files of a tail
 };
 
 struct mirror_split;
@@ -54,15 +56,20 @@ struct transaction *sim_transaction_of(const struct sim_transactions *all, const
 // Why this site may show it torn, or not at all, to a request that left at that time.
 enum excuse sim_transaction_excuse(const struct sim_transactions *all, const struct transaction *t,
                                    uint64_t asked_ms);
+// The same for one batch. A fork or a loss in another partition does not touch it.
+enum excuse sim_transaction_batch_excuse(const struct sim_transactions *all, const struct transaction *t,
+                                         const struct stored_batch *w, uint64_t asked_ms);
+// The one of the two that fits the event.
+enum excuse sim_transaction_event_excuse(const struct sim_transactions *all, const struct transaction *t,
+                                         const struct sim_txn *e);
 bool sim_transaction_is_torn(const struct sim_transactions *all, const struct transaction *t); // by a loss
 // The same by a loss of its state or its offsets.
 bool sim_transaction_has_lost_state(const struct sim_transactions *all, const struct transaction *t);
 // The split whose failback has moved this batch to a tail; NULL: none has, or that is not certain.
 const struct mirror_split *sim_transaction_cut_by(const struct transaction *t, const struct stored_batch *w);
-// Whether all of it lies in tails, and none of it on the other site. If so, `since_ms` is set to when its own
-// site showed it last.
-bool sim_transaction_is_set_aside(const struct sim_transactions *all, const struct transaction *t,
-                                  uint64_t *since_ms);
+// The same, but only if the other site never had it.
+const struct mirror_split *sim_transaction_set_aside_by(const struct transaction *t,
+                                                        const struct stored_batch *w);
 // Whether compaction may have removed the batch.
 bool sim_transaction_may_be_compacted(const struct sim_transactions *all, const struct stored_batch *w);
 // Whether its group may lack its offset, and no later transaction must have replaced that. It excuses nothing

@@ -147,6 +147,18 @@ static void a_loss_excuses_the_other_site_only_for_what_that_lacks(void **state)
     sim_checks_free(other.sim.checks);
 }
 
+static void a_loss_excuses_no_batch_in_another_partition(void **state)
+{
+    struct ledger_partition *p = commit_records(add_topic(&f), 2);
+    commit(1, 1);
+    struct sim_txn other = {.kind = TXN_WRITTEN, .number = 1, .write = 1, .partition = 1};
+    check_note(&f, &(struct sim_note){.kind = NOTE_TXN, .txn = &other});
+    lose(p);
+    tell(TXN_SKIPPED, 1, 0);
+    other.kind = TXN_SKIPPED;
+    assert_caught(&f, check_note(&f, &(struct sim_note){.kind = NOTE_TXN, .txn = &other}));
+}
+
 static void an_election_that_loses_nothing_excuses_nothing(void **state)
 {
     commit(1, 1);
@@ -211,6 +223,7 @@ TEST_GROUP("check_transactions")
         TEST(a_transaction_that_has_settled_needs_its_state_no_more),
         TEST(a_lost_offset_excuses_no_record_and_only_until_the_next_commit),
         TEST(a_loss_excuses_the_other_site_only_for_what_that_lacks),
+        TEST(a_loss_excuses_no_batch_in_another_partition),
         TEST(an_election_that_loses_nothing_excuses_nothing),
         TEST(a_plan_that_keeps_the_promises_excuses_no_loss),
         TEST(a_drill_excuses_its_own_readers_and_nobody_after_its_discard),
