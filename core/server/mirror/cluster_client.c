@@ -139,7 +139,8 @@ const char *cluster_client_explain(const struct broker_request *call, const stru
     if (err == ERR_OTHER_CLUSTER)
         what = "another cluster answers at this address";
     else if (response->in_handshake && (err == ERR_RESET || err == ERR_MALFORMED))
-        what = "the connection failed before the first answer; check the mirror's credentials";
+        what = "the connection failed before the first answer; check the mirror's credentials, and that the "
+               "source runs";
     (void)err_set(buffer, 0, "%s:%u: %s", at->host, at->port, what);
     return buffer->text;
 }

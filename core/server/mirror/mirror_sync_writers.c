@@ -56,10 +56,11 @@ void sync__note_unshared(struct sync_task *t)
     for (size_t i = 0; i < t->round.topics_count; i++) {
         const struct sync_topic *topic = t->round.topics[i];
         if ((t->state == MIRROR_PROMOTED || topic->local.promoted) && is_unshared(t, topic))
-            sync__note(t, "topic " SLICE_FMT ": %s delete it there, or exclude it", SLICE_ARG(topic->name),
-                       topic->local.partitions > 0
-                           ? "the old source has another topic of that name; save its records and"
-                           : "only the old source has it; copy it with another mirror,");
+            sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(topic->name),
+                       topic->local.partitions > 0 ? "the old source has another topic of that name; save "
+                                                     "its records and delete it there, or exclude it"
+                                                   : "only the old source has it; delete it there, or "
+                                                     "exclude it and copy it with another mirror");
     }
 }
 

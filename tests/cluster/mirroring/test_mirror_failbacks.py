@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a failback must not leave behind, and the advice that goes with it."""
+import contextlib
 import gzip
 import json
 import os
@@ -15,7 +16,7 @@ import pytest
 import txn_wire
 import wire
 from confluent_kafka import Consumer, Producer
-from sites import keyed, until, wait_equal
+from sites import Link, keyed, until, wait_equal
 from terminal import Terminal
 from test_mirror_drills import share_start
 from test_mirror_switches import cutoff_files, held_after_the_fence, in_background, phase
@@ -71,14 +72,38 @@ def test_a_failback_refuses_while_a_matching_topic_would_stay_writable_at_the_so
     assert done.returncode == 1 and 'cuts nothing off' not in done.stdout
     assert 'only the source has topic left-alone' in done.stderr and 'its own topic left-twice' in done.stderr
 
+    assert 'To keep it, leave it out, copy it with another mirror' in done.stderr
+    west.admin('mirror', 'alter', 'left', '--exclude', 'left-out|left-alone')
     west.mirror('left-alone', east)
     west.admin('mirror', 'reverse', 'left-alone')
     east.admin('topics', 'delete', 'left-twice')
-    west.admin('mirror', 'alter', 'left', '--exclude', 'left-out')
     until('no problem', lambda: problems(west, 'left') == '[]')
     west.admin('mirror', 'reverse', 'left')
     wait_equal(west, east, 'left-twice')
     assert west.values('left-alone') == ['stranded']
+    assert problems(east, 'left') == '[]'
+
+
+def test_a_failback_says_that_it_is_the_source_that_does_not_answer(east, west):
+    mirrored(east, west, 'early')
+    west.promote('early', '--force')
+    with east.cut_off():
+        done = west.admin('mirror', 'reverse', 'early', check=False)
+    assert done.returncode == 3 and "also needs the mirror's source" in done.stderr
+
+
+@pytest.mark.extended
+def test_a_failback_that_loses_its_link_does_not_advise_promoting_the_old_source(east, west):
+    mirrored(east, west, 'torn')
+    west.promote('torn', '--force')
+    way_back = Link(west[1].port)
+    way_back.is_cut = True
+    line = [kraft.tool('kraft-admin'), '-b', west.bootstrap, 'mirror', 'reverse', 'torn', '--deadline', '10', '--address', way_back.address]
+    with contextlib.closing(way_back), subprocess.Popen(line, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
+        assert command.stderr.readline().startswith('waiting')
+        with east.cut_off():
+            said = command.stderr.read()
+    assert command.returncode == 1 and 'Keep their clients here' in said and '--force' not in said
 
 
 def test_a_failback_follows_a_log_that_has_no_records_left(east, west):

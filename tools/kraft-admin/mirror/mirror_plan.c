@@ -508,8 +508,8 @@ static int plan_unshared(struct planner *p, const struct kp_metadata_response *a
                 SLICE_ARG(t->name), way);
         else if (mirror_is(p->ours, MIRROR_PROMOTED))
             say(p, "obstacles",
-                "only the source has topic " SLICE_FMT
-                ". Copy it with another mirror and reverse that one, or delete it there, %s",
+                "only the source has topic " SLICE_FMT ". Delete it there, %s. To keep it, leave it out, "
+                "copy it with another mirror and reverse that one",
                 SLICE_ARG(t->name), way);
     }
     return ADMIN_OK;

@@ -72,7 +72,7 @@ void mirror_print_plan(json_t *plan, FILE *out)
     view_print(&head, plan, out);
     print_part(plan, "cuts", "It cuts nothing off.",
                "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
-    print_part(plan, "starts", "No log start rises.",
+    print_part(plan, "starts", "It deletes no old records.",
                "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
     print_part(plan, "configs", "No config changes.", "It takes over these configs:", &configs, out);
     mirror_print_takeover(plan, out);

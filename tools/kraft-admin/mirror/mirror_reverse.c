@@ -222,12 +222,18 @@ static int await_switch(struct admin *source, struct reversal *r)
     if (!e.undone)
         return admin_refused(here, "%s%s. Run this command again, or 'mirror status' in both clusters",
                              why.text, theirs);
-    if (waiting_poll(source, OUTCOME_MS, check_source_at_rest, r) != ADMIN_OK)
+    if (waiting_poll(source, OUTCOME_MS, check_source_at_rest, r) == ADMIN_OK)
+        return admin_refused(here, "%s%s. Both clusters are as they were", why.text, theirs);
+    (void)admin_refused(here, "%s", why.text);
+    (void)admin_refused(here, "the source has not confirmed that: %s", source->said.text);
+    if (mirror_sum_of(r->mirror).promoted > 0)
         return admin_refused(here,
-                             "%s. But %s. It takes writes again when it learns of that; 'mirror promote %s "
-                             "--force' there does not wait",
-                             why.text, source->said.text, r->name);
-    return admin_refused(here, "%s%s. Both clusters are as they were", why.text, theirs);
+                             "the promoted topics stay writable here, and may be so at the source too. Keep "
+                             "their clients here, and run this command again");
+    return admin_refused(here,
+                         "the source takes writes again when it learns of that; 'mirror promote %s "
+                         "--force' there does not wait",
+                         r->name);
 }
 
 static int run_switch(struct admin *source, struct reversal *r, bool is_open)
@@ -330,10 +336,11 @@ static int await_takeover(struct admin *source, struct reversal *r)
     if (mirror_wait(source, r->name, r->limit_ms, until_new_topics, r->plan) == ADMIN_OK &&
         mirror_wait_for_round(source, r->name, r->limit_ms) == ADMIN_OK)
         return ADMIN_OK;
-    return admin_refused(r->here,
-                         "this cluster takes writes, but the old source has not taken over all topics, configs "
-                         "and ACLs yet: %s. Run this command again to finish",
-                         source->said.text);
+    return admin_refused(
+        r->here,
+        "this cluster takes writes, but the old source has not taken over all topics, configs "
+        "and ACLs yet: %s. Run this command again to finish",
+        source->said.text);
 }
 
 static int finish(struct admin *source, struct reversal *r)

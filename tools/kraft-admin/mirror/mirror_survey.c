@@ -223,7 +223,8 @@ static enum waiting_outcome check_round(struct admin *a, void *data, int *status
         return WAITING_AGAIN;
     if (m->sync_age_ms >= 0 && m->sync_age_ms + 1 < waited_ms)
         return WAITING_DONE;
-    struct slice why = m->problems_count > 0 ? m->problems[0] : SLICE_LIT("the mirror has not compared configs and ACLs yet");
+    struct slice why = m->problems_count > 0 ? m->problems[0]
+                                             : SLICE_LIT("the mirror has not compared configs and ACLs yet");
     *status = admin_refused(a, SLICE_FMT, SLICE_ARG(why));
     return WAITING_AGAIN;
 }
@@ -267,5 +268,10 @@ int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct a
     add_common_option(&line, "command-config", profile || file ? file : "");
     add_common_option(&line, "timeout", args_value(&a->args, "timeout"));
     add_common_option(&line, "retry-connect", args_value(&a->args, "retry-connect"));
-    return admin_run(&line);
+    int status = admin_run(&line);
+    if (status == ADMIN_UNREACHABLE)
+        (void)admin_refused(
+            a, "this command also needs the mirror's source. Run it again when both clusters answer, "
+               "with --source-server if the source has another address from here");
+    return status;
 }

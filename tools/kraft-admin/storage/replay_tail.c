@@ -350,10 +350,11 @@ static int find_fork(const struct search *own, struct admin *a, struct codec_cac
 
 static int refuse(const struct replay_tail *t, struct admin *a, int32_t partition, const char *why)
 {
-    return admin_refused(a,
-                         "nothing was sent, because old values could come back to %s-%d: %s. 'kraft-admin "
-                         "replay --topic NEW FILE...' sends the records to a topic of their own",
-                         t->topic, partition, why);
+    return admin_refused(
+        a,
+        "this tail was not sent, because old values could come back to %s-%d: %s. 'kraft-admin "
+        "replay --topic NEW FILE...' sends the records to a topic of their own",
+        t->topic, partition, why);
 }
 
 // Takes over what a search has found, or refuses.
