@@ -299,8 +299,8 @@ static int report(struct reversal *r, const char *outcome)
         puts("'kraft-admin history' at the old source lists the tails, and 'kraft-admin undo' sends them "
              "here.");
     else if (!r->here->json && mirror_is(r->mirror, MIRROR_PROMOTED))
-        puts("If the old source took writes after the plan was made, 'kraft-admin history' there lists "
-             "their tails.");
+        puts("If an earlier run or a late write has left tails, 'kraft-admin history' at the old source "
+             "lists them.");
     return status;
 }
 
