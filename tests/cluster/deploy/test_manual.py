@@ -115,7 +115,7 @@ def test_the_guide_names_no_benchmark_row():
 
 def test_source_files_that_the_internals_name_exist():
     """A path may start at any folder, as each page says."""
-    sources = [path for folder in ('core', 'net', 'raft', 'storage', 'tools') for path in (TOP / folder).rglob('*.[ch]')]
+    sources = [path for folder in ('core', 'net', 'raft', 'storage', 'tools', 'tests') for path in (TOP / folder).rglob('*.[ch]')]
     pages = [DOCS / 'architecture.md', *DOCS.glob('internals/*.md')]
     named = {name for page in pages for name in re.findall(r'`(\w+/[\w/]+\.[ch])`', page.read_text())}
     assert named
