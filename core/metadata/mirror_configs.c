@@ -5,15 +5,10 @@
 #include "core/config/check.h"
 #include "core/config/normalize.h"
 
-static bool starts_with(struct slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
-}
-
 static bool starts_with_any(struct slice name, const char *const *prefixes)
 {
     for (; *prefixes; prefixes++)
-        if (starts_with(name, *prefixes))
+        if (private_state_take_prefix(&name, slice_str(*prefixes)))
             return true;
     return false;
 }
@@ -43,7 +38,7 @@ bool mirror_config_is_always_copied(struct slice name)
 
 bool mirror_config_is_retention(struct slice name)
 {
-    return starts_with(name, "retention.");
+    return private_state_take_prefix(&name, SLICE_LIT("retention."));
 }
 
 bool mirror_config_cleans_up(struct slice name)
@@ -51,7 +46,7 @@ bool mirror_config_cleans_up(struct slice name)
     return slice_equal_str(name, "cleanup.policy") || mirror_config_is_retention(name);
 }
 
-static int64_t retention_of(struct slice text)
+int64_t mirror_config_limit(struct slice text)
 {
     int64_t limit;
     return config_read_long(text, &limit) && limit >= 0 ? limit : INT64_MAX;
@@ -59,7 +54,7 @@ static int64_t retention_of(struct slice text)
 
 bool mirror_config_retains_as_much(struct slice name, struct slice own, struct slice source)
 {
-    return mirror_config_is_retention(name) && retention_of(own) >= retention_of(source);
+    return mirror_config_is_retention(name) && mirror_config_limit(own) >= mirror_config_limit(source);
 }
 
 bool mirror_ignores_config(const struct mirror *m, struct slice name, struct slice value)

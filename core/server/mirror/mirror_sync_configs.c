@@ -24,7 +24,8 @@ static struct last_look last_look_at(struct sync_task *t, const struct sync_topi
         return (struct last_look){0};
     struct last_look last = {.configs = row->newest.value, .swapped = row->swapped};
     last.void_locally =
-        sync_take_number(&last.configs) != copied_era(t->round.image, topic->local.id) && !row->swapped;
+        private_state_take_number(&last.configs) != copied_era(t->round.image, topic->local.id) &&
+        !row->swapped;
     return last;
 }
 
@@ -62,9 +63,9 @@ static bool judge(struct sync_task *t, const struct sync_topic *topic, const str
         return true;
     if (plan->change == SYNC_INVALID)
         sync__refuse(t,
-                   "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT
-                   " is not valid here; give the mirror a setting " MIRROR_CONFIG_PREFIX SLICE_FMT,
-                   SLICE_ARG(topic->name), SLICE_ARG(c->name), SLICE_ARG(c->value), SLICE_ARG(c->name));
+                     "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT
+                     " is not valid here; give the mirror a setting " MIRROR_CONFIG_PREFIX SLICE_FMT,
+                     SLICE_ARG(topic->name), SLICE_ARG(c->name), SLICE_ARG(c->value), SLICE_ARG(c->name));
     else if (plan->change == SYNC_UNFOLLOWED && c->on_topic)
         sync__omit(t, "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT ", which each cluster sets for itself",
                    SLICE_ARG(topic->name), SLICE_ARG(c->name), SLICE_ARG(c->value));

@@ -118,7 +118,7 @@ static struct copied_start *read_starts(struct sync_task *t, struct slice *row, 
         starts[i].compared = word.len == 0 || word.data[word.len - 1] != '?';
         if (!starts[i].compared)
             word.len--;
-        starts[i].offset = sync_take_number(&word);
+        starts[i].offset = private_state_take_number(&word);
     }
     return starts;
 }
@@ -129,8 +129,8 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     const struct snapshot_topic *topic = g->offsets[first].topic;
     const struct sync_row *row = sync__row(t, COPIED_TOPIC, topic->name, g->id);
     struct slice own = row ? row->own : SLICE_NULL, theirs = row ? row->theirs : SLICE_NULL;
-    int64_t era = copied_era(t->round.image, topic->id), own_era = sync_take_number(&own);
-    (void)sync_take_number(&theirs);
+    int64_t era = copied_era(t->round.image, topic->id), own_era = private_state_take_number(&own);
+    (void)private_state_take_number(&theirs);
     struct copied_start *copied = read_starts(t, &own, topic->partitions);
     const struct copied_start *sent = read_starts(t, &theirs, topic->partitions);
     if (era != 0 && era != own_era)
@@ -177,7 +177,7 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
     const struct sync_row *row =
         g->share && t->round.local ? sync__row(t, COPIED_TOPIC, topic->name, g->id) : NULL;
     struct slice own = row ? row->own : SLICE_NULL;
-    (void)sync_take_number(&own);
+    (void)private_state_take_number(&own);
     const struct copied_start *copied = row ? read_starts(t, &own, topic->partitions) : NULL;
     for (int32_t i = first; i < end; i++) {
         const struct sync_offset *local = &g->local[i].read;

@@ -2,8 +2,6 @@
 // The rules of ownership.
 #include "core/server/mirror/mirror_sync_owners.h"
 
-#include "core/metadata/private_state.h"
-
 static bool is_untouched_copy(const struct sync_offset *o)
 {
     return !o->origin.on_copy && o->offset == o->origin.copied;
@@ -51,11 +49,4 @@ bool sync_config_is_unsent(struct seen_config now, struct seen_config before, bo
     if (slice_equal(now.source.text, now.local.text))
         return false;
     return slice_equal(now.local.text, before.local.text) ? before.local.unsent : reversed;
-}
-
-// ---- the stored text
-
-int64_t sync_take_number(struct slice *text)
-{
-    return private_state_take_number(text);
 }

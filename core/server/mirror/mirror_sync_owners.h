@@ -30,7 +30,4 @@ bool sync_config_gives_way(struct seen_config now, struct seen_config before, bo
 // `before` is from the time when this cluster was the source.
 bool sync_config_is_unsent(struct seen_config now, struct seen_config before, bool reversed);
 
-// Takes a number and the space behind it off a stored text; -1 if there is none.
-int64_t sync_take_number(struct slice *text);
-
 #endif

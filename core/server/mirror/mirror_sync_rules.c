@@ -70,12 +70,6 @@ static struct slice override_of(const struct mirror *m, struct slice name)
     return SLICE_NULL;
 }
 
-static int64_t limit_of(struct slice text)
-{
-    int64_t limit;
-    return config_read_long(text, &limit) && limit >= 0 ? limit : INT64_MAX;
-}
-
 static struct slice inherited_value(struct config_chain chain, const struct config_key *key,
                                     struct slice name, struct arena *arena)
 {
@@ -110,7 +104,7 @@ struct sync_config_plan sync_config_plan(const struct mirror *m, const struct co
         SEEN_INHERITED, is_effective ? inherited_value(*local, key, source->name, arena) : SLICE_NULL);
     struct slice value =
         source->on_topic || is_effective ? config_normalize(key, source->value, arena) : SLICE_NULL;
-    if (is_min_isr && limit_of(value) > replicas)
+    if (is_min_isr && mirror_config_limit(value) > replicas)
         value = slice_str(arena_printf(arena, "%d", replicas > 1 ? replicas : 1));
     struct sync_config_plan plan = {
         .change = SYNC_KEEP,
@@ -122,14 +116,14 @@ struct sync_config_plan sync_config_plan(const struct mirror *m, const struct co
         plan.now.local = seen_as(SEEN_OVERRIDE, config_normalize(key, override, arena));
     } else if (!slice_is_null(value) && config_check(key, value, NULL) != 0) {
         plan.change = SYNC_INVALID;
-    } else if ((is_kept && limit_of(plan.now.local.text) >= limit_of(value)) ||
+    } else if ((is_kept && mirror_config_limit(plan.now.local.text) >= mirror_config_limit(value)) ||
                mirror_ignores_config(m, source->name, source->value)) {
         plan.now.local = seen_as(SEEN_OVERRIDE, plan.now.local.text);
-        plan.retains_more = is_kept && limit_of(plan.now.local.text) > limit_of(value);
+        plan.retains_more = is_kept && mirror_config_limit(plan.now.local.text) > mirror_config_limit(value);
     } else {
         // A copy is never less safe than this cluster's other topics.
         if ((!source->on_topic && slice_equal(inherited.text, value)) ||
-            (is_min_isr && limit_of(value) <= limit_of(inherited.text)))
+            (is_min_isr && mirror_config_limit(value) <= mirror_config_limit(inherited.text)))
             plan.after = inherited;
         if (plan.after.kind != plan.now.local.kind || !slice_equal(plan.after.text, plan.now.local.text))
             plan.change = is_kept ? SYNC_RAISE : SYNC_SET;
