@@ -252,13 +252,6 @@ static void call_done(struct broker_request *call, const struct broker_response 
     finish(call, response->message, is_missed ? cluster_client_explain(call, response, &buffer) : NULL);
 }
 
-static void call_build(struct broker_request *call, void *request, struct arena *arena)
-{
-    const struct sync_call *c = LIST_ENTRY(call, struct sync_call, call);
-    if (c->api->build)
-        c->api->build(c->task, c->data, request, call->version, arena);
-}
-
 static struct sync_call *new_call(struct sync_task *t, const struct sync_api *api, void *data)
 {
     struct sync_call call = {.task = t, .api = api, .data = data};
@@ -267,14 +260,20 @@ static struct sync_call *new_call(struct sync_task *t, const struct sync_api *ap
 }
 
 void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker, const struct sync_api *api,
-                void *data)
+                const void *request, void *data)
 {
+    const struct kp_message_type *type = kp_message_of_api(api->key, KP_REQUEST);
+    void *message = arena_alloc(&t->round.arena, type->size);
+    if (request)
+        memcpy(message, request, type->size);
+    else
+        kp_message_init(type, message);
     struct sync_call *c = new_call(t, api, data);
     c->call = (struct broker_request){.api = api->key,
                                       .version_min = api->version_min,
                                       .version_max = api->version_max,
                                       .broker = broker,
-                                      .build = call_build,
+                                      .message = message,
                                       .done = call_done};
     cluster_client_send(to, &c->call);
 }

@@ -317,28 +317,22 @@ static void take_acls(struct sync_task *t, void *data, const void *response, int
     strbuf_fini(&c.name);
 }
 
-static void build_acls(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    *(struct kp_describe_acls_request *)request =
-        (struct kp_describe_acls_request){.resource_type_filter = ACL_RESOURCE_ANY,
-                                          .pattern_type_filter = ACL_PATTERN_ANY,
-                                          .operation = ACL_OPERATION_ANY,
-                                          .permission_type = ACL_PERMISSION_ANY};
-}
-
 void sync__copy_acls(struct sync_task *t)
 {
     static const struct sync_api api = {.what = "list the source's ACLs",
                                         .key = KP_API_DESCRIBE_ACLS,
                                         .version_min = 1,
                                         .version_max = 3,
-                                        .build = build_acls,
                                         .take = take_acls};
+    static const struct kp_describe_acls_request all = {.resource_type_filter = ACL_RESOURCE_ANY,
+                                                        .pattern_type_filter = ACL_PATTERN_ANY,
+                                                        .operation = ACL_OPERATION_ANY,
+                                                        .permission_type = ACL_PERMISSION_ANY};
     if (!t->round.mirror.acls) {
         sync__omit(t, "ACLs, without --acls");
     } else if (t->round.knows_copied && !sync__source_may_drill(t, "ACLs")) {
         t->round.only_revokes = sync__drills_here(t, "new ACLs");
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, &all, NULL);
     }
 }
 
@@ -348,11 +342,6 @@ void sync__free_users(struct sync_task *t)
 {
     while (t->users_count > 0)
         mem_free(t->users[--t->users_count]);
-}
-
-static void build_users(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    ((struct kp_describe_user_scram_credentials_request *)request)->users_count = -1; // all
 }
 
 static void take_users(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -373,9 +362,9 @@ static void take_users(struct sync_task *t, void *data, const void *response, in
 // The list is only advice, and Kafka before 2.7 cannot give it.
 void sync__list_users(struct sync_task *t)
 {
-    static const struct sync_api api = {
-        .key = KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, .build = build_users, .take = take_users};
+    static const struct sync_api api = {.key = KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, .take = take_users};
+    static const struct kp_describe_user_scram_credentials_request all = {.users_count = -1};
     sync__omit(t, "passwords, delegation tokens, quotas and the configs of brokers");
     if (t->round.thorough && !t->users_refused)
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, &all, NULL);
 }

@@ -97,12 +97,6 @@ static void add_copy(struct sync_task *t, struct copied_row row, bool theirs)
     add_row(t, &row, theirs);
 }
 
-static void build_theirs(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    ((struct kp_describe_copied_request *)request)->cluster_id =
-        slice_str(t->home->broker->settings.cluster_id);
-}
-
 static void fail_theirs(struct sync_task *t, const char *why)
 {
     t->round.knows_copied = false;
@@ -127,11 +121,8 @@ static void take_theirs(struct sync_task *t, void *data, const void *response, i
 
 void sync__read_copied(struct sync_task *t)
 {
-    static const struct sync_api api = {.key = KP_API_DESCRIBE_COPIED,
-                                        .optional = true,
-                                        .build = build_theirs,
-                                        .take = take_theirs,
-                                        .fail = fail_theirs};
+    static const struct sync_api api = {
+        .key = KP_API_DESCRIBE_COPIED, .optional = true, .take = take_theirs, .fail = fail_theirs};
     struct sync_round *r = &t->round;
     if (!(r->thorough || r->local) || t->state == MIRROR_PROMOTED || sync__exists_for_switch(r))
         return;
@@ -145,8 +136,9 @@ void sync__read_copied(struct sync_task *t)
         if (copied_replaces(row, copied_version(r->image, r->cluster, row, &r->arena)))
             add_copy(t, *row, false);
     }
+    struct kp_describe_copied_request q = {.cluster_id = slice_str(t->home->broker->settings.cluster_id)};
     if (!r->local && r->started >= t->copied_refused_until)
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, &q, NULL);
 }
 
 // ---- changes

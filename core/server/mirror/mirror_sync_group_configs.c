@@ -130,10 +130,10 @@ static void take_altered(struct sync_task *t, void *data, const void *response, 
             if (error == KE_NONE && !sync__stores_rows(t))
                 remember(t, group, batch->seen[i]);
             if (error != KE_NONE && !sync__is_outdated(t, error))
-                sync__refuse(t,
-                           "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",
-                           SLICE_ARG(group),
-                           sync__error(t, in->responses[k].error_code, in->responses[k].error_message));
+                sync__refuse(
+                    t, "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",
+                    SLICE_ARG(group),
+                    sync__error(t, in->responses[k].error_code, in->responses[k].error_message));
         }
     }
 }
@@ -183,27 +183,12 @@ static void take_described(struct sync_task *t, void *data, const void *response
         sync__forward(t, &alter, &request, batch);
 }
 
-static void build_describe(struct sync_task *t, void *data, void *request, int16_t version,
-                           struct arena *arena)
-{
-    const struct group_batch *batch = data;
-    struct kp_describe_configs_request *out = request;
-    out->resources = SYNC_ARRAY(arena, out->resources, batch->count);
-    out->resources_count = batch->count;
-    for (int32_t i = 0; i < batch->count; i++) {
-        out->resources[i].resource_type = CONFIG_RESOURCE_GROUP;
-        out->resources[i].resource_name = batch->names[i];
-        out->resources[i].configuration_keys_count = -1; // all
-    }
-}
-
 static void describe_batch(struct sync_task *t)
 {
     static const struct sync_api describe = {.what = "read the configs of groups",
                                              .key = KP_API_DESCRIBE_CONFIGS,
                                              .version_min = 1,
                                              .version_max = 4,
-                                             .build = build_describe,
                                              .take = take_described};
     const struct configured_groups *all = t->round.configured;
     size_t left = all->count - t->round.cursor;
@@ -217,7 +202,13 @@ static void describe_batch(struct sync_task *t)
     batch->names = all->names + t->round.cursor;
     batch->count = left < BATCH_GROUPS ? (int32_t)left : BATCH_GROUPS;
     t->round.cursor += (size_t)batch->count;
-    sync__send(t, t->source, CLUSTER_ANY_BROKER, &describe, batch);
+    struct kp_describe_configs_request q = {.resources = SYNC_ARRAY(&t->batch, q.resources, batch->count)};
+    for (int32_t i = 0; i < batch->count; i++)
+        q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
+            .resource_type = CONFIG_RESOURCE_GROUP,
+            .resource_name = batch->names[i],
+            .configuration_keys_count = -1};
+    sync__send(t, t->source, CLUSTER_ANY_BROKER, &describe, &q, batch);
     t->next = describe_batch;
 }
 
@@ -268,13 +259,6 @@ static void take_list(struct sync_task *t, void *data, const void *response, int
     t->next = describe_batch;
 }
 
-static void build_list(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    struct kp_list_config_resources_request *out = request;
-    out->resource_types = arena_dup(arena, &(int8_t){CONFIG_RESOURCE_GROUP}, sizeof(int8_t));
-    out->resource_types_count = 1;
-}
-
 void sync__copy_group_configs(struct sync_task *t)
 {
     static const struct sync_api list = {.what = "list the groups that have configs",
@@ -282,13 +266,14 @@ void sync__copy_group_configs(struct sync_task *t)
                                          .version_min = 1, // Kafka 4.1
                                          .version_max = 1,
                                          .optional = true,
-                                         .build = build_list,
                                          .take = take_list};
+    static int8_t type = CONFIG_RESOURCE_GROUP;
+    const struct kp_list_config_resources_request q = {.resource_types = &type, .resource_types_count = 1};
     if (!t->round.knows_copied || !t->groups || sync__drills_here(t, "the configs of groups") ||
         sync__source_may_drill(t, "the configs of groups"))
         return;
     if (t->round.started < t->group_configs_refused_until)
         omit_all(t);
     else
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &list, NULL);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &list, &q, NULL);
 }

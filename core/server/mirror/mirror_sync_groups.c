@@ -126,24 +126,6 @@ static struct synced_group *take_group(struct sync_task *t, const struct reading
 
 static void send_reading(struct sync_task *t, struct reading reading);
 
-static void build_fetch(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct reading *reading = data;
-    struct kp_offset_fetch_request *out = request;
-    // A promotion must not miss the offsets of a transaction that is being committed.
-    out->require_stable = t->state == MIRROR_DRAINING && !reading->compare;
-    out->group_id = reading->groups[0]->id;
-    out->topics_count = -1; // all
-    out->groups = SYNC_ARRAY(arena, out->groups, reading->count);
-    out->groups_count = reading->count;
-    for (int32_t i = 0; i < reading->count; i++) {
-        out->groups[i].group_id = reading->groups[i]->id;
-        out->groups[i].member_epoch = -1;
-        out->groups[i].topics_count = -1;
-        kp_tag_add_flag(&out->groups[i].unknown_tags, KP_TAG_MIRROR, arena);
-    }
-}
-
 static void take_single_fetch(struct sync_task *t, const struct reading *reading,
                               const struct kp_offset_fetch_response *in)
 {
@@ -184,19 +166,6 @@ static void take_fetch(struct sync_task *t, void *data, const void *response, in
     }
 }
 
-static void build_share_fetch(struct sync_task *t, void *data, void *request, int16_t version,
-                              struct arena *arena)
-{
-    const struct reading *reading = data;
-    struct kp_describe_share_group_offsets_request *out = request;
-    out->groups = SYNC_ARRAY(arena, out->groups, reading->count);
-    out->groups_count = reading->count;
-    for (int32_t i = 0; i < reading->count; i++) {
-        out->groups[i].group_id = reading->groups[i]->id;
-        out->groups[i].topics_count = -1; // all
-    }
-}
-
 static void take_share_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_describe_share_group_offsets_response *in = response;
@@ -224,15 +193,37 @@ static void send_reading(struct sync_task *t, struct reading reading)
                                           .key = KP_API_OFFSET_FETCH,
                                           .version_min = 2,
                                           .version_max = 9, // the last with topic names
-                                          .build = build_fetch,
                                           .take = take_fetch};
     static const struct sync_api share_fetch = {.what = "read the offsets of share groups",
                                                 .key = KP_API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                                                .build = build_share_fetch,
                                                 .take = take_share_fetch};
     const struct synced_group *g = reading.groups[0];
-    sync__send(t, reading.compare ? t->local : origin(t), reading.compare ? g->coordinator : g->lister,
-               g->share ? &share_fetch : &fetch, arena_dup(&t->batch, &reading, sizeof reading));
+    struct cluster_client *to = reading.compare ? t->local : origin(t);
+    broker_id broker = reading.compare ? g->coordinator : g->lister;
+    void *data = arena_dup(&t->batch, &reading, sizeof reading);
+    if (g->share) {
+        struct kp_describe_share_group_offsets_request q = {
+            .groups = SYNC_ARRAY(&t->batch, q.groups, reading.count), .groups_count = reading.count};
+        for (int32_t i = 0; i < reading.count; i++) {
+            q.groups[i].group_id = reading.groups[i]->id;
+            q.groups[i].topics_count = -1; // all
+        }
+        sync__send(t, to, broker, &share_fetch, &q, data);
+        return;
+    }
+    // A promotion must not miss the offsets of a transaction that is being committed.
+    struct kp_offset_fetch_request q = {.require_stable = t->state == MIRROR_DRAINING && !reading.compare,
+                                        .group_id = g->id,
+                                        .topics_count = -1,
+                                        .groups = SYNC_ARRAY(&t->batch, q.groups, reading.count),
+                                        .groups_count = reading.count};
+    for (int32_t i = 0; i < reading.count; i++) {
+        q.groups[i].group_id = reading.groups[i]->id;
+        q.groups[i].member_epoch = -1;
+        q.groups[i].topics_count = -1; // all
+        kp_tag_add_flag(&q.groups[i].unknown_tags, KP_TAG_MIRROR, &t->batch);
+    }
+    sync__send(t, to, broker, &fetch, &q, data);
 }
 
 void groups__read_local(struct sync_task *t, struct synced_group **groups, int32_t count)
@@ -305,9 +296,9 @@ void groups__read(struct sync_task *t, sync_step *then)
     bool lowering = r->snapshot->lowering;
     r->snapshot->then = then;
     for (size_t i = 0; !lowering && i < r->brokers_count; i++)
-        sync__send(t, t->source, r->brokers[i], &list, &r->brokers[i]);
+        sync__send(t, t->source, r->brokers[i], &list, NULL, &r->brokers[i]);
     for (const struct image_broker *b = NULL; lowering && (b = image_broker_next(r->image, b));)
         if (!b->fenced)
-            sync__send(t, t->local, b->id, &list, arena_dup(&r->arena, &b->id, sizeof b->id));
+            sync__send(t, t->local, b->id, &list, NULL, arena_dup(&r->arena, &b->id, sizeof b->id));
     t->next = read_batch;
 }

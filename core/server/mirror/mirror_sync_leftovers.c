@@ -91,19 +91,6 @@ static void finish(struct sync_task *t)
 
 // ---- the source
 
-static void build_question(struct sync_task *t, void *data, void *request, int16_t version,
-                           struct arena *arena)
-{
-    const struct leftover *l = data;
-    struct kp_offset_fetch_request *out = request;
-    out->group_id = l->group;
-    out->topics = SYNC_ARRAY(arena, out->topics, 1);
-    out->topics_count = 1;
-    out->topics->name = l->topic->name;
-    out->topics->partition_indexes = l->partitions;
-    out->topics->partition_indexes_count = l->count;
-}
-
 static void take_answer(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     struct leftover *l = data;
@@ -119,15 +106,18 @@ static void take_answer(struct sync_task *t, void *data, const void *response, i
 // FindCoordinator would make a source without an offsets topic create one, so every broker is asked.
 static void ask_source(struct sync_task *t)
 {
-    static const struct sync_api api = {.key = KP_API_OFFSET_FETCH,
-                                        .version_min = 2,
-                                        .version_max = 7,
-                                        .build = build_question,
-                                        .take = take_answer};
+    static const struct sync_api api = {
+        .key = KP_API_OFFSET_FETCH, .version_min = 2, .version_max = 7, .take = take_answer};
     struct leftover_search *search = t->offsets->search;
-    for (int32_t i = 0; i < search->asked_count; i++)
-        for (size_t j = 0; j < t->round.brokers_count; j++)
-            sync__send(t, t->source, t->round.brokers[j], &api, &search->asked[i]);
+    for (struct leftover *l = search->asked; l < search->asked + search->asked_count; l++) {
+        struct kp_offset_fetch_request_offset_fetch_request_topic topic = {
+            .name = l->topic->name, .partition_indexes = l->partitions, .partition_indexes_count = l->count};
+        struct kp_offset_fetch_request q = {.group_id = l->group,
+                                            .topics = arena_dup(&t->round.arena, &topic, sizeof topic),
+                                            .topics_count = 1};
+        for (size_t i = 0; i < t->round.brokers_count; i++)
+            sync__send(t, t->source, t->round.brokers[i], &api, &q, l);
+    }
     t->next = finish;
 }
 
@@ -173,28 +163,10 @@ static void take_offsets(struct sync_task *t, void *data, const void *response, 
     }
 }
 
-static void build_offsets(struct sync_task *t, void *data, void *request, int16_t version,
-                          struct arena *arena)
-{
-    const struct leftover_search *search = data;
-    struct kp_offset_fetch_request *out = request;
-    out->groups = SYNC_ARRAY(arena, out->groups, search->count);
-    out->groups_count = search->count;
-    for (int32_t i = 0; i < search->count; i++) {
-        out->groups[i].group_id = search->batch[i];
-        out->groups[i].member_epoch = -1;
-        out->groups[i].topics_count = -1; // all
-        kp_tag_add_flag(&out->groups[i].unknown_tags, KP_TAG_MIRROR, arena);
-    }
-}
-
 static void read_batch(struct sync_task *t)
 {
-    static const struct sync_api api = {.key = KP_API_OFFSET_FETCH,
-                                        .version_min = 8,
-                                        .version_max = 9,
-                                        .build = build_offsets,
-                                        .take = take_offsets};
+    static const struct sync_api api = {
+        .key = KP_API_OFFSET_FETCH, .version_min = 8, .version_max = 9, .take = take_offsets};
     struct leftover_search *search = t->offsets->search;
     const struct local_group *first = search->rest;
     arena_reset(&t->batch);
@@ -202,8 +174,16 @@ static void read_batch(struct sync_task *t)
          search->rest && search->count < SYNC_BATCH_GROUPS && search->rest->coordinator == first->coordinator;
          search->rest = search->rest->next)
         search->batch[search->count++] = search->rest->id;
+    struct kp_offset_fetch_request q = {.groups = SYNC_ARRAY(&t->batch, q.groups, search->count),
+                                        .groups_count = search->count};
+    for (int32_t i = 0; i < search->count; i++) {
+        q.groups[i].group_id = search->batch[i];
+        q.groups[i].member_epoch = -1;
+        q.groups[i].topics_count = -1; // all
+        kp_tag_add_flag(&q.groups[i].unknown_tags, KP_TAG_MIRROR, &t->batch);
+    }
     if (first)
-        sync__send(t, t->local, first->coordinator, &api, search);
+        sync__send(t, t->local, first->coordinator, &api, &q, search);
     t->next = first ? read_batch : ask_source;
 }
 
@@ -232,6 +212,6 @@ void leftovers__find(struct sync_task *t, sync_step *then)
             (void)hmap_put(&s->by_id, g->id, g);
     for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
         if (!b->fenced)
-            sync__send(t, t->local, b->id, &list, arena_dup(&r->arena, &b->id, sizeof b->id));
+            sync__send(t, t->local, b->id, &list, NULL, arena_dup(&r->arena, &b->id, sizeof b->id));
     t->next = read_batch;
 }

@@ -245,10 +245,11 @@ static bool take_commit_error(struct sync_task *t, const struct synced_group *g,
     return true;
 }
 
-static void build_commit(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+static const struct kp_offset_commit_request *commit_request(const struct group_changes *changes,
+                                                             struct arena *arena)
 {
-    const struct group_changes *changes = data;
-    struct kp_offset_commit_request *out = request;
+    struct kp_offset_commit_request *out = arena_alloc(arena, sizeof *out);
+    kp_offset_commit_request_init(out);
     out->group_id = changes->group->id;
     out->topics = SYNC_ARRAY(arena, out->topics, changes->count);
     for (int32_t i = 0; i < changes->count;) {
@@ -268,6 +269,7 @@ static void build_commit(struct sync_task *t, void *data, void *request, int16_t
             kp_tag_add_offset_origin(&to->partitions[j].unknown_tags, c->origin, arena);
         }
     }
+    return out;
 }
 
 static void take_commit(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -280,11 +282,10 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
                 return;
 }
 
-static void build_share_commit(struct sync_task *t, void *data, void *request, int16_t version,
-                               struct arena *arena)
+static const struct kp_alter_share_group_offsets_request *
+share_commit_request(const struct group_changes *changes, struct arena *arena)
 {
-    const struct group_changes *changes = data;
-    struct kp_alter_share_group_offsets_request *out = request;
+    struct kp_alter_share_group_offsets_request *out = arena_zalloc(arena, sizeof *out);
     out->group_id = changes->group->id;
     out->topics = SYNC_ARRAY(arena, out->topics, changes->count);
     for (int32_t i = 0; i < changes->count;) {
@@ -299,6 +300,7 @@ static void build_share_commit(struct sync_task *t, void *data, void *request, i
             to->partitions[j].start_offset = changes->offsets[i].offset;
         }
     }
+    return out;
 }
 
 static void remember_starts(struct sync_task *t, const struct group_changes *changes)
@@ -330,12 +332,9 @@ static void commit_batch(struct sync_task *t)
                                            .key = KP_API_OFFSET_COMMIT,
                                            .version_min = 8,
                                            .version_max = 9,
-                                           .build = build_commit,
                                            .take = take_commit};
-    static const struct sync_api share_commit = {.what = "move share groups here",
-                                                 .key = KP_API_ALTER_SHARE_GROUP_OFFSETS,
-                                                 .build = build_share_commit,
-                                                 .take = take_share_commit};
+    static const struct sync_api share_commit = {
+        .what = "move share groups here", .key = KP_API_ALTER_SHARE_GROUP_OFFSETS, .take = take_share_commit};
     const struct offset_snapshot *s = t->round.snapshot;
     for (int32_t i = 0; i < s->count; i++) {
         const struct synced_group *g = s->batch[i];
@@ -349,10 +348,13 @@ static void commit_batch(struct sync_task *t)
                        "-%d, since it has committed %lld here",
                        SLICE_ARG(g->id), (long long)kept->read.offset, SLICE_ARG(kept->topic->name),
                        kept->partition, (long long)changes->kept_at);
-        if (changes->count > 0)
-            sync__send(t, t->local, g->coordinator, g->share ? &share_commit : &commit, changes);
-        else
+        if (changes->count == 0)
             remember_starts(t, changes);
+        else if (g->share)
+            sync__send(t, t->local, g->coordinator, &share_commit, share_commit_request(changes, &t->batch),
+                       changes);
+        else
+            sync__send(t, t->local, g->coordinator, &commit, commit_request(changes, &t->batch), changes);
     }
     t->next = locate_batch;
 }
@@ -378,16 +380,6 @@ static void compare_batch(struct sync_task *t)
     t->next = commit_batch;
 }
 
-static void build_find(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct offset_snapshot *s = t->round.snapshot;
-    struct kp_find_coordinator_request *out = request;
-    out->coordinator_keys = SYNC_ARRAY(arena, out->coordinator_keys, s->count);
-    out->coordinator_keys_count = s->count;
-    for (int32_t i = 0; i < s->count; i++)
-        out->coordinator_keys[i] = s->batch[i]->id;
-}
-
 static void take_find(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct offset_snapshot *s = t->round.snapshot;
@@ -411,7 +403,6 @@ static void locate_batch(struct sync_task *t)
                                          .key = KP_API_FIND_COORDINATOR,
                                          .version_min = 4,
                                          .version_max = 4,
-                                         .build = build_find,
                                          .take = take_find};
     struct offset_snapshot *s = t->round.snapshot;
     arena_reset(&t->batch);
@@ -420,12 +411,15 @@ static void locate_batch(struct sync_task *t)
          s->rest = s->rest->next)
         if (s->rest->count > 0)
             s->batch[s->count++] = s->rest;
+    struct kp_find_coordinator_request q = {.coordinator_keys =
+                                                SYNC_ARRAY(&t->batch, q.coordinator_keys, s->count)};
     for (int32_t i = 0; i < s->count; i++) {
+        q.coordinator_keys[q.coordinator_keys_count++] = s->batch[i]->id;
         s->batch[i]->coordinator = -1;
         s->batch[i]->local = NULL;
     }
     if (s->count > 0)
-        sync__send(t, t->local, CLUSTER_ANY_BROKER, &find, NULL);
+        sync__send(t, t->local, CLUSTER_ANY_BROKER, &find, &q, NULL);
     t->next = s->count > 0 ? compare_batch : s->then;
 }
 

@@ -236,8 +236,8 @@ void sync__read_source_mirrors(struct sync_task *t)
         .key = KP_API_DESCRIBE_MIRRORS, .optional = true, .take = take_mirrors, .fail = miss_mirrors};
     t->round.peer.version = -1;
     for (size_t i = 0; t->state == MIRROR_DRAINING && i < t->round.brokers_count; i++)
-        sync__send(t, t->source, t->round.brokers[i], &fences, &t->round.brokers[i]);
-    sync__send(t, t->source, CLUSTER_ANY_BROKER, &mirrors, NULL);
+        sync__send(t, t->source, t->round.brokers[i], &fences, NULL, &t->round.brokers[i]);
+    sync__send(t, t->source, CLUSTER_ANY_BROKER, &mirrors, NULL, NULL);
     t->next = mirrors_read;
 }
 

@@ -138,12 +138,12 @@ struct sync_api {
     const char *what; // "cannot WHAT: REASON"; NULL if the source need not answer
     int16_t key, version_min, version_max;
     bool optional; // nothing happens if the source does not serve it
-    void (*build)(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena);
     void (*take)(struct sync_task *t, void *data, const void *response, int16_t version);
     void (*fail)(struct sync_task *t, const char *why); // NULL: the round fails
 };
+// The request is copied; what it points to must last until the answer, as `batch` does. NULL: its defaults.
 void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker, const struct sync_api *api,
-                void *data);
+                const void *request, void *data);
 void sync__forward(struct sync_task *t, const struct sync_api *api, const void *request, void *data);
 
 // Lists a problem. The two macros also keep the round from counting, and so from promoting.
@@ -161,6 +161,9 @@ struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t i
 // The same for a topic that it has promoted too.
 struct sync_partition *sync__watched_partition(const struct sync_topic *topic, int32_t index);
 bool sync__follows(const struct sync_task *t, const struct sync_topic *topic);
+// Asks the source where these watched partitions end, for their `source_end`. That of the others is unknown.
+typedef bool sync_choice(const struct sync_task *t, const struct sync_topic *topic, int32_t index);
+void sync__read_ends(struct sync_task *t, sync_choice *is_wanted);
 // Fills in what names the mirror, and sends it.
 void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request);
 

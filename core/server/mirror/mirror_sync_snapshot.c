@@ -16,10 +16,7 @@
 
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/protocol/gen/list_offsets_request.h"
-#include "core/protocol/gen/list_offsets_response.h"
 
-#define LATEST (-1)        // the timestamp that asks for the high watermark
 #define PATIENT_US 5000000 // a snapshot that waits for longer is listed
 
 static void free_snapshot(struct offset_snapshot **s)
@@ -179,41 +176,21 @@ static const char *first_refilling(struct sync_task *t)
     return NULL;
 }
 
-static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+static bool needs_end(const struct sync_task *t, const struct sync_topic *now, int32_t index)
 {
-    struct kp_list_offsets_request *out = request;
-    out->replica_id = -1;
-    out->topics = SYNC_ARRAY(arena, out->topics, hmap_count(&t->offsets->topics));
-    size_t at = 0;
-    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
-        struct kp_list_offsets_request_list_offsets_topic to = {.name = topic->name};
-        for (int32_t i = 0; i < topic->partitions; i++) {
-            if (topic->now->partitions[i].source_leader != *(const broker_id *)data || !is_awaited(topic, i))
-                continue;
-            if (to.partitions_count == 0)
-                to.partitions = SYNC_ARRAY(arena, to.partitions, topic->partitions - i);
-            to.partitions[to.partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
-                .partition_index = i, .current_leader_epoch = -1, .timestamp = LATEST};
-        }
-        if (to.partitions_count > 0)
-            out->topics[out->topics_count++] = to;
-    }
+    const struct snapshot_topic *topic = hmap_get(&t->offsets->topics, now->name);
+    return topic && topic->now && index < topic->partitions && is_awaited(topic, index);
 }
 
 // A later end will do for one that is not known, and a lower one means that the source has lost records.
-static void take_ends(struct sync_task *t, void *data, const void *response, int16_t version)
+static void take_ends(struct sync_task *t)
 {
-    const struct kp_list_offsets_response *in = response;
-    for (int32_t i = 0; i < in->topics_count; i++) {
-        const struct snapshot_topic *topic = hmap_get(&t->offsets->topics, in->topics[i].name);
-        for (int32_t j = 0; topic && j < in->topics[i].partitions_count; j++) {
-            const struct kp_list_offsets_response_list_offsets_partition_response *from =
-                &in->topics[i].partitions[j];
-            if (from->error_code != KE_NONE || from->offset < 0 || from->partition_index < 0 ||
-                from->partition_index >= topic->partitions)
-                continue;
-            log_offset *end = &topic->ends[from->partition_index];
-            *end = *end < 0 || from->offset < *end ? from->offset : *end;
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
+        for (int32_t i = 0; i < topic->partitions; i++) {
+            log_offset end = topic->now->partitions[i].source_end;
+            if (end >= 0 && (topic->ends[i] < 0 || end < topic->ends[i]))
+                topic->ends[i] = end;
         }
     }
 }
@@ -272,6 +249,7 @@ static void written(struct sync_task *t)
 
 static void write_if_reached(struct sync_task *t)
 {
+    take_ends(t);
     bool reached = !first_awaited(t);
     list_omissions(t);
     t->round.failed |= t->state == MIRROR_DRAINING && (!reached || t->offsets->taken != t->round.started);
@@ -290,12 +268,6 @@ static bool has_offsets(const struct offset_snapshot *s)
 
 static void read_ends(struct sync_task *t)
 {
-    static const struct sync_api api = {.what = "read the source's end offsets",
-                                        .key = KP_API_LIST_OFFSETS,
-                                        .version_min = 2,
-                                        .version_max = 7,
-                                        .build = build_ends,
-                                        .take = take_ends};
     if (!has_offsets(t->offsets)) {
         list_omissions(t);
         written(t);
@@ -307,8 +279,7 @@ static void read_ends(struct sync_task *t)
         offsets__write(t, NULL);
         return;
     }
-    for (size_t i = 0; i < t->round.brokers_count; i++)
-        sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
+    sync__read_ends(t, needs_end);
     t->next = write_if_reached;
 }
 

@@ -17,11 +17,6 @@ typedef struct kp_describe_mirrors_response_partition described_partition;
 
 // ---- the leaders here
 
-static void build_status(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    ((struct kp_describe_mirrors_request *)request)->name = t->round.mirror.name;
-}
-
 static void take_led_partitions(struct sync_task *t, broker_id broker, const described_topic *in)
 {
     const struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
@@ -65,10 +60,8 @@ static bool has_cut_due(const struct sync_round *r)
 
 void sync__read_status(struct sync_task *t)
 {
-    static const struct sync_api api = {.what = "ask a broker here for its partitions",
-                                        .key = KP_API_DESCRIBE_MIRRORS,
-                                        .build = build_status,
-                                        .take = take_status};
+    static const struct sync_api api = {
+        .what = "ask a broker here for its partitions", .key = KP_API_DESCRIBE_MIRRORS, .take = take_status};
     struct sync_round *r = &t->round;
     if (r->sw.phase == SWITCH_REWINDING) {
         sync__mark_discarded(t);
@@ -77,9 +70,10 @@ void sync__read_status(struct sync_task *t)
     bool needed = r->sw.phase <= SWITCH_READY || (r->thorough && t->groups) || has_cut_due(r);
     if (!needed || t->state == MIRROR_PROMOTED)
         return;
+    const struct kp_describe_mirrors_request q = {.name = r->mirror.name};
     for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
         if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
-            sync__send(t, t->local, b->id, &api, arena_dup(&r->arena, &b->id, sizeof b->id));
+            sync__send(t, t->local, b->id, &api, &q, arena_dup(&r->arena, &b->id, sizeof b->id));
 }
 
 // ---- a failback's cuts
@@ -105,17 +99,6 @@ static bool is_ready_for_cut(struct sync_task *t, const struct sync_topic *topic
                "'kraft-admin txn list'",
                SLICE_ARG(topic->name), index);
     return false;
-}
-
-// Here it reads as a repair does, which needs no right to the topic and goes beyond the high watermark.
-static void build_fetch(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    struct kp_fetch_request *out = request;
-    log_comparison_build(t->round.comparison, out, arena);
-    if (t->round.comparison->side == OLD_SOURCE)
-        kp_tag_add_repair(&out->unknown_tags, KP_REPAIR_VERIFIED, arena);
-    else
-        kp_tag_add_flag(&out->unknown_tags, KP_TAG_MIRROR, arena);
 }
 
 static void take_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -145,12 +128,21 @@ static void compare_further(struct sync_task *t)
     static const struct sync_api api = {.key = KP_API_FETCH,
                                         .version_min = LOG_COMPARISON_FETCH_VERSION,
                                         .version_max = LOG_COMPARISON_FETCH_VERSION,
-                                        .build = build_fetch,
                                         .take = take_fetch,
                                         .fail = fail_fetch};
     struct log_comparison *c = t->round.comparison;
     if (log_comparison_next(c)) {
-        sync__send(t, c->side == OLD_SOURCE ? t->local : t->source, c->leader, &api, NULL);
+        struct kp_fetch_request q;
+        kp_fetch_request_init(&q);
+        arena_reset(&t->batch);
+        log_comparison_build(c, &q, &t->batch);
+        // Here it reads as a repair does, which needs no right to the topic and goes beyond the high
+        // watermark.
+        if (c->side == OLD_SOURCE)
+            kp_tag_add_repair(&q.unknown_tags, KP_REPAIR_VERIFIED, &t->batch);
+        else
+            kp_tag_add_flag(&q.unknown_tags, KP_TAG_MIRROR, &t->batch);
+        sync__send(t, c->side == OLD_SOURCE ? t->local : t->source, c->leader, &api, &q, NULL);
         t->next = compare_further;
         return;
     }
@@ -242,7 +234,7 @@ void sync__cut(struct sync_task *t)
 
 // ---- the source's ends
 
-static bool is_compared(const struct sync_task *t, const struct sync_topic *topic)
+static bool is_compared(const struct sync_task *t, const struct sync_topic *topic, int32_t index)
 {
     const struct mirror_switch *s = &t->round.sw;
     if (topic->source.partitions == 0)
@@ -252,31 +244,27 @@ static bool is_compared(const struct sync_task *t, const struct sync_topic *topi
     return topic->local.ours && s->phase <= SWITCH_READY && mirror_switch_covers(s, topic->name);
 }
 
-static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+static struct kp_list_offsets_request ends_request(struct sync_task *t, broker_id broker,
+                                                   sync_choice *is_wanted)
 {
     const struct sync_round *r = &t->round;
-    broker_id broker = *(const broker_id *)data;
-    struct kp_list_offsets_request *out = request;
-    out->replica_id = -1;
-    out->topics = SYNC_ARRAY(arena, out->topics, r->topics_count);
-    out->topics_count = 0;
+    struct kp_list_offsets_request q = {.replica_id = -1,
+                                        .topics = SYNC_ARRAY(&t->batch, q.topics, r->topics_count)};
     for (size_t i = 0; i < r->topics_count; i++) {
         const struct sync_topic *topic = r->topics[i];
-        struct kp_list_offsets_request_list_offsets_topic *to = &out->topics[out->topics_count];
-        if (!is_compared(t, topic))
-            continue;
+        struct kp_list_offsets_request_list_offsets_topic to = {.name = topic->name};
         for (int32_t j = 0; j < topic->watched; j++) {
-            if (topic->partitions[j].source_leader != broker)
+            if (topic->partitions[j].source_leader != broker || !is_wanted(t, topic, j))
                 continue;
-            if (to->partitions_count == 0) {
-                to->name = topic->name;
-                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->watched - j);
-                out->topics_count++;
-            }
-            to->partitions[to->partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
+            if (to.partitions_count == 0)
+                to.partitions = SYNC_ARRAY(&t->batch, to.partitions, topic->watched - j);
+            to.partitions[to.partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
                 .partition_index = j, .current_leader_epoch = -1, .timestamp = LATEST};
         }
+        if (to.partitions_count > 0)
+            q.topics[q.topics_count++] = to;
     }
+    return q;
 }
 
 static void take_ends(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -294,19 +282,27 @@ static void take_ends(struct sync_task *t, void *data, const void *response, int
     }
 }
 
-void sync__compare_ends(struct sync_task *t)
+void sync__read_ends(struct sync_task *t, sync_choice *is_wanted)
 {
     static const struct sync_api api = {.what = "read the source's end offsets",
                                         .key = KP_API_LIST_OFFSETS,
                                         .version_min = 2,
                                         .version_max = 7,
-                                        .build = build_ends,
                                         .take = take_ends};
-    bool needed = false;
-    for (size_t i = 0; i < t->round.topics_count; i++)
-        needed |= is_compared(t, t->round.topics[i]);
+    const struct sync_round *r = &t->round;
+    for (size_t i = 0; i < r->topics_count; i++)
+        for (int32_t j = 0; j < r->topics[i]->watched; j++)
+            r->topics[i]->partitions[j].source_end = -1;
     arena_reset(&t->batch);
-    for (size_t i = 0; needed && i < t->round.brokers_count; i++)
-        sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
+    for (size_t i = 0; i < r->brokers_count; i++) {
+        struct kp_list_offsets_request q = ends_request(t, r->brokers[i], is_wanted);
+        if (q.topics_count > 0)
+            sync__send(t, t->source, r->brokers[i], &api, &q, &r->brokers[i]);
+    }
+}
+
+void sync__compare_ends(struct sync_task *t)
+{
+    sync__read_ends(t, is_compared);
     t->next = sync__step;
 }

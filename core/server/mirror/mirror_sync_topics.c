@@ -133,14 +133,6 @@ static void sort_topics(struct sync_round *r)
     qsort((void *)r->topics, r->topics_count, sizeof(struct sync_topic *), compare_topics);
 }
 
-static void build_metadata(struct sync_task *t, void *data, void *request, int16_t version,
-                           struct arena *arena)
-{
-    struct kp_metadata_request *out = request;
-    out->topics_count = -1; // all
-    out->allow_auto_topic_creation = false;
-}
-
 static void fail_metadata(struct sync_task *t, const char *why)
 {
     if (!t->only_lists)
@@ -182,11 +174,11 @@ void sync__list_topics(struct sync_task *t)
     static const struct sync_api api = {.key = KP_API_METADATA,
                                         .version_min = 4,
                                         .version_max = 13,
-                                        .build = build_metadata,
                                         .take = take_metadata,
                                         .fail = fail_metadata};
+    static const struct kp_metadata_request all = {.topics_count = -1};
     if (!t->round.local) {
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, &all, NULL);
         return;
     }
     t->round.cluster = t->round.mirror.source_cluster;
@@ -242,7 +234,7 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
             continue;
         t->round.failed |= !only_configs;
         sync__refuse(t, "topic " SLICE_FMT ": %s", SLICE_ARG(asked->name),
-                   sync__error(t, in->results[i].error_code, in->results[i].error_message));
+                     sync__error(t, in->results[i].error_code, in->results[i].error_message));
     }
 }
 
@@ -262,20 +254,6 @@ struct topic_batch {
     struct kp_commit_mirror_request_topic topics[BATCH_TOPICS]; // what each would commit
     int32_t count;
 };
-
-static void build_configs(struct sync_task *t, void *data, void *request, int16_t version,
-                          struct arena *arena)
-{
-    const struct topic_batch *batch = data;
-    struct kp_describe_configs_request *out = request;
-    out->resources = SYNC_ARRAY(arena, out->resources, batch->count);
-    out->resources_count = batch->count;
-    for (int32_t i = 0; i < batch->count; i++) {
-        out->resources[i].resource_type = CONFIG_RESOURCE_TOPIC;
-        out->resources[i].resource_name = batch->topics[i].name;
-        out->resources[i].configuration_keys_count = -1; // all
-    }
-}
 
 static const described_topic *find_described(const struct kp_describe_configs_response *in, int32_t guess,
                                              struct slice name)
@@ -300,17 +278,6 @@ static bool lacks_own_config(struct sync_task *t, struct slice topic)
             return true;
     }
     return false;
-}
-
-static void build_ids(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct topic_batch *batch = data;
-    struct kp_metadata_request *out = request;
-    out->topics = SYNC_ARRAY(arena, out->topics, batch->count);
-    out->topics_count = batch->count;
-    out->allow_auto_topic_creation = false;
-    for (int32_t i = 0; i < batch->count; i++)
-        out->topics[i].name = batch->topics[i].name;
 }
 
 static bool is_still_listed(const struct kp_metadata_response *in, const struct sync_topic *topic)
@@ -344,7 +311,6 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
                                             .key = KP_API_METADATA,
                                             .version_min = 4,
                                             .version_max = 13,
-                                            .build = build_ids,
                                             .take = take_ids};
     struct topic_batch *batch = data;
     int32_t changed = 0;
@@ -368,8 +334,12 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
             sync__configs_copied(t, topic);
     }
     batch->count = changed;
+    struct kp_metadata_request q = {.topics = SYNC_ARRAY(&t->batch, q.topics, changed),
+                                    .topics_count = changed};
+    for (int32_t i = 0; i < changed; i++)
+        q.topics[i].name = batch->topics[i].name;
     if (changed > 0)
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &confirm, batch);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &confirm, &q, batch);
 }
 
 // What to do about a topic in this round. Lists the problem if it is refused.
@@ -410,7 +380,6 @@ static void copy_batch(struct sync_task *t)
                                              .key = KP_API_DESCRIBE_CONFIGS,
                                              .version_min = 1,
                                              .version_max = 4,
-                                             .build = build_configs,
                                              .take = take_configs};
     struct sync_round *r = &t->round;
     arena_reset(&t->batch);
@@ -438,8 +407,14 @@ static void copy_batch(struct sync_task *t)
             .replicas = topic->source.replicas,
             .adopt = action == SYNC_ADOPT};
     }
+    struct kp_describe_configs_request q = {.resources = SYNC_ARRAY(&t->batch, q.resources, copied->count)};
+    for (int32_t i = 0; i < copied->count; i++)
+        q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
+            .resource_type = CONFIG_RESOURCE_TOPIC,
+            .resource_name = copied->topics[i].name,
+            .configuration_keys_count = -1};
     if (copied->count > 0)
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &describe, copied);
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &describe, &q, copied);
     if (adopted->count > 0)
         sync__commit(
             t, &(struct kp_commit_mirror_request){.topics = adopted->topics, .topics_count = adopted->count});
