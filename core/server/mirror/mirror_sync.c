@@ -80,7 +80,8 @@ void sync__note(struct sync_task *t, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    add_line(&t->found, fmt, args);
+    if (!t->round.is_quiet)
+        add_line(&t->found, fmt, args);
     va_end(args);
 }
 

@@ -24,7 +24,7 @@ struct reading {
 
 static struct cluster_client *origin(const struct sync_task *t)
 {
-    return t->round.snapshot->lowering ? t->local : t->source;
+    return t->round.snapshot->kind == SNAPSHOT_SOURCE ? t->source : t->local;
 }
 
 void groups__fail(struct sync_task *t, const struct synced_group *g, const char *what, int16_t error)
@@ -58,7 +58,7 @@ static bool is_wanted(const struct offset_snapshot *s, const struct synced_group
                       const struct group_offset *o)
 {
     const struct sync_partition *p = &o->topic->now->partitions[o->partition];
-    if (!s->lowering)
+    if (s->kind != SNAPSHOT_LOWERING)
         return o->read.offset >= 0;
     return sync_partition_has_tail(p) && (g->share || o->read.offset > p->source_fork);
 }
@@ -263,7 +263,7 @@ static void add_groups(struct sync_task *t, const struct kp_list_groups_response
         struct slice id = in->groups[i].group_id;
         if (slice_equal_str(in->groups[i].protocol_type, "share") != share)
             continue;
-        if (!s->lowering && !sync__matches(t->groups, id)) {
+        if (s->kind != SNAPSHOT_LOWERING && !sync__matches(t->groups, id)) {
             sync_names_add(&s->unmatched, id);
             continue;
         }
@@ -282,7 +282,8 @@ static void take_list(struct sync_task *t, void *data, const void *response, int
     broker_id lister = *(const broker_id *)data;
     if (in->error_code != KE_NONE)
         sync__fail(t, "cannot list the groups of broker %d: %s", lister, kafka_error_name(in->error_code));
-    add_groups(t, in, lister, true);
+    if (t->round.snapshot->kind != SNAPSHOT_OWN)
+        add_groups(t, in, lister, true);
     add_groups(t, in, lister, false);
     if (t->round.snapshot->arena.used > SNAPSHOT_BYTES_MAX)
         sync__fail(t, "there are too many groups; narrow the setting " MIRROR_GROUPS);
@@ -293,11 +294,11 @@ void groups__read(struct sync_task *t, sync_step *then)
     static const struct sync_api list = {
         .what = "list groups", .key = KP_API_LIST_GROUPS, .version_max = 4, .take = take_list};
     struct sync_round *r = &t->round;
-    bool lowering = r->snapshot->lowering;
+    bool here = r->snapshot->kind != SNAPSHOT_SOURCE;
     r->snapshot->then = then;
-    for (size_t i = 0; !lowering && i < r->brokers_count; i++)
+    for (size_t i = 0; !here && i < r->brokers_count; i++)
         sync__send(t, t->source, r->brokers[i], &list, NULL, &r->brokers[i]);
-    for (const struct image_broker *b = NULL; lowering && (b = image_broker_next(r->image, b));)
+    for (const struct image_broker *b = NULL; here && (b = image_broker_next(r->image, b));)
         if (!b->fenced)
             sync__send(t, t->local, b->id, &list, NULL, arena_dup(&r->arena, &b->id, sizeof b->id));
     t->next = read_batch;

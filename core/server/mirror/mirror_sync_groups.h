@@ -40,10 +40,16 @@ struct synced_group {
     struct local_offset *local; // for each offset, during its batch; NULL until its coordinator has answered
 };
 
+enum snapshot_kind {
+    SNAPSHOT_SOURCE,
+    SNAPSHOT_LOWERING, // this cluster's offsets that lie beyond a cut
+    SNAPSHOT_OWN,      // this cluster's committed offsets, among which leftovers are searched
+};
+
 struct offset_snapshot {
     struct arena arena;
-    bool lowering; // it has this cluster's offsets, which must not lie beyond a cut
-    bool early;    // the copies have not reached it, so it only keeps the groups' offsets inside the logs
+    enum snapshot_kind kind;
+    bool early; // the copies have not reached it, so it only keeps the groups' offsets inside the logs
     mono_us taken;
     const char *drilled; // a topic that was in a drill then, so the copies never reach it; NULL none
     struct hmap topics;  // struct snapshot_topic by name
@@ -51,7 +57,6 @@ struct offset_snapshot {
     struct sync_names unmatched; // groups
 
     struct leftover_search *search; // of mirror_sync_leftovers.c, while it runs
-    struct hmap by_id;              // for that search: the groups with committed offsets
     const char **leftovers;         // its findings, as lines of what is not copied
     int32_t leftovers_count;
 
@@ -59,7 +64,7 @@ struct offset_snapshot {
     struct synced_group *batch[SYNC_BATCH_GROUPS]; // of one kind
     int32_t count;
     sync_step *then;    // runs after the last batch
-    bool failed_before; // the round, when a lowering began
+    bool failed_before; // the round, before it read this cluster's offsets
 };
 
 // Both work on t->round.snapshot.
@@ -73,7 +78,7 @@ const struct group_offset *groups__find(const struct synced_group *g, struct sna
 void groups__fail(struct sync_task *t, const struct synced_group *g, const char *what, int16_t error);
 // mirror_sync_offsets.c
 void offsets__write(struct sync_task *t, sync_step *then);
-// mirror_sync_leftovers.c: fills in `leftovers` of t->offsets, which has just been read.
+// mirror_sync_leftovers.c: fills in `leftovers` of t->offsets, from it and t->own, which are both read.
 void leftovers__find(struct sync_task *t, sync_step *then);
 
 #endif

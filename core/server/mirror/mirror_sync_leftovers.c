@@ -4,7 +4,7 @@
 // They are listed and not deleted. A source that has lost its offsets answers like one that has deleted them,
 // and the copies are then the only good ones.
 //
-// 1. Lists the groups here, and reads their offsets a batch at a time.
+// 1. Starts from the offsets of the groups here, which the round has read.
 // 2. Picks the untouched copies that the snapshot lacks.
 // 3. Asks the source for the first few by name, since its list leaves out the groups of a broker that is down
 //    and those that the login may not see. Only their coordinator answers without an error.
@@ -13,14 +13,11 @@
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include "core/base/shell_word.h"
-#include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 
 #define ASKED_MAX 6          // leaves room among a stage's lines
 #define ADVICE_BYTES_MAX 470 // a longer line is cut, and its command with it
-
-typedef struct kp_offset_fetch_response_offset_fetch_response_topics fetched_topic;
 
 // Of one group in one topic.
 struct leftover {
@@ -32,17 +29,8 @@ struct leftover {
     bool confirmed; // by its coordinator at the source
 };
 
-struct local_group {
-    struct local_group *next;
-    struct slice id;
-    broker_id coordinator;
-};
-
 // In the round's arena.
 struct leftover_search {
-    struct local_group *rest;
-    struct slice batch[SYNC_BATCH_GROUPS];
-    int32_t count;
     struct leftover asked[ASKED_MAX];
     int32_t asked_count;
     struct sync_names others; // groups
@@ -123,95 +111,57 @@ static void ask_source(struct sync_task *t)
 
 // ---- the groups here
 
-static struct leftover leftover_in(struct sync_task *t, struct slice group, const fetched_topic *in)
+// `theirs` is the source's group of that name, or NULL. *at moves past the group's offsets in one topic.
+static struct leftover leftover_in(struct sync_task *t, const struct synced_group *g,
+                                   const struct synced_group *theirs, int32_t *at)
 {
-    struct snapshot_topic *topic = hmap_get(&t->offsets->topics, in->name);
-    const struct synced_group *theirs = hmap_get(&t->offsets->by_id, group);
-    struct leftover l = {.group = group, .topic = topic};
-    for (int32_t i = 0; topic && i < in->partitions_count; i++) {
-        const struct kp_offset_fetch_response_offset_fetch_response_partitions *p = &in->partitions[i];
-        struct offset_origin origin = kp_tag_get_offset_origin(&p->unknown_tags);
-        if (origin.on_copy || origin.copied < 0 || origin.copied != p->committed_offset ||
-            p->partition_index >= topic->partitions ||
-            (theirs && groups__find(theirs, topic, p->partition_index)))
+    const struct snapshot_topic *own = g->offsets[*at].topic;
+    struct snapshot_topic *topic = hmap_get(&t->offsets->topics, own->name);
+    struct leftover l = {.group = g->id, .topic = topic, .whole = !t->round.failed};
+    for (; *at < g->count && g->offsets[*at].topic == own; ++*at) {
+        const struct group_offset *o = &g->offsets[*at];
+        bool is_untouched = !o->read.origin.on_copy && o->read.origin.copied == o->read.offset;
+        if (!is_untouched || (theirs && groups__find(theirs, topic, o->partition))) {
+            l.whole = false;
             continue;
+        }
         if (l.count == 0)
-            l.partitions = SYNC_ARRAY(&t->batch, l.partitions, in->partitions_count);
-        l.partitions[l.count++] = p->partition_index;
+            l.partitions = SYNC_ARRAY(&t->batch, l.partitions, own->partitions);
+        l.partitions[l.count++] = o->partition;
     }
-    l.whole = l.count == in->partitions_count;
     return l;
 }
 
-static void take_offsets(struct sync_task *t, void *data, const void *response, int16_t version)
+static void pick(struct sync_task *t, const struct synced_group *g, const struct synced_group *theirs)
 {
-    const struct kp_offset_fetch_response *in = response;
-    struct leftover_search *search = data;
-    for (int32_t k = 0; k < in->groups_count; k++) {
-        for (int32_t i = 0; i < in->groups[k].topics_count; i++) {
-            struct leftover l = leftover_in(t, in->groups[k].group_id, &in->groups[k].topics[i]);
-            if (l.count == 0)
-                continue;
-            if (search->asked_count == ASKED_MAX) {
-                sync_names_add(&search->others, l.group);
-                break;
-            }
-            l.group = arena_dup_slice(&t->round.arena, l.group);
-            l.partitions = arena_dup(&t->round.arena, l.partitions, (size_t)l.count * sizeof *l.partitions);
-            search->asked[search->asked_count++] = l;
-        }
-    }
-}
-
-static void read_batch(struct sync_task *t)
-{
-    static const struct sync_api api = {
-        .key = KP_API_OFFSET_FETCH, .version_min = 8, .version_max = 9, .take = take_offsets};
     struct leftover_search *search = t->offsets->search;
-    const struct local_group *first = search->rest;
-    arena_reset(&t->batch);
-    for (search->count = 0;
-         search->rest && search->count < SYNC_BATCH_GROUPS && search->rest->coordinator == first->coordinator;
-         search->rest = search->rest->next)
-        search->batch[search->count++] = search->rest->id;
-    struct kp_offset_fetch_request q = {.groups = SYNC_ARRAY(&t->batch, q.groups, search->count),
-                                        .groups_count = search->count};
-    for (int32_t i = 0; i < search->count; i++) {
-        q.groups[i].group_id = search->batch[i];
-        q.groups[i].member_epoch = -1;
-        q.groups[i].topics_count = -1; // all
-        kp_tag_add_flag(&q.groups[i].unknown_tags, KP_TAG_MIRROR, &t->batch);
-    }
-    if (first)
-        sync__send(t, t->local, first->coordinator, &api, &q, search);
-    t->next = first ? read_batch : ask_source;
-}
-
-static void take_list(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_list_groups_response *in = response;
-    struct leftover_search *search = t->offsets->search;
-    for (int32_t i = 0; i < in->groups_count; i++) {
-        struct slice id = in->groups[i].group_id;
-        if (slice_equal_str(in->groups[i].protocol_type, "share") || !sync__matches(t->groups, id))
+    for (int32_t at = 0; at < g->count;) {
+        arena_reset(&t->batch);
+        struct leftover l = leftover_in(t, g, theirs, &at);
+        if (l.count == 0)
             continue;
-        struct local_group g = {search->rest, arena_dup_slice(&t->round.arena, id), *(const broker_id *)data};
-        search->rest = arena_dup(&t->round.arena, &g, sizeof g);
+        if (search->asked_count == ASKED_MAX) {
+            sync_names_add(&search->others, l.group);
+            return;
+        }
+        l.group = arena_dup_slice(&t->round.arena, l.group);
+        l.partitions = arena_dup(&t->round.arena, l.partitions, (size_t)l.count * sizeof *l.partitions);
+        search->asked[search->asked_count++] = l;
     }
 }
 
 void leftovers__find(struct sync_task *t, sync_step *then)
 {
-    static const struct sync_api list = {.key = KP_API_LIST_GROUPS, .version_max = 4, .take = take_list};
-    struct sync_round *r = &t->round;
     struct offset_snapshot *s = t->offsets;
-    s->search = arena_zalloc(&r->arena, sizeof *s->search);
+    s->search = arena_zalloc(&t->round.arena, sizeof *s->search);
     s->search->then = then;
+    struct hmap theirs;
+    hmap_init_for_peers(&theirs, HMAP_SLICE);
     for (struct synced_group *g = s->groups; g; g = g->next)
         if (g->count > 0 && !g->share)
-            (void)hmap_put(&s->by_id, g->id, g);
-    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
-        if (!b->fenced)
-            sync__send(t, t->local, b->id, &list, NULL, arena_dup(&r->arena, &b->id, sizeof b->id));
-    t->next = read_batch;
+            (void)hmap_put(&theirs, g->id, g);
+    for (const struct synced_group *g = t->own->groups; g; g = g->next)
+        pick(t, g, hmap_get(&theirs, g->id));
+    hmap_fini(&theirs);
+    t->next = ask_source;
 }

@@ -203,7 +203,7 @@ static struct group_changes *changes_of(struct sync_task *t, const struct synced
             end++;
         if (!g->offsets[first].topic->now)
             continue;
-        if (t->round.snapshot->lowering)
+        if (t->round.snapshot->kind == SNAPSHOT_LOWERING)
             change_to_fork(t, first, end, changes);
         else if (!g->share)
             change_committed(t, first, end, changes);
@@ -226,8 +226,8 @@ static int32_t topic_run(const struct group_changes *changes, int32_t first)
 // True if there is an error, which then stands for the whole commit.
 static bool take_commit_error(struct sync_task *t, const struct synced_group *g, int16_t error)
 {
-    bool lowering = t->round.snapshot->lowering,
-         has_members = error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP;
+    bool lowering = t->round.snapshot->kind == SNAPSHOT_LOWERING;
+    bool has_members = error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP;
     if (error == KE_NONE || (error == KE_UNSTABLE_OFFSET_COMMIT && !lowering))
         return false;
     if (has_members && lowering && !g->share &&

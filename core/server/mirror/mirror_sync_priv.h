@@ -81,6 +81,7 @@ struct sync_round {
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
     bool refused;         // a config or an ACL is not taken here, which holds up a switch but no offsets
+    bool is_quiet;        // it gathers only advice, so failures are not listed
     bool aborted;         // the remaining stages are skipped
     bool lowering_failed; // so no records may be cut off
 };
@@ -120,9 +121,9 @@ struct sync_task {
     struct log_limit warnings;
     struct sync_problems omitted, omissions[SYNC_STAGES]; // what is not copied, in the same way
     struct hmap unstored;                                 // rows of mirror_sync_copied.c
-    struct offset_snapshot *offsets, *lowered;            // that waits to be written; of a lowering
-    mono_us offsets_taken;                                // of the last one that was written; 0: none
-    int64_t offsets_recopies;                             // sum of the cut epochs of new copies at that time
+    struct offset_snapshot *offsets, *own; // that waits to be written; of this cluster's groups
+    mono_us offsets_taken;                 // of the last one that was written; 0: none
+    int64_t offsets_recopies;              // sum of the cut epochs of new copies at that time
     mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;

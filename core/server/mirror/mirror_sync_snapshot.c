@@ -24,7 +24,6 @@ static void free_snapshot(struct offset_snapshot **s)
     if (!*s)
         return;
     hmap_fini(&(*s)->topics);
-    hmap_fini(&(*s)->by_id);
     arena_fini(&(*s)->arena);
     mem_free(*s);
     *s = NULL;
@@ -33,13 +32,13 @@ static void free_snapshot(struct offset_snapshot **s)
 void sync__free_offsets(struct sync_task *t)
 {
     free_snapshot(&t->offsets);
-    free_snapshot(&t->lowered);
+    free_snapshot(&t->own);
 }
 
 static bool concerns(const struct sync_task *t, const struct offset_snapshot *s,
                      const struct sync_topic *topic)
 {
-    if (s->lowering)
+    if (s->kind == SNAPSHOT_LOWERING)
         return topic->local.ours;
     return sync__follows(t, topic) && (t->state != MIRROR_DRAINING || sync__is_promoting(t, topic));
 }
@@ -70,16 +69,15 @@ static bool may_promote(const struct sync_task *t)
     return r->sw.kind != SWITCH_TAKE || (r->sw.phase == SWITCH_READY && r->peer.phase == SWITCH_RELEASED);
 }
 
-static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
+static struct offset_snapshot *new_snapshot(struct sync_task *t, enum snapshot_kind kind)
 {
     struct sync_round *r = &t->round;
     struct offset_snapshot *s = r->snapshot = mem_alloc(sizeof *s);
-    *s = (struct offset_snapshot){.lowering = lowering, .taken = r->started};
+    *s = (struct offset_snapshot){.kind = kind, .taken = r->started};
     arena_init(&s->arena);
     hmap_init_for_peers(&s->topics, HMAP_SLICE);
-    hmap_init_for_peers(&s->by_id, HMAP_SLICE);
     for (size_t i = 0; i < r->topics_count; i++) {
-        if (!lowering && !s->drilled && !may_promote(t) && is_in_drill(r, r->topics[i]))
+        if (kind == SNAPSHOT_SOURCE && !s->drilled && !may_promote(t) && is_in_drill(r, r->topics[i]))
             s->drilled = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(r->topics[i]->name));
         if (!concerns(t, s, r->topics[i]))
             continue;
@@ -316,6 +314,24 @@ static bool has_all_leaders(const struct offset_snapshot *s)
     return true;
 }
 
+static void read_own(struct sync_task *t, enum snapshot_kind kind, sync_step *then)
+{
+    t->own = new_snapshot(t, kind);
+    t->own->failed_before = t->round.failed;
+    t->round.failed = false;
+    t->round.is_quiet = kind == SNAPSHOT_OWN;
+    groups__read(t, then);
+}
+
+static void own_read(struct sync_task *t)
+{
+    leftovers__find(t, read_ends);
+    t->round.is_quiet = false;
+    t->round.failed = t->own->failed_before;
+    t->round.snapshot = t->offsets;
+    free_snapshot(&t->own);
+}
+
 static void groups_read(struct sync_task *t)
 {
     if (t->round.knows_copied && !t->round.failed && has_all_leaders(t->offsets))
@@ -323,7 +339,7 @@ static void groups_read(struct sync_task *t)
     if (t->state == MIRROR_DRAINING) // the source's writers may be waiting
         read_ends(t);
     else
-        leftovers__find(t, read_ends);
+        read_own(t, SNAPSHOT_OWN, own_read);
 }
 
 static void take_snapshot(struct sync_task *t)
@@ -332,7 +348,7 @@ static void take_snapshot(struct sync_task *t)
         written(t);
     if (t->round.changed) // the round does not know all copies
         return;
-    t->offsets = new_snapshot(t, false);
+    t->offsets = new_snapshot(t, SNAPSHOT_SOURCE);
     if (hmap_count(&t->offsets->topics) > 0)
         groups__read(t, groups_read);
     else
@@ -366,8 +382,8 @@ void sync__copy_groups(struct sync_task *t)
 static void lowered(struct sync_task *t)
 {
     t->round.lowering_failed |= t->round.failed;
-    t->round.failed |= t->lowered->failed_before;
-    free_snapshot(&t->lowered);
+    t->round.failed |= t->own->failed_before;
+    free_snapshot(&t->own);
 }
 
 static void lower(struct sync_task *t)
@@ -389,8 +405,5 @@ void sync__lower_groups(struct sync_task *t)
 {
     if (!has_tail(&t->round))
         return;
-    t->lowered = new_snapshot(t, true);
-    t->lowered->failed_before = t->round.failed;
-    t->round.failed = false;
-    groups__read(t, lower);
+    read_own(t, SNAPSHOT_LOWERING, lower);
 }
