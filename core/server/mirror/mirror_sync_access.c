@@ -76,9 +76,8 @@ static void omit(struct sync_task *t, const struct image_acl *a, const char *bef
 // A right is revoked here also if its topic is gone at the source, waits for a cut or is in a drill.
 static bool is_copy(const struct sync_task *t, const struct sync_topic *topic)
 {
-    struct mirrored_topic copy;
-    if (topic && topic->local.promoted && mirrored_topic_of(t->round.image, topic->local.id, &copy))
-        return copy.promotion == PROMOTION_DRILL;
+    if (topic && topic->local.promoted)
+        return topic->local.origin.promotion == PROMOTION_DRILL;
     return topic && topic->local.ours;
 }
 

@@ -52,12 +52,6 @@ struct group_changes {
 
 // ---- decisions
 
-static bool is_reversed(const struct sync_task *t, const struct snapshot_topic *topic)
-{
-    struct mirrored_topic copy;
-    return mirrored_topic_of(t->round.image, topic->id, &copy) && copy.adopted > 0;
-}
-
 // Only brings a missing or copied offset into the log, outside which a consumer would reset it. -1: it stays.
 static log_offset early_limit(const struct sync_partition *p, const struct sync_offset *local)
 {
@@ -93,7 +87,7 @@ static bool decide(const struct group_offset *o, const struct sync_offset *local
 static void change_committed(struct sync_task *t, int32_t first, int32_t end, struct group_changes *changes)
 {
     const struct synced_group *g = changes->group;
-    bool reversed = is_reversed(t, g->offsets[first].topic);
+    bool reversed = g->offsets[first].topic->now->local.origin.adopted > 0;
     // An older coordinator drops the origin.
     bool keeps_origin = release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL);
     for (int32_t i = first; i < end; i++) {
@@ -138,8 +132,8 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
             copied[i].compared = false;
     // Nothing tells a start that a drill has moved from an earlier one, so after a discard the source's
     // counts.
-    bool reversed =
-        is_reversed(t, topic) && mirrored_partition_in(t->round.image, topic->id, 0).cut_kind != CUT_OF_DRILL;
+    bool reversed = topic->now->local.origin.adopted > 0 &&
+                    mirrored_partition_in(t->round.image, topic->id, 0).cut_kind != CUT_OF_DRILL;
     for (int32_t i = first; i < end; i++) {
         if (g->local[i].unreadable)
             continue;

@@ -245,10 +245,8 @@ void sync__read_source_mirrors(struct sync_task *t)
 
 bool sync__has_reversed_topic(const struct sync_round *r)
 {
-    struct mirrored_topic copy;
     for (size_t i = 0; i < r->topics_count; i++)
-        if (r->topics[i]->local.ours && mirrored_topic_of(r->image, r->topics[i]->local.id, &copy) &&
-            copy.adopted > 0)
+        if (r->topics[i]->local.ours && r->topics[i]->local.origin.adopted > 0)
             return true;
     return false;
 }

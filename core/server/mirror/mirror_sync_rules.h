@@ -45,11 +45,14 @@ struct sync_topic {
     struct {
         int32_t partitions; // 0: there is none
         struct uuid id;
-        bool read_only;        // a copy of any mirror, and not promoted
-        bool ours;             // a topic of this mirror
-        bool promoted;         // this mirror has promoted it, so it is not ours any more
-        struct uuid source_id; // if it is either
-        int32_t waiting;       // partitions
+        bool read_only;               // a copy of any mirror, and not promoted
+        bool ours;                    // a topic of this mirror
+        bool promoted;                // this mirror has promoted it, so it is not ours any more
+        struct uuid source_id;        // if it is either
+        int32_t waiting;              // partitions, also those of a discard
+        bool fenced;                  // one of them waits for a failback
+        bool mirrored;                // by any mirror, now or earlier,
+        struct mirrored_topic origin; // as this row says
     } local;
     struct sync_partition *partitions; // if it is ours or promoted
     int32_t watched;   // of them: local.partitions, and for a promoted topic those that only the source has

@@ -45,14 +45,13 @@ static bool concerns(const struct sync_task *t, const struct offset_snapshot *s,
 
 static bool is_in_drill(const struct sync_round *r, const struct sync_topic *topic)
 {
-    struct mirrored_topic origin;
-    if (!(topic->local.ours || topic->local.promoted) ||
-        !mirrored_topic_of(r->image, topic->local.id, &origin))
+    const struct mirrored_topic *origin = &topic->local.origin;
+    if (!topic->local.ours && !topic->local.promoted)
         return false;
-    if (origin.promotion == PROMOTION_DRILL || (topic->local.ours && topic->source.drill))
+    if (origin->promotion == PROMOTION_DRILL || (topic->local.ours && topic->source.drill))
         return true;
     for (int32_t i = 0; topic->local.ours && i < topic->local.partitions; i++) {
-        struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, &origin, i);
+        struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, origin, i);
         if (p.cut_kind == CUT_OF_DRILL && p.stop.len == 0 && (!p.cut_done || topic->partitions[i].waiting))
             return true;
     }

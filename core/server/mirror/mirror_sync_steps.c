@@ -121,12 +121,12 @@ static bool is_level(struct sync_task *t, uint64_t *ends)
     bool level = !r->changed, all_answered = true;
     for (size_t i = 0; i < r->topics_count; i++) {
         const struct sync_topic *topic = r->topics[i];
-        struct mirrored_topic origin;
         if (!(topic->local.ours || (topic->local.promoted && r->sw.kind == SWITCH_TAKE)) ||
-            !is_covered(t, topic) || !mirrored_topic_of(r->image, topic->local.id, &origin))
+            !is_covered(t, topic))
             continue;
         for (int32_t j = 0; j < topic->local.partitions; j++) {
-            struct mirrored_partition stored = mirrored_partition_of(r->image, topic->local.id, &origin, j);
+            struct mirrored_partition stored =
+                mirrored_partition_of(r->image, topic->local.id, &topic->local.origin, j);
             const char *wait =
                 topic->local.ours ? wait_of_copy(t, topic, j, &stored) : wait_of_promoted(t, topic, &stored);
             if (wait)
@@ -207,12 +207,11 @@ void sync__mark_discarded(struct sync_task *t)
     struct sync_round *r = &t->round;
     for (size_t i = 0; i < r->topics_count; i++) {
         struct sync_topic *topic = r->topics[i];
-        struct mirrored_topic origin;
-        if (!topic->local.ours || !is_covered(t, topic) ||
-            !mirrored_topic_of(r->image, topic->local.id, &origin))
+        if (!topic->local.ours || !is_covered(t, topic))
             continue;
         for (int32_t j = 0; j < topic->local.partitions; j++) {
-            struct mirrored_partition stored = mirrored_partition_of(r->image, topic->local.id, &origin, j);
+            struct mirrored_partition stored =
+                mirrored_partition_of(r->image, topic->local.id, &topic->local.origin, j);
             if (stored.mode != MIRROR_MODE_COPY || stored.cut_epoch < 0 ||
                 (r->sw.topics_count == 0 && stored.cut_kind != CUT_OF_DRILL))
                 continue;

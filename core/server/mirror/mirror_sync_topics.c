@@ -45,11 +45,11 @@ static struct sync_topic *add_topic(struct sync_task *t, struct slice name)
     topic->name = arena_dup_slice(&r->arena, name);
     hmap_put(&r->by_name, topic->name, topic);
     const struct image_topic *local = image_topic_named(r->image, name);
-    struct mirrored_topic copy;
     if (local) {
         topic->local.id = topic_id(local);
         topic->local.partitions = topic_partition_count(local);
-        topic->local.read_only = mirrored_topic_of(r->image, topic->local.id, &copy) && !copy.promoted;
+        topic->local.mirrored = mirrored_topic_of(r->image, topic->local.id, &topic->local.origin);
+        topic->local.read_only = topic->local.mirrored && !topic->local.origin.promoted;
     }
     return topic;
 }
@@ -85,7 +85,8 @@ static void add_own_topics(struct sync_task *t)
             topic->partitions[i].waiting = waiting;
             topic->local.waiting += waiting;
         }
-        r->waiting |= topic->local.waiting > 0;
+        topic->local.fenced = topic->local.waiting > 0;
+        r->waiting |= topic->local.fenced;
     }
 }
 
@@ -138,6 +139,7 @@ static void fail_metadata(struct sync_task *t, const char *why)
     if (!t->only_lists)
         sync__fail(t, "cannot list the source's topics: %s", why);
     t->round.aborted = true;
+    sort_topics(&t->round);
 }
 
 static const char *check_metadata(const struct kp_metadata_response *in)
@@ -163,7 +165,6 @@ static void take_metadata(struct sync_task *t, void *data, const void *response,
     for (int32_t i = 0; i < in->brokers_count; i++)
         if (in->brokers[i].node_id >= 0)
             r->brokers[r->brokers_count++] = in->brokers[i].node_id;
-    add_own_topics(t);
     for (int32_t i = 0; i < in->topics_count; i++)
         add_source_topic(t, &in->topics[i]);
     sort_topics(r);
@@ -177,12 +178,12 @@ void sync__list_topics(struct sync_task *t)
                                         .take = take_metadata,
                                         .fail = fail_metadata};
     static const struct kp_metadata_request all = {.topics_count = -1};
+    add_own_topics(t);
     if (!t->round.local) {
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, &all, NULL);
         return;
     }
     t->round.cluster = t->round.mirror.source_cluster;
-    add_own_topics(t);
     sort_topics(&t->round);
 }
 

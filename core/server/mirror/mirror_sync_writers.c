@@ -41,14 +41,14 @@ static void replace(struct sync_task *t, struct sync_alarm *old, struct sync_ala
 // A matching topic that the source takes writes to, and of which this cluster has no copy.
 static bool is_unshared(const struct sync_task *t, const struct sync_topic *topic)
 {
-    struct mirrored_topic origin;
+    const struct mirrored_topic *origin = &topic->local.origin;
     if (topic->source.partitions == 0 || topic->source.mirrors || topic->source.from_here ||
         !sync__matches(t->topics, topic->name) || sync__matches(t->exclude, topic->name))
         return false;
-    if (topic->local.partitions == 0 || !mirrored_topic_of(t->round.image, topic->local.id, &origin))
+    if (!topic->local.mirrored)
         return true;
-    return origin.promoted && origin.promotion != PROMOTION_DRILL && !uuid_is_zero(origin.source_id) &&
-           !uuid_equal(origin.source_id, topic->source.id);
+    return origin->promoted && origin->promotion != PROMOTION_DRILL && !uuid_is_zero(origin->source_id) &&
+           !uuid_equal(origin->source_id, topic->source.id);
 }
 
 void sync__note_unshared(struct sync_task *t)
@@ -84,14 +84,14 @@ static bool is_original_writable(const struct sync_topic *topic)
 }
 
 // Where the source's own records begin; -1 unknown.
-static log_offset fork_at_source(const struct sync_round *r, const struct sync_topic *topic,
-                                 const struct mirrored_topic *origin, int32_t index)
+static log_offset fork_at_source(const struct sync_round *r, const struct sync_topic *topic, int32_t index)
 {
     if (!is_original_writable(topic)) // a namesake
         return 0;
     if (topic->partitions[index].source_fork >= 0)
         return topic->partitions[index].source_fork;
-    struct mirrored_partition own = mirrored_partition_of(r->image, topic->local.id, origin, index);
+    struct mirrored_partition own =
+        mirrored_partition_of(r->image, topic->local.id, &topic->local.origin, index);
     return own.mode == MIRROR_MODE_NONE && own.fork_kind != FORK_OF_ORIGINAL ? 0 : own.fork_offset;
 }
 
@@ -101,12 +101,11 @@ static int64_t add_ahead(int64_t sum, int64_t more)
 }
 
 // Clears *complete if an end is unknown.
-static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *topic,
-                           const struct mirrored_topic *origin, bool *complete)
+static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *topic, bool *complete)
 {
     int64_t ahead = 0;
     for (int32_t i = 0; i < topic->watched && i < topic->source.partitions; i++) {
-        log_offset fork = fork_at_source(r, topic, origin, i);
+        log_offset fork = fork_at_source(r, topic, i);
         log_offset end = topic->partitions[i].source_end;
         *complete &= end >= 0;
         if (fork >= 0 && end > fork)
@@ -124,15 +123,15 @@ struct sighting {
 static struct sighting look_at(const struct sync_task *t, const struct sync_topic *topic)
 {
     const struct sync_round *r = &t->round;
-    struct mirrored_topic origin;
+    const struct mirrored_topic *origin = &topic->local.origin;
     if (topic->local.promoted && (r->peer.silent || topic->source.error != KE_NONE))
         return (struct sighting){.complete = false};
     struct sighting seen = {.twice = has_namesake(t, topic), .complete = true};
-    if (!(seen.twice || is_original_writable(topic)) ||
-        !mirrored_topic_of(r->image, topic->local.id, &origin) || origin.promotion == PROMOTION_DRILL)
+    if (!(seen.twice || is_original_writable(topic)) || !topic->local.mirrored ||
+        origin->promotion == PROMOTION_DRILL)
         return seen;
-    seen.ahead = count_ahead(r, topic, &origin, &seen.complete);
-    bool may_have_clients = (origin.promotion == PROMOTION_FORCED || origin.adopted > 0) &&
+    seen.ahead = count_ahead(r, topic, &seen.complete);
+    bool may_have_clients = (origin->promotion == PROMOTION_FORCED || origin->adopted > 0) &&
                             r->peer.answered && !topic->source.relays;
     // A source whose own mirror has promoted the topic has been made writable on purpose.
     seen.twice |= seen.ahead > 0 || topic->source.from_here || may_have_clients;
@@ -230,26 +229,15 @@ void sync__recall_writers(struct sync_task *t, const struct image *image)
 
 // ---- nowhere
 
-static bool waits(const struct image *image, const struct image_topic *topic,
-                  const struct mirrored_topic *origin)
+static bool is_writable_nowhere(const struct sync_round *r, const struct sync_topic *topic)
 {
-    for (partition_id i = 0; !origin->promoted && i < origin->adopted; i++)
-        if (mirrored_partition_of(image, topic_id(topic), origin, i).mode == MIRROR_MODE_WAITING)
-            return true;
-    return false;
-}
-
-static bool is_writable_nowhere(const struct sync_round *r, const struct image_topic *local,
-                                const struct mirrored_topic *origin)
-{
-    const struct sync_topic *topic = r->aborted ? NULL : hmap_get(&r->by_name, topic_name(local));
-    if (origin->promoted)
+    if (!topic->local.ours)
         return false;
-    if (topic && topic->source.from_here)
+    if (!r->aborted && topic->source.from_here)
         return topic->source.mirrors;
     // The source does not answer, or has lost its copy.
     bool was_taken = r->aborted && r->sw.kind == SWITCH_GIVE && r->sw.phase == SWITCH_DONE;
-    return !was_taken && waits(r->image, local, origin);
+    return !was_taken && topic->local.fenced;
 }
 
 static void find_nowhere(struct sync_task *t)
@@ -260,12 +248,9 @@ static void find_nowhere(struct sync_task *t)
     bool overdue = reverses && mirror_switch_left_ms(s, node_wall(t->home->broker->node)) == 0;
     bool goes_on = reverses && !overdue && !r->aborted;
     struct sync_alarm found = {0};
-    struct mirrored_topic origin;
-    for (const struct image_topic *local = NULL;
-         (local = mirrored_topic_next(r->image, r->mirror.name, local, &origin));)
-        if (!(goes_on && mirror_switch_covers(s, topic_name(local))) &&
-            is_writable_nowhere(r, local, &origin))
-            add(&found, topic_name(local));
+    for (size_t i = 0; i < r->topics_count; i++)
+        if (!(goes_on && mirror_switch_covers(s, r->topics[i]->name)) && is_writable_nowhere(r, r->topics[i]))
+            add(&found, r->topics[i]->name);
     replace(t, &t->nowhere, found, overdue && s->phase == SWITCH_RELEASED ? 0 : NOWHERE_US);
 }
 
