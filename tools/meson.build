@@ -92,7 +92,7 @@ admin_sources = files(
   'kraft-admin/storage/replay_tail.c',
   'kraft-admin/mirror/mirror.c', 'kraft-admin/mirror/mirror_promote.c', 'kraft-admin/mirror/mirror_reverse.c',
   'kraft-admin/mirror/mirror_status.c', 'kraft-admin/mirror/mirror_survey.c', 'kraft-admin/mirror/mirror_takeover.c',
-  'kraft-admin/mirror/mirror_recopy.c', 'kraft-admin/mirror/mirror_seen.c',
+  'kraft-admin/mirror/mirror_recopy.c',
   'kraft-admin/mirror/mirror_plan_shown.c',
   'kraft-admin/controllers/features.c', 'kraft-admin/controllers/migrate.c', 'kraft-admin/controllers/migrate_steps.c',
   'kraft-admin/controllers/migrate_survey.c', 'kraft-admin/controllers/quorum.c',

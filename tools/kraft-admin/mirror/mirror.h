@@ -24,10 +24,12 @@
         "topics", "PATTERN", "only these topics of the mirror: a regular expression; repeatable"             \
     }
 
-#define MIRROR_SOURCE_OPTIONS \
-    {"source-profile", "NAME", "reach the mirror's source with this profile"}, \
-    {"source-config", "FILE", "or with these client properties (default: no login)"}, \
-    {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"}
+#define MIRROR_SOURCE_OPTIONS                                                                                \
+    {"source-profile", "NAME", "reach the mirror's source with this profile"},                               \
+        {"source-config", "FILE", "or with these client properties (default: no login)"},                    \
+    {                                                                                                        \
+        "source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"      \
+    }
 
 typedef struct kp_alter_mirror_request_setting mirror_setting;
 
@@ -88,13 +90,15 @@ int mirror_select(struct admin *a, const mirror_report *m, struct mirror_selecti
 // The report without the other topics. It is in the arena, and has its topics sorted by name.
 mirror_report *mirror_narrow(struct admin *a, const mirror_report *m, const struct mirror_selection *s);
 const mirror_topic_report *mirror_find_topic(const mirror_report *narrowed, struct slice name); // NULL: none
-bool mirror_matches(struct slice pattern, struct slice name); // an empty or bad pattern matches nothing
+bool mirror_matches(struct slice pattern, struct slice name);       // an empty or bad pattern matches nothing
+bool mirror_takes_topic(const mirror_report *m, struct slice name); // by its patterns
+
 // Reads an option in seconds. False: a usage error was printed.
 bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,
                     int32_t *out);
 int mirror_check_upgraded(struct admin *a, const char *name); // the cluster can store switches
-// No ACL is copied while a site is in a drill. *obstacle says so if this one is, and is NULL otherwise.
-int mirror_find_drill(struct admin *site, const char **obstacle);
+// No ACL is copied while a site is in a drill. The text says so if one of its mirrors is; else NULL.
+const char *mirror_find_drill(struct admin *a, const mirrors_report *site);
 // Begins a switch of the selection. The caller has filled in the action and what else that needs.
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id);

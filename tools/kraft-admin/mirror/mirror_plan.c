@@ -11,33 +11,19 @@
 #include "core/metadata/seen_configs.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/gen/describe_copied_request.h"
+#include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/replica/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
-#include "tools/kraft-admin/session/inventory.h"
-#include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OFFSET_LOCAL_START (-4) // timestamps of ListOffsets
 #define OFFSET_LAST_UPLOADED (-5)
 
-typedef struct kp_metadata_response_metadata_response_topic listed_topic;
 typedef struct kp_describe_configs_response_describe_configs_result topic_configs;
 typedef struct kp_describe_configs_response_describe_configs_resource_result topic_config;
-
-struct planner {
-    struct admin *here, *source;
-    const mirror_report *ours, *theirs;
-    bool keeps;
-    json_t *plan;
-    struct inventory sizes; // of the source
-    bool measured;
-    const struct kp_metadata_response *all; // the source's brokers and topics
-    struct kp_metadata_response own;        // this cluster's topics
-    struct seen_rows seen;
-    struct releases releases; // of the source's nodes, once they are needed
-};
 
 // One topic, as the source has it.
 struct original {
@@ -48,8 +34,7 @@ struct original {
     topic_configs configs;
 };
 
-__attribute__((format(printf, 3, 4))) static void say(struct planner *p, const char *list, const char *fmt,
-                                                      ...)
+void plan_say(struct planner *p, const char *list, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -111,10 +96,28 @@ static struct slice next_value(const struct planner *p, const topic_config *ther
     return here->value;
 }
 
+// False: the cluster does not tell. The source's mirror prefers its own row to one of the same version.
+static bool read_seen(struct planner *p, struct admin *site, struct slice other_id)
+{
+    const struct kp_describe_copied_request q = {.cluster_id = other_id};
+    struct kp_describe_copied_response r;
+    if (admin_call(site, KP_API_DESCRIBE_COPIED, &q, &r) != 0 || r.error_code != KE_NONE)
+        return false;
+    for (const struct kp_describe_copied_response_row *in = r.rows; in < r.rows + r.rows_count; in++) {
+        if (in->kind < 0 || in->kind >= COPIED_KINDS || in->part.len > 0)
+            continue;
+        struct seen_row row = {in->version, in->value, site == p->source};
+        const struct seen_row *known = hmap_get(&p->seen[in->kind], in->name);
+        if (!known || row.version > known->version || (row.version == known->version && row.theirs))
+            (void)hmap_put(&p->seen[in->kind], in->name, arena_dup(&site->arena, &row, sizeof row));
+    }
+    return true;
+}
+
 // What was last seen of a config, with this cluster as the local one.
 static struct seen_config find_seen(const struct seen_row *r, struct slice name)
 {
-    struct slice text = r->row.value;
+    struct slice text = r->value;
     const uint8_t *space = text.len > 0 ? memchr(text.data, ' ', text.len) : NULL; // behind the era
     if (!space)
         return (struct seen_config){0};
@@ -141,11 +144,12 @@ static void plan_difference(struct planner *p, const struct original *o, const t
                             ? !mirror_config_retains_as_much(here->name, here->value, there->value)
                             : !has_config(&o->configs, "cleanup.policy", "delete");
     bool reaches_source = deletes_more && has_config(own, "cleanup.policy", "delete") && !p->keeps;
-    say(p, reaches_source ? "obstacles" : "notes",
-        SLICE_FMT " has " SLICE_FMT "=" SLICE_FMT " here, but " SLICE_FMT " at the source%s",
-        SLICE_ARG(o->copy->name), SLICE_ARG(here->name), SLICE_ARG(here->value), SLICE_ARG(there->value),
-        reaches_source ? ", which would lose what this cluster deletes. Set that value here, or pass --keep"
-                       : ". Each site keeps its own.");
+    plan_say(p, reaches_source ? "obstacles" : "notes",
+             SLICE_FMT " has " SLICE_FMT "=" SLICE_FMT " here, but " SLICE_FMT " at the source%s",
+             SLICE_ARG(o->copy->name), SLICE_ARG(here->name), SLICE_ARG(here->value), SLICE_ARG(there->value),
+             reaches_source
+                 ? ", which would lose what this cluster deletes. Set that value here, or pass --keep"
+                 : ". Each site keeps its own.");
 }
 
 // The source takes what has changed here while the topic was writable. Without a row, it takes whatever
@@ -164,7 +168,7 @@ static bool is_taken_over(const struct planner *p, const struct seen_row *row, c
 // Until the promotion, this cluster still takes what has changed there.
 static int plan_configs(struct planner *p, const struct original *o, bool promoted)
 {
-    const struct seen_row *row = mirror_seen_topic(&p->seen, o->copy->name);
+    const struct seen_row *row = hmap_get(&p->seen[COPIED_TOPIC], o->copy->name);
     topic_configs own;
     int status = read_configs(p->here, o->copy->name, &own);
     for (int32_t i = 0; status == ADMIN_OK && i < own.configs_count; i++) {
@@ -224,11 +228,11 @@ static struct mirror_history history_of(const mirror_topic_report *t, partition_
     return mirror_history_reported(&t->partitions[index]);
 }
 
-static const listed_topic *find_own(const struct planner *p, struct slice name)
+const listed_topic *plan_find_listed(const struct kp_metadata_response *all, struct slice name)
 {
-    for (int32_t i = 0; i < p->own.topics_count; i++)
-        if (slice_equal(p->own.topics[i].name, name))
-            return &p->own.topics[i];
+    for (int32_t i = 0; i < all->topics_count; i++)
+        if (slice_equal(all->topics[i].name, name))
+            return &all->topics[i];
     return NULL;
 }
 
@@ -284,8 +288,9 @@ static void compare_logs(struct planner *p, struct original *o)
         fetch_headers(c->side == OLD_SOURCE ? p->source : p->here, c);
     for (const struct log_search *s = o->searches; s < o->searches + count; s++)
         if (s->failure && failed++ == 0)
-            say(p, "notes", SLICE_FMT " may have longer tails, since partition %d could not be compared: %s.",
-                SLICE_ARG(o->copy->name), s->index, s->failure);
+            plan_say(p, "notes",
+                     SLICE_FMT " may have longer tails, since partition %d could not be compared: %s.",
+                     SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
 static bool source_compares(struct planner *p)
@@ -293,8 +298,8 @@ static bool source_compares(struct planner *p)
     if (!p->releases.told.data)
         p->releases = releases_read(p->source);
     bool compares = true;
-    for (int32_t i = 0; i < p->all->brokers_count; i++) {
-        struct slice release = kp_tag_find_release(p->releases.told, p->all->brokers[i].node_id);
+    for (int32_t i = 0; i < p->all.brokers_count; i++) {
+        struct slice release = kp_tag_find_release(p->releases.told, p->all.brokers[i].node_id);
         compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
     }
     return compares;
@@ -304,10 +309,11 @@ static bool source_compares(struct planner *p)
 static void require_comparing_source(struct planner *p, const struct original *o, partition_id index)
 {
     if (!source_compares(p))
-        say(p, "obstacles",
-            SLICE_FMT "-%d may differ below the fork, and only Kraft 0.5 or later sets those records aside. "
-                      "Upgrade the source, or leave the topic out with --topics",
-            SLICE_ARG(o->copy->name), index);
+        plan_say(p, "obstacles",
+                 SLICE_FMT
+                 "-%d may differ below the fork, and only Kraft 0.5 or later sets those records aside. "
+                 "Upgrade the source, or leave the topic out with --topics",
+                 SLICE_ARG(o->copy->name), index);
 }
 
 // Returns where the source's log will end.
@@ -320,9 +326,9 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     const struct log_search *search = &o->searches[at];
     log_offset cut = search->cut;
     if (cut < 0)
-        say(p, "obstacles",
-            SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
-            SLICE_ARG(name), index);
+        plan_say(p, "obstacles",
+                 SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
+                 SLICE_ARG(name), index);
     bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
     if (search->differs || (search->failure && compacted && cut < end))
         require_comparing_source(p, o, index);
@@ -331,10 +337,11 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     if (cut < 0 || cut >= end)
         return end;
     if (cut < fork)
-        say(p, "notes",
-            SLICE_FMT "-%d was copied up to offset %lld, but the source may have lost records and reused "
-                      "their offsets. So its tail begins at %lld.",
-            SLICE_ARG(name), index, (long long)fork, (long long)cut);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d was copied up to offset %lld, but the source may have lost records and reused "
+                 "their offsets. So its tail begins at %lld.",
+                 SLICE_ARG(name), index, (long long)fork, (long long)cut);
     int64_t records = end - (cut > start ? cut : start);
     bool anew = compacted || cut < start;
     bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
@@ -345,12 +352,12 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
                             mirror_number(estimate_bytes(p, o, at, records)), "copied_anew", anew, "uploaded",
                             uploaded));
     if (uploaded)
-        say(p, "notes",
-            SLICE_FMT
-            "-%d has uploaded records beyond the fork to its tier, where they cannot be cut. It becomes "
-            "read-only and stops. Save them with 'consume --offset %lld', then delete the topic there, "
-            "and it is copied anew.",
-            SLICE_ARG(name), index, (long long)cut);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d has uploaded records beyond the fork to its tier, where they cannot be cut. It becomes "
+                 "read-only and stops. Save them with 'consume --offset %lld', then delete the topic there, "
+                 "and it is copied anew.",
+                 SLICE_ARG(name), index, (long long)cut);
     return cut;
 }
 
@@ -360,9 +367,10 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
     log_offset from = o->starts[at].offset, to = o->copy->partitions[index].log_start;
     bool anew = end < o->ends[at].offset && has_config(&o->configs, "cleanup.policy", "compact");
     if (p->keeps && !anew && to > end)
-        say(p, "notes",
-            SLICE_FMT "-%d starts at %lld here, but ends at %lld there. It keeps its records, and stops.",
-            SLICE_ARG(o->copy->name), index, (long long)to, (long long)end);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d starts at %lld here, but ends at %lld there. It keeps its records, and stops.",
+                 SLICE_ARG(o->copy->name), index, (long long)to, (long long)end);
     if ((p->keeps && !anew) || to <= from || end <= from)
         return;
     (void)add_row(p, "starts", o->copy->name,
@@ -373,7 +381,7 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
 // Whether this cluster has written something behind the marker at `fork` longer ago than tombstones stay.
 static bool may_have_purged(struct planner *p, const struct original *o, partition_id index, log_offset fork)
 {
-    const listed_topic *own = find_own(p, o->copy->name);
+    const listed_topic *own = plan_find_listed(&p->own, o->copy->name);
     const topic_config *retention = find_config(&o->configs, SLICE_LIT("delete.retention.ms"));
     int64_t retention_ms;
     struct partition_offset *young = NULL;
@@ -397,16 +405,18 @@ static void plan_delays(struct planner *p, const struct original *o, int32_t at,
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset;
     if (o->stable[at].error == KE_NONE && o->stable[at].offset < end)
-        say(p, "notes",
-            SLICE_FMT "-%d has an open transaction there. It is cut once that has ended, so that its tail "
-                      "has the outcome.",
-            SLICE_ARG(o->copy->name), index);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d has an open transaction there. It is cut once that has ended, so that its tail "
+                 "has the outcome.",
+                 SLICE_ARG(o->copy->name), index);
     if (cut == end && end > o->starts[at].offset && has_config(&o->configs, "cleanup.policy", "compact") &&
         may_have_purged(p, o, index, cut))
-        say(p, "notes",
-            SLICE_FMT "-%d is compacted, and was promoted longer ago than delete.retention.ms. If tombstones "
-                      "were purged since, it stops there; then run 'mirror recopy' there.",
-            SLICE_ARG(o->copy->name), index);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d is compacted, and was promoted longer ago than delete.retention.ms. If tombstones "
+                 "were purged since, it stops there; then run 'mirror recopy' there.",
+                 SLICE_ARG(o->copy->name), index);
 }
 
 static void plan_partition(struct planner *p, const struct original *o, int32_t at, bool promoted)
@@ -432,9 +442,9 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     struct original o = {.copy = copy, .listed = listed};
     bool promoted = mirror_report_is_promoted(p->ours, copy);
     if (promoted && listed->partitions_count > copy->partitions_count) {
-        say(p, "obstacles",
-            SLICE_FMT " has %d partitions at the source; add as many here with 'topics alter'",
-            SLICE_ARG(copy->name), listed->partitions_count);
+        plan_say(p, "obstacles",
+                 SLICE_FMT " has %d partitions at the source; add as many here with 'topics alter'",
+                 SLICE_ARG(copy->name), listed->partitions_count);
         return ADMIN_OK;
     }
     int status = offsets_of(p->source, listed, OFFSET_EARLIEST, false, &o.starts);
@@ -448,7 +458,8 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     for (int32_t at = 0; at < listed->partitions_count; at++) {
         partition_id index = o.ends[at].partition;
         if (o.starts[at].error != KE_NONE || o.ends[at].error != KE_NONE)
-            say(p, "obstacles", SLICE_FMT "-%d has no leader at the source", SLICE_ARG(copy->name), index);
+            plan_say(p, "obstacles", SLICE_FMT "-%d has no leader at the source", SLICE_ARG(copy->name),
+                     index);
         else if (index >= 0 && index < copy->partitions_count)
             plan_partition(p, &o, at, promoted);
     }
@@ -477,78 +488,87 @@ static const mirror_report *find_maker(const mirrors_report *there, const listed
 }
 
 // A matching topic that has no copy here would stay writable at the source.
-static int plan_unshared(struct planner *p, const struct kp_metadata_response *all)
+static void plan_unshared(struct planner *p)
 {
-    mirrors_report here, there;
-    int status = mirror_survey(p->here, NULL, &here);
-    if (status != ADMIN_OK || (status = mirror_survey(p->source, NULL, &there)) != ADMIN_OK)
-        return status;
-    for (const listed_topic *t = all->topics; t < all->topics + all->topics_count; t++) {
-        const listed_topic *own = find_own(p, t->name);
+    for (const listed_topic *t = p->all.topics; t < p->all.topics + p->all.topics_count; t++) {
+        const listed_topic *own = plan_find_listed(&p->own, t->name);
         const mirror_topic_report *back = NULL;
-        const mirror_report *maker = find_maker(&there, t, &back);
+        const mirror_report *maker = find_maker(&p->mirrors_there, t, &back);
         bool is_copy = maker && (!mirror_report_is_promoted(maker, back) ||
                                  slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL)));
         bool is_chosen = !args_flag(&p->here->args, "topics") || mirror_find_topic(p->ours, t->name);
-        if (t->is_internal || !is_chosen || is_copy || has_copy(&here, t) ||
-            !mirror_matches(mirror_report_setting(p->ours, MIRROR_TOPICS), t->name) ||
-            mirror_matches(mirror_report_setting(p->ours, MIRROR_EXCLUDE), t->name))
+        if (t->is_internal || !is_chosen || is_copy || has_copy(&p->mirrors_here, t) ||
+            !mirror_takes_topic(p->ours, t->name))
             continue;
         const char *way = "or leave it out with 'kraft-admin mirror alter --exclude'";
         if (own && maker && uuid_equal(back->source_topic_id, own->topic_id))
-            say(p, "obstacles",
-                "the source has copied topic " SLICE_FMT
-                " from here, and promoted it. Run 'kraft-admin mirror discard " SLICE_FMT
-                " --force --topics " SLICE_FMT "' there, %s",
-                SLICE_ARG(t->name), SLICE_ARG(maker->name), SLICE_ARG(t->name), way);
+            plan_say(p, "obstacles",
+                     "the source has copied topic " SLICE_FMT
+                     " from here, and promoted it. Run 'kraft-admin mirror discard " SLICE_FMT
+                     " --force --topics " SLICE_FMT "' there, %s",
+                     SLICE_ARG(t->name), SLICE_ARG(maker->name), SLICE_ARG(t->name), way);
         else if (own)
-            say(p, "obstacles",
-                "each cluster has its own topic " SLICE_FMT
-                ". Save the source's records and delete it there, %s",
-                SLICE_ARG(t->name), way);
+            plan_say(p, "obstacles",
+                     "each cluster has its own topic " SLICE_FMT
+                     ". Save the source's records and delete it there, %s",
+                     SLICE_ARG(t->name), way);
         else if (mirror_is(p->ours, MIRROR_PROMOTED))
-            say(p, "obstacles",
-                "only the source has topic " SLICE_FMT ". Delete it there, %s. To keep it, leave it out, "
-                "copy it with another mirror and reverse that one",
-                SLICE_ARG(t->name), way);
+            plan_say(p, "obstacles",
+                     "only the source has topic " SLICE_FMT
+                     ". Delete it there, %s. To keep it, leave it out, "
+                     "copy it with another mirror and reverse that one",
+                     SLICE_ARG(t->name), way);
     }
-    return ADMIN_OK;
+}
+
+static int read_sites(struct planner *p)
+{
+    int status = admin_metadata(p->source, NULL, &p->all);
+    if (status != ADMIN_OK || (status = admin_metadata(p->here, NULL, &p->own)) != ADMIN_OK)
+        return status;
+    bool has_ours = read_seen(p, p->here, p->all.cluster_id);
+    if (!read_seen(p, p->source, p->own.cluster_id) || !has_ours)
+        plan_say(p, "notes",
+                 "A cluster has not told what it has copied, so other configs and ACLs may change.");
+    status = mirror_survey(p->here, NULL, &p->mirrors_here);
+    return status == ADMIN_OK ? mirror_survey(p->source, NULL, &p->mirrors_there) : status;
 }
 
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
                 const mirror_report *theirs, bool keeps, json_t **plan)
 {
     struct planner p = {.here = here, .source = source, .ours = ours, .theirs = theirs, .keeps = keeps};
-    *plan = p.plan = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts", "diverged",
-                               "starts", "configs", "notes", "obstacles");
-    struct kp_metadata_response all;
-    p.all = &all;
-    int status = admin_metadata(source, NULL, &all);
+    *plan = p.plan =
+        json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts",
+                  "diverged", "starts", "configs", "notes", "obstacles", "new_topics", "acls", "groups");
+    for (int i = 0; i < COPIED_KINDS; i++)
+        hmap_init_for_peers(&p.seen[i], HMAP_SLICE);
+    int status = read_sites(&p);
     if (status == ADMIN_OK)
-        status = admin_metadata(here, NULL, &p.own);
-    if (status == ADMIN_OK && !mirror_seen_read(here, p.own.cluster_id, source, all.cluster_id, &p.seen))
-        say(&p, "notes", "A cluster has not told what it has copied, so other configs and ACLs may change.");
-    if (status == ADMIN_OK)
-        status = plan_unshared(&p, &all);
-    for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
-        const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
-        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id) || follows(&p, copy))
+        plan_unshared(&p);
+    for (int32_t i = 0; status == ADMIN_OK && i < p.all.topics_count; i++) {
+        const mirror_topic_report *copy = mirror_find_topic(ours, p.all.topics[i].name);
+        if (!copy || !uuid_equal(copy->source_topic_id, p.all.topics[i].topic_id) || follows(&p, copy))
             continue;
         const mirror_topic_report *back = mirror_find_topic(theirs, copy->name);
         if (back && slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL))) {
-            say(&p, "obstacles",
-                SLICE_FMT " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
-                          "out with --topics",
-                SLICE_ARG(copy->name));
+            plan_say(&p, "obstacles",
+                     SLICE_FMT
+                     " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
+                     "out with --topics",
+                     SLICE_ARG(copy->name));
             continue;
         }
         json_array_append_new(json_object_get(p.plan, "topics"), admin_text(copy->name));
-        status = plan_topic(&p, copy, &all.topics[i]);
+        status = plan_topic(&p, copy, &p.all.topics[i]);
     }
     admin_sort(json_object_get(p.plan, "topics"), NULL);
     admin_sort(json_object_get(p.plan, "cuts"), "topic");
     admin_sort(json_object_get(p.plan, "starts"), "topic");
     admin_sort(json_object_get(p.plan, "configs"), "topic");
-    const struct takeover rest = {here, source, ours, theirs, &all, &p.seen};
-    return status == ADMIN_OK ? mirror_plan_takeover(&rest, p.plan) : status;
+    if (status == ADMIN_OK)
+        mirror_plan_takeover(&p);
+    for (int i = 0; i < COPIED_KINDS; i++)
+        hmap_fini(&p.seen[i]);
+    return status;
 }

@@ -211,15 +211,17 @@ static bool is_all_forced(const mirror_report *m)
 static int check_planned(struct admin *a, const mirror_report *m)
 {
     if (is_all_forced(m))
-        return admin_refused(a, "nothing was changed: these topics were promoted by force, and may lack records, "
-                                "configs and ACLs. 'kraft-admin mirror status' shows what the source has kept");
+        return admin_refused(
+            a, "nothing was changed: these topics were promoted by force, and may lack records, "
+               "configs and ACLs. 'kraft-admin mirror status' shows what the source has kept");
     if (mirror_is(m, MIRROR_PROMOTED) || !slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true"))
         return ADMIN_OK;
     for (int32_t i = 0; i < m->not_copied_count; i++)
         if (slice_equal_str(m->not_copied[i], "ACLs" MIRROR_SOURCE_DRILLS))
             return admin_refused(a, "nothing was promoted: the mirror copies no ACLs" MIRROR_SOURCE_DRILLS);
-    const char *obstacle;
-    int status = mirror_find_drill(a, &obstacle);
+    mirrors_report all;
+    int status = mirror_survey(a, NULL, &all);
+    const char *obstacle = status == ADMIN_OK ? mirror_find_drill(a, &all) : NULL;
     return obstacle ? admin_refused(a, "nothing was promoted: %s", obstacle) : status;
 }
 

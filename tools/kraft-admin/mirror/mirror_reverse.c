@@ -102,9 +102,7 @@ static int check_topics(struct reversal *r)
                                  " is in a drill, and the source would "
                                  "lose its records for the drill's. Run 'kraft-admin mirror discard %s'",
                                  SLICE_ARG(t->name), r->name);
-        if (!mirror_report_is_promoted(m, t) &&
-            (!mirror_matches(mirror_report_setting(m, MIRROR_TOPICS), t->name) ||
-             mirror_matches(mirror_report_setting(m, MIRROR_EXCLUDE), t->name)))
+        if (!mirror_report_is_promoted(m, t) && !mirror_takes_topic(m, t->name))
             return admin_refused(r->here,
                                  "nothing was changed: topic " SLICE_FMT " no longer matches the mirror. "
                                  "Include it with 'kraft-admin mirror alter'",

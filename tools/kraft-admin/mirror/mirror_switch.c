@@ -29,6 +29,12 @@ bool mirror_matches(struct slice pattern, struct slice name)
     return found;
 }
 
+bool mirror_takes_topic(const mirror_report *m, struct slice name)
+{
+    return mirror_matches(mirror_report_setting(m, MIRROR_TOPICS), name) &&
+           !mirror_matches(mirror_report_setting(m, MIRROR_EXCLUDE), name);
+}
+
 // Each pattern must match, so that a mistyped one does not leave a part of an application behind.
 static int mark_matches(struct admin *a, const mirror_report *m, const char *text, bool *marks)
 {
@@ -106,21 +112,16 @@ int mirror_check_upgraded(struct admin *a, const char *name)
                         "source");
 }
 
-int mirror_find_drill(struct admin *site, const char **obstacle)
+const char *mirror_find_drill(struct admin *a, const mirrors_report *site)
 {
-    mirrors_report all;
-    int status = mirror_survey(site, NULL, &all);
-    *obstacle = NULL;
-    for (int32_t i = 0; status == ADMIN_OK && i < all.mirrors_count; i++) {
-        const mirror_report *m = &all.mirrors[i];
-        for (const mirror_topic_report *t = m->topics; !*obstacle && t < m->topics + m->topics_count; t++)
+    for (const mirror_report *m = site->mirrors; m < site->mirrors + site->mirrors_count; m++)
+        for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
             if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
-                *obstacle = arena_printf(&site->arena,
-                                         "no ACL is copied while " SLICE_FMT " is in a drill. Run 'kraft-admin "
-                                         "mirror discard " SLICE_FMT "'",
-                                         SLICE_ARG(t->name), SLICE_ARG(m->name));
-    }
-    return status;
+                return arena_printf(&a->arena,
+                                    "no ACL is copied while " SLICE_FMT
+                                    " is in a drill. Run 'kraft-admin mirror discard " SLICE_FMT "'",
+                                    SLICE_ARG(t->name), SLICE_ARG(m->name));
+    return NULL;
 }
 
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,

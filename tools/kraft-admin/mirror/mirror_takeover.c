@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 #include "core/metadata/acl_text.h"
-#include "core/metadata/copied.h"
+#include "core/security/scan.h"
 #include "tools/kraft-admin/session/group_client.h"
 
 // ---- changes of ACLs
@@ -63,34 +63,20 @@ void mirror_print_acl_changes(json_t *rows, const char *heading, FILE *out)
 
 // ---- the plan
 
-// Of the mirror that the source will have.
-static struct slice setting(const struct takeover *t, const char *name)
+// The one whose settings the source's mirror will have.
+static const mirror_report *next_mirror(const struct planner *p)
 {
-    bool is_running = t->theirs && !mirror_is(t->theirs, MIRROR_PROMOTED);
-    return mirror_report_setting(is_running ? t->theirs : t->ours, name);
+    return p->theirs && !mirror_is(p->theirs, MIRROR_PROMOTED) ? p->theirs : p->ours;
 }
 
-static bool is_listed(const struct kp_metadata_response *all, struct slice name)
+static void plan_new_topics(struct planner *p)
 {
-    for (int32_t i = 0; i < all->topics_count; i++)
-        if (slice_equal(all->topics[i].name, name))
-            return true;
-    return false;
-}
-
-static int plan_new_topics(const struct takeover *t, json_t *names)
-{
-    struct kp_metadata_response own;
-    int status = admin_metadata(t->here, NULL, &own);
-    for (int32_t i = 0; status == ADMIN_OK && i < own.topics_count; i++) {
-        struct slice name = own.topics[i].name;
-        if (!own.topics[i].is_internal && !mirror_find_topic(t->ours, name) && !is_listed(t->listed, name) &&
-            mirror_matches(setting(t, MIRROR_TOPICS), name) &&
-            !mirror_matches(setting(t, MIRROR_EXCLUDE), name))
-            json_array_append_new(names, admin_text(name));
-    }
+    json_t *names = json_object_get(p->plan, "new_topics");
+    for (const listed_topic *t = p->own.topics; t < p->own.topics + p->own.topics_count; t++)
+        if (!t->is_internal && !mirror_find_topic(p->ours, t->name) && !plan_find_listed(&p->all, t->name) &&
+            mirror_takes_topic(next_mirror(p), t->name))
+            json_array_append_new(names, admin_text(t->name));
     admin_sort(names, NULL);
-    return status;
 }
 
 static bool covers(const struct image_acl *a, const json_t *plan, const char *list)
@@ -107,86 +93,72 @@ static bool covers(const struct image_acl *a, const json_t *plan, const char *li
     return false;
 }
 
-static bool will_follow(const struct takeover *t, const struct image_acl *a, const json_t *plan)
+static bool will_follow(const struct planner *p, const struct image_acl *a)
 {
-    struct slice groups = setting(t, MIRROR_GROUPS);
+    struct slice groups = mirror_report_setting(next_mirror(p), MIRROR_GROUPS);
     if (a->permission == ACL_DENY && a->operation == ACL_WRITE && slice_equal_str(a->principal, "User:*"))
         return false; // a fence
     if (a->resource_type == ACL_TOPIC)
-        return covers(a, plan, "topics") || covers(a, plan, "new_topics");
+        return covers(a, p->plan, "topics") || covers(a, p->plan, "new_topics");
     if (a->resource_type != ACL_GROUP)
         return a->resource_type == ACL_TRANSACTIONAL_ID;
     bool one_group = a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*");
     return slice_is_null(groups) || (one_group ? mirror_matches(groups, a->resource) : groups.len > 0);
 }
 
-// Those that both clusters have had, so that whichever lacks one has revoked it.
-static struct acl_list common_acls(const struct takeover *t)
+// Whether both clusters have had it, so that whichever lacks it has revoked it.
+static bool is_common(const struct planner *p, const struct image_acl *a)
 {
-    struct acl_list common = {0};
-    for (size_t i = 0; i < t->seen->count; i++) {
-        const struct copied_row *row = &t->seen->items[i].row;
-        struct image_acl acl = {0};
-        if (row->kind == COPIED_ACL && slice_equal_str(row->value, "common") &&
-            acl_text_parse(row->name, &acl))
-            acls_append(t->here, &common, &acl);
-    }
-    acls_sort_unique(&common);
-    return common;
+    struct strbuf name = {0};
+    const struct seen_row *row = hmap_get(&p->seen[COPIED_ACL], acl_text_of(a, &name));
+    strbuf_fini(&name);
+    return row && slice_equal_str(row->value, "common");
 }
 
-static void plan_acls(const struct takeover *t, json_t *plan)
+static void plan_acls(struct planner *p)
 {
-    struct acl_list own, theirs, common = common_acls(t);
-    json_t *rows = json_object_get(plan, "acls");
-    if (!mirror_read_acls(t->here, &own) || !mirror_read_acls(t->source, &theirs)) {
-        json_array_append_new(json_object_get(plan, "notes"),
-                              json_string("It takes over changes of ACLs, which could not be listed."));
+    struct acl_list own, theirs;
+    json_t *rows = json_object_get(p->plan, "acls");
+    if (!mirror_read_acls(p->here, &own) || !mirror_read_acls(p->source, &theirs)) {
+        plan_say(p, "notes", "It takes over changes of ACLs, which could not be listed.");
         return;
     }
     for (int32_t i = 0; i < theirs.count; i++) {
         const struct image_acl *a = &theirs.items[i];
-        if (!has_acl(&own, a) && has_acl(&common, a) && will_follow(t, a, plan))
+        if (!has_acl(&own, a) && is_common(p, a) && will_follow(p, a))
             add_change(rows, a, "removed");
     }
     for (int32_t i = 0; i < own.count; i++) {
         const struct image_acl *a = &own.items[i];
-        if (!has_acl(&theirs, a) && !has_acl(&common, a) && will_follow(t, a, plan))
+        if (!has_acl(&theirs, a) && !is_common(p, a) && will_follow(p, a))
             add_change(rows, a, "added");
     }
 }
 
-static int check_drill(struct admin *site, const char *where, json_t *plan)
+static void check_drill(struct planner *p, const mirrors_report *site, const char *where)
 {
-    const char *obstacle;
-    int status = mirror_find_drill(site, &obstacle);
+    const char *obstacle = mirror_find_drill(p->here, site);
     if (obstacle)
-        json_array_append_new(json_object_get(plan, "obstacles"), json_sprintf("%s %s", obstacle, where));
-    return status;
+        plan_say(p, "obstacles", "%s %s", obstacle, where);
 }
 
-int mirror_plan_takeover(const struct takeover *t, json_t *plan)
+void mirror_plan_takeover(struct planner *p)
 {
-    const struct slice of_group = SLICE_LIT("group ");
-    json_t *names = json_array(), *groups = json_array();
-    json_object_set_new(plan, "new_topics", names);
-    json_object_set_new(plan, "acls", json_array());
-    json_object_set_new(plan, "groups", groups);
-    for (int32_t i = 0; i < t->ours->not_copied_count; i++) {
-        struct slice line = t->ours->not_copied[i];
-        if (line.len > of_group.len && slice_equal(slice_of(line.data, of_group.len), of_group))
-            json_array_append_new(groups, admin_text(line));
+    for (int32_t i = 0; i < p->ours->not_copied_count; i++) {
+        struct slice line = p->ours->not_copied[i];
+        if (scan_prefix(&line, "group "))
+            json_array_append_new(json_object_get(p->plan, "groups"), admin_text(p->ours->not_copied[i]));
     }
-    if (slice_equal_str(mirror_report_setting(t->ours, MIRROR_KEEP), "true"))
-        json_array_append_new(json_object_get(plan, "notes"),
-                              json_string("Its mirror gets keep=true, like this one. 'kraft-admin mirror "
-                                          "alter --unset keep' there ends that."));
-    int status = plan_new_topics(t, names);
-    if (status != ADMIN_OK || !slice_equal_str(setting(t, MIRROR_ACLS), "true"))
-        return status;
-    plan_acls(t, plan);
-    status = check_drill(t->here, "here", plan);
-    return status == ADMIN_OK ? check_drill(t->source, "at the source", plan) : status;
+    if (slice_equal_str(mirror_report_setting(p->ours, MIRROR_KEEP), "true"))
+        plan_say(p, "notes",
+                 "Its mirror gets keep=true, like this one. 'kraft-admin mirror alter --unset keep' there "
+                 "ends that.");
+    plan_new_topics(p);
+    if (!slice_equal_str(mirror_report_setting(next_mirror(p), MIRROR_ACLS), "true"))
+        return;
+    plan_acls(p);
+    check_drill(p, &p->mirrors_here, "here");
+    check_drill(p, &p->mirrors_there, "at the source");
 }
 
 void mirror_print_takeover(json_t *plan, FILE *out)

@@ -3,19 +3,46 @@
 #ifndef KRAFT_TOOLS_ADMIN_MIRROR_TAKEOVER_H
 #define KRAFT_TOOLS_ADMIN_MIRROR_TAKEOVER_H
 
+#include "core/base/hmap.h"
+#include "core/metadata/copied.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "tools/kraft-admin/access/acls.h"
-#include "tools/kraft-admin/mirror/mirror_seen.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/session/releases.h"
 
-struct takeover {
-    struct admin *here, *source;
-    const mirror_report *ours, *theirs;        // as for mirror_plan
-    const struct kp_metadata_response *listed; // by the source
-    const struct seen_rows *seen;
+typedef struct kp_metadata_response_metadata_response_topic listed_topic;
+
+// What the mirrors have last seen of a topic, a group or an ACL: the newer of both clusters' rows, by which
+// the source's mirror will decide.
+struct seen_row {
+    int64_t version;
+    struct slice value;
+    bool theirs; // the source has written it
 };
-// Adds the arrays `new_topics`, `acls` and `groups` to a plan. ADMIN_OK, or an exit code after printing the
-// error.
-int mirror_plan_takeover(const struct takeover *t, json_t *plan);
+
+struct planner {
+    struct admin *here, *source;
+    const mirror_report *ours, *theirs; // as for mirror_plan
+    bool keeps;
+    json_t *plan;
+    struct kp_metadata_response own, all; // this cluster's brokers and topics, and the source's
+    mirrors_report mirrors_here, mirrors_there;
+    struct hmap seen[COPIED_KINDS]; // struct seen_row by name
+    struct inventory sizes;         // of the source
+    bool measured;
+    struct releases releases; // of the source's nodes, once they are needed
+};
+
+// ---- mirror_plan.c
+
+void plan_say(struct planner *p, const char *list, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+const listed_topic *plan_find_listed(const struct kp_metadata_response *all, struct slice name); // NULL: none
+
+// ---- mirror_takeover.c
+
+void mirror_plan_takeover(struct planner *p); // fills in `new_topics`, `acls` and `groups`
 void mirror_print_takeover(json_t *plan, FILE *out);
 
 bool mirror_read_acls(struct admin *a, struct acl_list *out); // all of them, sorted; prints nothing
