@@ -25,7 +25,7 @@ static const struct setting_option {
                        {0}};
 
 struct settings {
-    mirror_setting list[ARGS_OPTIONS_MAX]; // each comes from an option
+    mirror_setting list[ARGS_OPTIONS_MAX]; // each comes from an option, so its name is a C string
     int32_t count;
 };
 
@@ -120,14 +120,6 @@ static int create(struct admin *a)
     return ADMIN_OK;
 }
 
-static bool is_given(const mirror_report *m, struct slice name)
-{
-    for (int32_t i = 0; i < m->settings_count; i++)
-        if (slice_equal(m->settings[i].name, name))
-            return true;
-    return false;
-}
-
 // A setting that is taken back gives way to the source, whose configs this cluster does not tell.
 static int assess(struct admin *a, const struct settings *s)
 {
@@ -142,7 +134,7 @@ static int assess(struct admin *a, const struct settings *s)
     for (const mirror_setting *e = s->list; e < s->list + s->count; e++) {
         struct config_pair pair = {e->name, e->value};
         bool is_config = scan_prefix(&pair.name, MIRROR_CONFIG_PREFIX);
-        if (slice_is_null(e->value) && is_given(m, e->name))
+        if (slice_is_null(e->value) && !slice_is_null(mirror_report_setting(m, (const char *)e->name.data)))
             follows |= is_config ? cleanup_change_is_possible(&(struct config_edits){
                                        .layer = CONFIG_SOURCE_TOPIC, .pairs = &pair, .count = 1})
                                  : slice_equal_str(e->name, MIRROR_KEEP);

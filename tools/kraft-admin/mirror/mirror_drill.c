@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror drill and discard: makes the copies writable for a test, and takes that back.
+#include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 
@@ -136,40 +137,26 @@ static int list_active_groups(struct admin *a, json_t *found)
     return status;
 }
 
-// *topic is one of the report's in which the group has offsets, or NULL.
-static int find_read_topic(struct group_client *g, const mirror_report *m, const char **topic)
-{
-    json_t *answer = NULL;
-    int status =
-        g->share ? group_call(g, KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
-                              json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", g->id, "topics"), &answer)
-                 : group_committed(g, &answer);
-    *topic = NULL;
-    if (status != ADMIN_OK)
-        return status;
-    const json_t *row;
-    for (size_t i = 0; g->share && (row = field_at(field_at(answer, "groups", 0), "topics", i)); i++)
-        if (mirror_find_topic(m, slice_str(field_text(row, "topicName"))))
-            *topic = field_text(row, "topicName");
-    for (void *it = g->share ? NULL : json_object_iter(answer); it; it = json_object_iter_next(answer, it))
-        if (mirror_find_topic(m, slice_str(field_text(json_object_iter_value(it), "topic"))))
-            *topic = field_text(json_object_iter_value(it), "topic");
-    return g->share ? group_check(g, answer) : ADMIN_OK;
-}
-
 // A member would go on from where the drill has taken it, and commit that over the group's real offset.
 static int check_group(struct admin *a, const mirror_report *m, const json_t *listed)
 {
     struct group_client g;
-    const char *topic = NULL;
+    json_t *offsets = NULL;
     int status = group_open(&g, a);
     g.id = field_text(listed, "group");
     g.share = strcmp(field_text(listed, "protocol_type"), "share") == 0;
-    if (status == ADMIN_OK && (status = find_read_topic(&g, m, &topic)) == ADMIN_OK && topic)
-        status = admin_refused(a,
-                               "nothing was changed: group %s has offsets in %s, and still has members. Stop "
-                               "them first, or give --ignore-members",
-                               g.id, topic);
+    if (status == ADMIN_OK)
+        status = g.share ? share_group_offsets(&g, &offsets) : group_committed(&g, &offsets);
+    for (void *it = json_object_iter(offsets); it && status == ADMIN_OK;
+         it = json_object_iter_next(offsets, it)) {
+        const char *topic = field_text(json_object_iter_value(it), "topic");
+        if (mirror_find_topic(m, slice_str(topic)))
+            status =
+                admin_refused(a,
+                              "nothing was changed: group %s has offsets in %s, and still has members. Stop "
+                              "them first, or give --ignore-members",
+                              g.id, topic);
+    }
     group_close(&g);
     return status;
 }
@@ -209,7 +196,8 @@ static int await_groups(struct admin *a, int64_t id, int64_t limit_ms)
                                &(struct mirror_ending){.id = id}) == ADMIN_OK)
         return ADMIN_OK;
     return admin_refused(
-        a, "the discard goes on, and may not have rewound all groups yet: %s. Run this command again to finish",
+        a,
+        "the discard goes on, and may not have rewound all groups yet: %s. Run this command again to finish",
         a->said.text);
 }
 
@@ -234,10 +222,11 @@ static int await_source(struct admin *a, struct mirror_selection *chosen, int64_
     if (mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK &&
         mirror_wait_for_round(a, name, limit_ms) == ADMIN_OK)
         return ADMIN_OK;
-    return admin_refused(a,
-                         "the topics are copies again, and can be promoted, but do not follow the source yet: "
-                         "%s. Run this command again to finish",
-                         a->said.text);
+    return admin_refused(
+        a,
+        "the topics are copies again, and can be promoted, but do not follow the source yet: "
+        "%s. Run this command again to finish",
+        a->said.text);
 }
 
 // Takes over `partitions` and `acls`.
@@ -260,7 +249,8 @@ static int report(struct admin *a, const mirror_report *m, json_t *partitions, j
 // With nothing to discard, the command waits for the end of the last discard, which a run may have missed.
 static int finish_last(struct admin *a, const mirror_report *m, int64_t limit_ms)
 {
-    struct mirror_selection cut = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *cut.names + 1), 0};
+    struct mirror_selection cut = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *cut.names + 1),
+                                   0};
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
         if (!mirror_report_is_promoted(m, t) &&
             (m->switch_topics_count == 0 || is_among(t->name, m->switch_topics, m->switch_topics_count)))

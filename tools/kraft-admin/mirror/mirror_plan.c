@@ -9,7 +9,6 @@
 #include "core/metadata/mirror_old_rows.h"
 #include "core/metadata/release.h"
 #include "core/metadata/seen_configs.h"
-#include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/describe_copied_request.h"
 #include "core/protocol/gen/describe_copied_response.h"
@@ -17,6 +16,7 @@
 #include "core/replica/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OFFSET_LOCAL_START (-4) // timestamps of ListOffsets
@@ -53,17 +53,11 @@ static json_t *add_row(struct planner *p, const char *list, struct slice topic, 
 
 static int read_configs(struct admin *a, struct slice topic, topic_configs *out)
 {
-    struct kp_describe_configs_request_describe_configs_resource resource = {
-        .resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = topic, .configuration_keys_count = -1};
-    const struct kp_describe_configs_request q = {.resources = &resource, .resources_count = 1};
     struct kp_describe_configs_response r;
-    int err = admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, &r);
-    if (err != 0)
-        return admin_failed(a, err);
-    if (r.results_count != 1)
-        return admin_refused(a, "the cluster has not described the configs of " SLICE_FMT, SLICE_ARG(topic));
-    *out = r.results[0];
-    return out->error_code ? admin_refusal(a, topic, out->error_code, out->error_message) : ADMIN_OK;
+    int status = configs_fetch(a, CONFIG_RESOURCE_TOPIC, topic, false, &r);
+    if (status == ADMIN_OK)
+        *out = r.results[0];
+    return status;
 }
 
 static const topic_config *find_config(const topic_configs *all, struct slice name)

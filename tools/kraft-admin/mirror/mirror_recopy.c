@@ -4,16 +4,9 @@
 #include "core/config/check.h"
 #include "core/protocol/gen/recopy_mirror_request.h"
 #include "core/protocol/gen/recopy_mirror_response.h"
+#include "core/security/scan.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/session/inventory.h"
-
-static const mirror_topic_report *find_topic(const mirror_report *m, struct slice name)
-{
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (slice_equal(t->name, name))
-            return t;
-    return NULL;
-}
 
 // Those that are named, or else the stopped ones.
 static int choose(struct admin *a, const mirror_topic_report *t, struct kp_recopy_mirror_request *out)
@@ -44,8 +37,8 @@ static int check_source(struct admin *a, const mirror_topic_report *t,
 {
     for (int32_t i = 0; i < q->partitions_count; i++) {
         const mirror_partition_report *p = &t->partitions[q->partitions[i]];
-        if (p->reason.len >= strlen(MIRROR_RECREATED) &&
-            memcmp(p->reason.data, MIRROR_RECREATED, strlen(MIRROR_RECREATED)) == 0)
+        struct slice reason = p->reason;
+        if (scan_prefix(&reason, MIRROR_RECREATED))
             return admin_refused(
                 a,
                 "nothing was changed: the source has another topic of that name now. Save the "
@@ -70,7 +63,8 @@ struct recopy {
 static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     const struct recopy *r = data;
-    const mirror_topic_report *t = find_topic(m, r->before->name);
+    const mirror_topic_report *t =
+        mirror_find_topic(mirror_narrow(a, m, &(struct mirror_selection){0}), r->before->name);
     *hopeless = !t || t->partitions_count < r->before->partitions_count;
     for (int32_t i = 0; !*hopeless && i < r->request->partitions_count; i++) {
         const mirror_partition_report *p = &t->partitions[r->request->partitions[i]];
@@ -97,7 +91,8 @@ static int recopy(struct admin *a)
     int status = mirror_survey_one(a, name, &m);
     if (status != ADMIN_OK)
         return status;
-    const mirror_topic_report *t = find_topic(m, slice_str(topic));
+    const mirror_topic_report *t =
+        mirror_find_topic(mirror_narrow(a, m, &(struct mirror_selection){0}), slice_str(topic));
     if (!t)
         return admin_refused(a, "mirror %s has no topic %s", name, topic);
     struct kp_recopy_mirror_request q = {.name = m->name, .topic_id = t->topic_id};
@@ -115,9 +110,7 @@ static int recopy(struct admin *a)
                              r.error_code, r.error_message);
     if (mirror_wait(a, name, limit_ms, until_copying, &(struct recopy){&q, t}) != ADMIN_OK)
         return admin_refused(a, "the new copy is ordered, but %s", a->said.text);
-    json_t *partitions = json_array();
-    for (int32_t i = 0; i < q.partitions_count; i++)
-        json_array_append_new(partitions, json_integer(q.partitions[i]));
+    json_t *partitions = admin_numbers_json(q.partitions, q.partitions_count);
     return admin_print(a,
                        json_pack("{s:o, s:o, s:o, s:s}", "mirror", admin_text(m->name), "topic",
                                  admin_text(t->name), "partitions", partitions, "outcome", "recopying"),

@@ -96,8 +96,8 @@ static int call_owner(struct admin *a, int8_t type, struct slice name, int api, 
     return stored || rc == ERR_UNSUPPORTED ? admin_call(a, api, q, r) : rc;
 }
 
-static int describe(struct admin *a, int8_t type, struct slice name, bool documentation,
-                    struct kp_describe_configs_response *r)
+int configs_fetch(struct admin *a, int8_t type, struct slice name, bool documentation,
+                  struct kp_describe_configs_response *r)
 {
     struct kp_describe_configs_request q;
     struct kp_describe_configs_request_describe_configs_resource resource;
@@ -125,7 +125,7 @@ static int describe(struct admin *a, int8_t type, struct slice name, bool docume
 static int own_configs(struct admin *a, int8_t type, int source, struct slice name, json_t *out)
 {
     struct kp_describe_configs_response r;
-    int status = describe(a, type, name, false, &r);
+    int status = configs_fetch(a, type, name, false, &r);
     for (int32_t i = 0; status == ADMIN_OK && i < r.results[0].configs_count; i++) {
         const struct kp_describe_configs_response_describe_configs_resource_result *c =
             &r.results[0].configs[i];
@@ -149,7 +149,7 @@ int configs_of_group(struct admin *a, struct slice group, json_t *out)
 int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out)
 {
     struct kp_describe_configs_response r;
-    int status = describe(a, type, slice_str(name), false, &r);
+    int status = configs_fetch(a, type, slice_str(name), false, &r);
     *out = SLICE_NULL;
     for (int32_t i = 0; status == ADMIN_OK && i < r.results[0].configs_count; i++)
         if (slice_equal_str(r.results[0].configs[i].name, key))
@@ -219,7 +219,7 @@ static int configs_describe(struct admin *a)
                                           {docs ? "MEANING" : NULL, "{documentation}"}}};
     if (!resource_of(a, &type, &name))
         return ADMIN_USAGE;
-    int status = describe(a, type, slice_str(name), docs, &r);
+    int status = configs_fetch(a, type, slice_str(name), docs, &r);
     if (status)
         return status;
     json_t *rows = json_array();

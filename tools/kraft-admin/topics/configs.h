@@ -31,6 +31,10 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
 
 // Sets one config, or deletes it for a NULL value, and prints only errors. ADMIN_OK or an exit code.
 int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value);
+struct kp_describe_configs_response;
+// All configs of one resource, as the response's only result. ADMIN_OK or an exit code.
+int configs_fetch(struct admin *a, int8_t type, struct slice name, bool documentation,
+                  struct kp_describe_configs_response *r);
 // The value in effect; null if there is none. ADMIN_OK or an exit code.
 int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out);
 // Turns "7d" or "1GiB" into the number that a time or size key takes. Other values stay as they are.
