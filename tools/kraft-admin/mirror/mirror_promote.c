@@ -14,15 +14,6 @@ static bool is_writable(const mirror_partition_report *p)
     return is_promoted(p) && p->leader_id >= 0 && !p->under_min_isr;
 }
 
-static json_int_t count_writable(const mirror_report *m)
-{
-    json_int_t count = 0;
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        for (int32_t i = 0; i < t->partitions_count; i++)
-            count += is_writable(&t->partitions[i]);
-    return count;
-}
-
 const char *mirror_until_writable(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     return mirror_first_failing(a, mirror_narrow(a, m, data), is_writable);
@@ -38,27 +29,18 @@ static json_t *transactions_json(const mirror_partition_report *p)
     return list;
 }
 
-// -1 if it is unknown. What a partition has beyond an earlier fork is its own.
-static int64_t source_end_of(const mirror_topic_report *t, const mirror_partition_report *p)
+// The source's end as the leader knew it before the promotion; -1 if it is unknown. What a partition has
+// beyond an earlier fork is its own.
+static int64_t source_end_of(const mirror_topic_report *t, partition_id index)
 {
+    if (!t || index < 0 || index >= t->partitions_count)
+        return -1;
+    const mirror_partition_report *p = &t->partitions[index];
     if (slice_equal_str(t->promotion, promotion_name(PROMOTION_PLANNED)))
         return p->fork_offset;
     if (p->lag_records < 0)
         return -1;
     return (p->fork_offset >= 0 ? p->fork_offset : p->high_watermark) + p->lag_records;
-}
-
-// The source's ends as the leaders knew them before the promotion, in a table of partitions.
-static json_t *source_ends(struct admin *a, const mirror_report *m)
-{
-    json_t *table = json_object();
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
-        for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
-            json_object_set_new(group_row(table, topic, p->partition_index), "end",
-                                json_integer(source_end_of(t, p)));
-    }
-    return table;
 }
 
 // -1 if it is unknown. 0.3.0 promotes a partition that has never copied without a fork.
@@ -69,14 +51,14 @@ static int64_t count_missing(const mirror_partition_report *p, int64_t source_en
     return source_end < 0 ? -1 : source_end > p->fork_offset ? source_end - p->fork_offset : 0;
 }
 
-static json_t *partitions_json(struct admin *a, const mirror_report *before, const mirror_report *m,
-                               bool forced)
+static json_t *partitions_json(const mirror_report *before, const mirror_report *m, bool forced,
+                               json_int_t *writable)
 {
-    json_t *rows = json_array(), *ends = source_ends(a, before);
+    json_t *rows = json_array();
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++) {
-            int64_t end = field_number(group_find_row(ends, topic, p->partition_index), "end");
+            *writable += is_writable(p);
+            int64_t end = source_end_of(mirror_find_topic(before, t->name), p->partition_index);
             end = end >= 0 && p->source_end > end ? p->source_end : end;
             int64_t missing = forced ? count_missing(p, end) : 0;
             json_array_append_new(
@@ -86,7 +68,6 @@ static json_t *partitions_json(struct admin *a, const mirror_report *before, con
                                 "aborted_transactions", transactions_json(p)));
         }
     }
-    json_decref(ends);
     admin_sort(rows, "topic");
     return rows;
 }
@@ -134,11 +115,12 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
     static const struct view view = {.line = "promoted mirror {mirror}{forced? by force:}: {writable} of "
                                              "{partition_count} partition{partition_count#} can be written"};
     struct mirror_sum sum = mirror_sum_of(m);
+    json_int_t writable = 0;
+    json_t *partitions = partitions_json(before, m, forced, &writable);
     json_t *outcome =
         json_pack("{s:o, s:b, s:I, s:I, s:I, s:o}", "mirror", admin_text(m->name), "forced", forced,
-                  "partition_count", (json_int_t)sum.partitions, "writable", count_writable(m), "lag_ms",
-                  (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions",
-                  partitions_json(a, before, m, forced));
+                  "partition_count", (json_int_t)sum.partitions, "writable", writable, "lag_ms",
+                  (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions", partitions);
     json_object_set_new(outcome, "not_copied", mirror_not_copied(before));
     int status = admin_print(a, json_incref(outcome), &view);
     if (forced && !a->json)
