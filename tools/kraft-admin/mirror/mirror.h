@@ -61,7 +61,6 @@ int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obst
 // Waits until the mirror has completed a round that began after this call, and so has its source's configs,
 // offsets and ACLs. It fails as mirror_wait does.
 int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms);
-bool mirror_wait_limit(struct admin *a, int64_t *limit_ms); // of --wait. False: a usage error was printed
 
 // Runs a command in a session with the mirror's source, as MIRROR_SOURCE_OPTIONS say.
 int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct admin_verb *verb);
@@ -71,11 +70,17 @@ static inline bool mirror_is(const mirror_report *m, enum mirror_state state)
     return slice_equal_str(m->state, mirror_state_name(state));
 }
 
+static inline bool mirror_partition_is_copying(const mirror_partition_report *p)
+{
+    return slice_equal_str(p->state, "copying");
+}
+
 // ---- mirror_status.c
 
 json_t *mirror_number(int64_t number); // null if negative
+json_t *mirror_texts(const struct slice *texts, int32_t count);
+void mirror_print_lines(const json_t *lines, const char *heading, FILE *out); // nothing if there are none
 json_t *mirror_not_copied(const mirror_report *m);
-void mirror_print_not_copied(const json_t *outcome); // that list, which it has under the key not_copied
 // Adds the problems of all mirrors to the list. Returns their summaries, or NULL if there are none.
 json_t *mirror_check_health(struct admin *a, struct problems *list);
 
@@ -92,6 +97,8 @@ mirror_report *mirror_narrow(struct admin *a, const mirror_report *m, const stru
 const mirror_topic_report *mirror_find_topic(const mirror_report *narrowed, struct slice name); // NULL: none
 bool mirror_matches(struct slice pattern, struct slice name);       // an empty or bad pattern matches nothing
 bool mirror_takes_topic(const mirror_report *m, struct slice name); // by its patterns
+
+#define MIRROR_WAIT_MS 60000 // the default of --wait
 
 // Reads an option in seconds. False: a usage error was printed.
 bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,

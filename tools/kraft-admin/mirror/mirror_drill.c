@@ -11,20 +11,12 @@ static bool is_in_drill(const mirror_topic_report *t)
     return slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL));
 }
 
-static json_t *names_json(const mirror_report *m)
-{
-    json_t *names = json_array();
-    for (int32_t i = 0; i < m->topics_count; i++)
-        json_array_append_new(names, admin_text(m->topics[i].name));
-    return names;
-}
-
 // Reads what both commands take. The report is narrowed.
 static int open_mirror(struct admin *a, const mirror_report **m, struct mirror_selection *selection,
-                       int64_t *limit_ms)
+                       int32_t *limit_ms)
 {
     const char *name = admin_need(a, "mirror");
-    if (!name || !mirror_wait_limit(a, limit_ms))
+    if (!name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, limit_ms))
         return ADMIN_USAGE;
     int status = mirror_survey_one(a, name, m);
     if (status == ADMIN_OK && (status = mirror_select(a, *m, selection)) == ADMIN_OK)
@@ -42,7 +34,8 @@ static int drill(struct admin *a)
                 "wrote."};
     const mirror_report *m;
     struct mirror_selection selection;
-    int64_t limit_ms, id;
+    int32_t limit_ms;
+    int64_t id;
     int status = open_mirror(a, &m, &selection, &limit_ms);
     if (status != ADMIN_OK)
         return status;
@@ -66,7 +59,7 @@ static int drill(struct admin *a)
         return admin_refused(a, "the drill has begun, but %s", a->said.text);
     return admin_print(a,
                        json_pack("{s:o, s:s, s:o}", "mirror", admin_text(m->name), "outcome", "drill",
-                                 "topics", names_json(mirror_narrow(a, m, &copies))),
+                                 "topics", mirror_texts(copies.names, copies.count)),
                        &view);
 }
 
@@ -177,16 +170,11 @@ static json_t *losses_json(const mirror_report *m)
     return rows;
 }
 
-static bool is_copy(const mirror_partition_report *p)
-{
-    return slice_equal_str(p->state, "copying");
-}
-
 static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     const mirror_report *part = mirror_narrow(a, m, data);
     *hopeless = mirror_sum_of(part).stopped > 0;
-    return mirror_first_failing(a, part, is_copy);
+    return mirror_first_failing(a, part, mirror_partition_is_copying);
 }
 
 static int await_groups(struct admin *a, int64_t id, int64_t limit_ms)
@@ -230,7 +218,8 @@ static int await_source(struct admin *a, struct mirror_selection *chosen, int64_
 }
 
 // Takes over `partitions` and `acls`.
-static int report(struct admin *a, const mirror_report *m, json_t *partitions, json_t *acls)
+static int report(struct admin *a, const mirror_report *m, const struct mirror_selection *s,
+                  json_t *partitions, json_t *acls)
 {
     static const struct view view = {.line = "{outcome} the writes to {topics|no topic} of mirror {mirror}",
                                      .rows = "partitions",
@@ -242,7 +231,7 @@ static int report(struct admin *a, const mirror_report *m, json_t *partitions, j
     return admin_print(a,
                        json_pack("{s:o, s:s, s:o, s:o, s:o}", "mirror", admin_text(m->name), "outcome",
                                  args_flag(&a->args, "dry-run") ? "would discard" : "discarded", "topics",
-                                 names_json(m), "partitions", partitions, "acls", acls),
+                                 mirror_texts(s->names, s->count), "partitions", partitions, "acls", acls),
                        &view);
 }
 
@@ -262,14 +251,14 @@ static int finish_last(struct admin *a, const mirror_report *m, int64_t limit_ms
     int status = await_groups(a, m->switch_id, limit_ms);
     if (status != ADMIN_OK || (status = await_source(a, &cut, limit_ms)) != ADMIN_OK)
         return status;
-    return report(a, mirror_narrow(a, m, &cut), json_array(), json_array());
+    return report(a, m, &cut, json_array(), json_array());
 }
 
 static int discard_unless_read(struct admin *a, json_t *active_groups)
 {
     const mirror_report *m;
     struct mirror_selection selection, chosen;
-    int64_t limit_ms;
+    int32_t limit_ms;
     int status = open_mirror(a, &m, &selection, &limit_ms);
     if (status != ADMIN_OK || (status = choose(a, m, selection.count > 0, &chosen)) != ADMIN_OK)
         return status;
@@ -297,7 +286,7 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     if (!a->json)
         mirror_print_acl_changes(acls, "These ACLs are as before the drill again:", stdout);
     if (dry_run || (status = await_source(a, &chosen, limit_ms)) == ADMIN_OK)
-        status = report(a, m, losses_json(m), json_incref(acls));
+        status = report(a, m, &chosen, losses_json(m), json_incref(acls));
     json_decref(acls);
     return status;
 }

@@ -126,7 +126,7 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
     if (forced && !a->json)
         print_losses(outcome, mirror_sum_of(before).waiting == 0);
     if (!a->json)
-        mirror_print_not_copied(outcome);
+        mirror_print_lines(json_object_get(outcome, "not_copied"), "\nnot copied:", stdout);
     json_decref(outcome);
     return status;
 }
@@ -213,8 +213,9 @@ static int promote(struct admin *a)
     const mirror_report *before;
     struct mirror_selection selection;
     struct kp_alter_mirror_request q = {0};
-    int64_t limit_ms, id = -1;
-    if (!name || !mirror_wait_limit(a, &limit_ms) ||
+    int32_t limit_ms;
+    int64_t id = -1;
+    if (!name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, &limit_ms) ||
         !mirror_read_ms(a, "deadline", 1000, limit_ms > SWITCH_LIMIT_MS ? limit_ms : SWITCH_LIMIT_MS,
                         &q.limit_ms) ||
         !mirror_read_ms(a, "quiet-for", 1, SWITCH_QUIET_MS, &q.quiet_ms))

@@ -85,8 +85,8 @@ static int recopy(struct admin *a)
         .line = "copying {topic} anew: partition {partitions}; 'kraft-admin log-dirs' lists the old records"};
     const char *name = admin_need(a, "mirror"), *topic = name ? admin_need(a, "topic") : NULL;
     const mirror_report *m;
-    int64_t limit_ms;
-    if (!topic || !mirror_wait_limit(a, &limit_ms))
+    int32_t limit_ms;
+    if (!topic || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, &limit_ms))
         return ADMIN_USAGE;
     int status = mirror_survey_one(a, name, &m);
     if (status != ADMIN_OK)

@@ -27,8 +27,7 @@ struct reversal {
     const mirror_report *theirs; // the source's mirror of this cluster; NULL: none
     struct slice cluster_id;     // here
     const char *address;         // here
-    int64_t limit_ms;
-    int32_t deadline_ms;
+    int32_t limit_ms, deadline_ms;
     int64_t id; // of the switch
     json_t *plan;
     bool has_stopped; // a partition of the old source
@@ -256,11 +255,6 @@ static int run_switch(struct admin *source, struct reversal *r, bool is_open)
 
 // ---- after it
 
-static bool is_copying(const mirror_partition_report *p)
-{
-    return slice_equal_str(p->state, "copying");
-}
-
 // Checks the source's mirror for the topics of the plan. A partition there waits until it has been compared.
 static const char *until_following(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
@@ -279,7 +273,7 @@ static const char *until_following(struct admin *a, const mirror_report *all, vo
     struct mirror_sum sum = mirror_sum_of(&planned);
     *hopeless = sum.stopped > 0 && sum.stopped + sum.copying == sum.partitions;
     r->has_stopped = *hopeless;
-    const char *failing = mirror_first_failing(a, &planned, is_copying);
+    const char *failing = mirror_first_failing(a, &planned, mirror_partition_is_copying);
     if (sum.waiting > 0 && m->problems_count > 0)
         return arena_printf(&a->arena, "%s, and it reports: " SLICE_FMT, failing, SLICE_ARG(m->problems[0]));
     return !failing && mirror_report_is_switching(m) ? "it has not learned that the switch is done" : failing;
@@ -432,7 +426,7 @@ static int reverse(struct admin *a)
     struct reversal r = {
         .verb = {{.name = a->verb}, run_reversal}, .here = a, .name = admin_need(a, "mirror")};
     struct kp_metadata_response metadata;
-    if (!r.name || !mirror_wait_limit(a, &r.limit_ms) ||
+    if (!r.name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, &r.limit_ms) ||
         !mirror_read_ms(a, "deadline", 1000, r.limit_ms > DEADLINE_MS_MIN ? r.limit_ms : DEADLINE_MS_MIN,
                         &r.deadline_ms))
         return ADMIN_USAGE;

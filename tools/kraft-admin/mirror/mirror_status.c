@@ -11,6 +11,14 @@ json_t *mirror_number(int64_t number)
     return number < 0 ? json_null() : json_integer(number);
 }
 
+json_t *mirror_texts(const struct slice *texts, int32_t count)
+{
+    json_t *list = json_array();
+    for (int32_t i = 0; i < count; i++)
+        json_array_append_new(list, admin_text(texts[i]));
+    return list;
+}
+
 // The lag is in the table. Only a stopped partition cannot recover without an operator of this cluster.
 static json_t *problems_json(struct admin *a, const mirror_report *m)
 {
@@ -112,29 +120,25 @@ json_t *mirror_not_copied(const mirror_report *m)
     return lines;
 }
 
-void mirror_print_not_copied(const json_t *outcome)
+void mirror_print_lines(const json_t *lines, const char *heading, FILE *out)
 {
-    static const struct view view = {.line = "  {what}"};
-    json_t *line;
-    for (size_t i = 0; (line = field_at(outcome, "not_copied", i)); i++) {
-        json_t *row = json_pack("{s:O}", "what", line);
-        if (i == 0)
-            puts("\nnot copied:");
-        view_print(&view, row, stdout);
+    if (json_array_size(lines) > 0)
+        (void)fprintf(out, "%s\n", heading);
+    for (size_t i = 0; i < json_array_size(lines); i++) {
+        json_t *row = json_pack("{s:O}", "line", json_array_get(lines, i));
+        view_print(&(struct view){.line = "  {line}"}, row, out);
         json_decref(row);
     }
 }
 
 static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *only_topic)
 {
-    json_t *out = summary_json(m), *settings = json_object(), *users = json_array(),
-           *problems = problems_json(a, m);
+    json_t *out = summary_json(m), *settings = json_object(), *problems = problems_json(a, m);
     json_t *topics = json_array(), *partitions = json_array();
     for (int32_t i = 0; i < m->settings_count; i++)
         json_object_set_new(settings, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->settings[i].name)),
                             admin_text(m->settings[i].value));
-    for (int32_t i = 0; i < m->missing_users_count; i++)
-        json_array_append_new(users, admin_text(m->missing_users[i]));
+    json_t *users = mirror_texts(m->missing_users, m->missing_users_count);
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
         if (only_topic && !slice_equal_str(t->name, only_topic))
             continue;
@@ -202,7 +206,7 @@ static void print_mirror(json_t *mirror, bool of_topic)
     if (field_at(mirror, "missing_users", 0))
         view_print(&users, mirror, stdout);
     if (!of_topic)
-        mirror_print_not_copied(mirror);
+        mirror_print_lines(json_object_get(mirror, "not_copied"), "\nnot copied:", stdout);
 }
 
 static int show(struct admin *a, json_t *mirrors, bool single, bool of_topic)

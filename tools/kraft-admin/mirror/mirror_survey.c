@@ -10,8 +10,6 @@
 #define SPREAD_POLL_MS 20
 #define WRITERS_MS 3000 // for the two rounds that confirm a topic as writable twice
 #define WRITERS_POLL_MS 250
-#define WAIT_SECONDS 60
-#define WAIT_SECONDS_MAX (7 * 86400)
 
 // Of one mirror, among the brokers that answer. A broker that lacks the mirror counts as -1.
 struct versions {
@@ -232,17 +230,6 @@ static enum waiting_outcome check_round(struct admin *a, void *data, int *status
 int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms)
 {
     return waiting_poll(a, limit_ms, check_round, &(struct round_wait){name, kclient_now_ms()});
-}
-
-bool mirror_wait_limit(struct admin *a, int64_t *limit_ms)
-{
-    int64_t seconds;
-    if (!args_number(&a->args, "wait", 0, WAIT_SECONDS_MAX, WAIT_SECONDS, &seconds)) {
-        (void)admin_usage(a, "%s", a->args.error);
-        return false;
-    }
-    *limit_ms = 1000 * seconds;
-    return true;
 }
 
 static void add_common_option(struct args *line, const char *name, const char *value)

@@ -169,9 +169,7 @@ json_t *mirror_switch_json(const mirror_report *m)
 {
     if (m->switch_id < 0)
         return json_null();
-    json_t *topics = json_array();
-    for (int32_t i = 0; i < m->switch_topics_count; i++)
-        json_array_append_new(topics, admin_text(m->switch_topics[i]));
+    json_t *topics = mirror_texts(m->switch_topics, m->switch_topics_count);
     return json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "id", (json_int_t)m->switch_id, "kind",
                      admin_text(m->switch_kind), "phase", admin_text(m->switch_phase), "topics", topics,
                      "left_ms", mirror_number(m->switch_left_ms), "reason",

@@ -168,15 +168,9 @@ void mirror_print_takeover(json_t *plan, FILE *out)
     if (field_at(plan, "new_topics", 0))
         view_print(&topics, plan, out);
     mirror_print_acl_changes(json_object_get(plan, "acls"), "It takes over these changes of ACLs:", out);
-    const json_t *line;
-    for (size_t i = 0; (line = field_at(plan, "groups", i)); i++) {
-        json_t *shown = json_pack("{s:O}", "line", line);
-        if (i == 0)
-            (void)fputs(
-                "This is not copied so far. A group without members here still gets an offset that has "
-                "passed its own:\n",
-                out);
-        view_print(&(struct view){.line = "  {line}"}, shown, out);
-        json_decref(shown);
-    }
+    mirror_print_lines(
+        json_object_get(plan, "groups"),
+        "This is not copied so far. A group without members here still gets an offset that has "
+        "passed its own:",
+        out);
 }
