@@ -13,27 +13,6 @@
 
 typedef struct kp_alter_mirror_request request;
 
-// A walk over the partitions of a mirror's topics that are not promoted. Zero it first.
-struct walk {
-    const struct image_topic *topic;
-    struct mirrored_topic origin;
-    partition_id index;
-    struct mirrored_partition state;
-};
-
-static bool walk_next(const struct image *image, const struct mirror *m, struct walk *w)
-{
-    w->index++;
-    while (!w->topic || w->origin.promoted || w->index >= topic_partition_count(w->topic)) {
-        w->topic = mirrored_topic_next(image, m->name, w->topic, &w->origin);
-        w->index = 0;
-        if (!w->topic)
-            return false;
-    }
-    w->state = mirrored_partition_of(image, topic_id(w->topic), &w->origin, w->index);
-    return true;
-}
-
 // ---- settings
 
 static struct refusal write_settings(struct controller *c, const request *in, struct record_list *records)
@@ -198,10 +177,14 @@ static struct refusal begin_switch(struct controller *c, const request *in, int6
 // What does not fit the batch is left to the next request.
 static void clear_stops(struct controller *c, const struct mirror *m, struct record_list *records)
 {
-    for (struct walk w = {0}; records->count < RECORDS_MAX && walk_next(c->image, m, &w);) {
-        if (w.state.stop.len > 0) {
-            w.state.stop.len = 0;
-            mirrored_partition_write(records, c->image, topic_id(w.topic), &w.origin, w.index, &w.state);
+    struct mirrored_topic origin;
+    for (const struct image_topic *t = NULL; (t = mirrored_topic_next(c->image, m->name, t, &origin));) {
+        for (partition_id i = 0; !origin.promoted && i < topic_partition_count(t); i++) {
+            struct mirrored_partition p = mirrored_partition_of(c->image, topic_id(t), &origin, i);
+            if (p.stop.len == 0 || records->count >= RECORDS_MAX)
+                continue;
+            p.stop.len = 0;
+            mirrored_partition_write(records, c->image, topic_id(t), &origin, i, &p);
         }
     }
 }
@@ -209,12 +192,14 @@ static void clear_stops(struct controller *c, const struct mirror *m, struct rec
 static struct refusal delete_mirror(struct controller *c, const struct mirror *m, bool retires,
                                     struct record_list *records)
 {
-    struct walk w = {0};
-    if (walk_next(c->image, m, &w))
-        return controller__refuse(c, KE_POLICY_VIOLATION,
-                                  "Topic '" SLICE_FMT "' is still read-only. Promote the mirror to keep its "
-                                  "topics, or pause it and delete them.",
-                                  SLICE_ARG(topic_name(w.topic)));
+    struct mirrored_topic origin;
+    for (const struct image_topic *t = NULL; (t = mirrored_topic_next(c->image, m->name, t, &origin));)
+        if (!origin.promoted)
+            return controller__refuse(c, KE_POLICY_VIOLATION,
+                                      "Topic '" SLICE_FMT
+                                      "' is still read-only. Promote the mirror to keep its "
+                                      "topics, or pause it and delete them.",
+                                      SLICE_ARG(topic_name(t)));
     mirror_write_removal(records, m, retires);
     mirror_switch_write_removal(records, c->image, m->name);
     return check_at_rest(c, m);
