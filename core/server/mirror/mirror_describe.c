@@ -147,8 +147,8 @@ static void describe_mirror(struct mirror_service *s, const struct image *image,
     add_switch(mirror_switch_of(image, m), mirror__now(s), arena, out);
     out->sync_broker = mirror_sync_broker(image);
     out->writers_check = WRITERS_PENDING;
-    if (s->sync && out->sync_broker == s->broker->settings.id)
-        mirror_sync_describe(s->sync, out, arena);
+    if (out->sync_broker == s->broker->settings.id)
+        mirror_sync_describe(&s->tasks, out, arena);
 }
 
 void mirror_service_describe(struct mirror_service *s, const struct image *image, struct slice name,

@@ -139,9 +139,9 @@ struct mirror_service {
     bool stopped;
     const struct image *image; // the newest that matters; one reference. NULL until then, as is what follows
     struct cluster_client *local; // for reports
-    struct mirror_sync *sync;
-    struct disk_room *rooms; // for each log directory
+    struct disk_room *rooms;      // for each log directory
     struct list sources;
+    struct list tasks;  // of mirror_sync.h
     struct hmap copies; // by key
     uint64_t pass;      // of the last review
     uint64_t ticks;

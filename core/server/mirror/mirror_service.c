@@ -295,7 +295,7 @@ static void review_cb(struct node_timer *timer)
             review_partition(s, topic, &origin, w.index);
     }
     drop_unwanted(s);
-    mirror_sync_apply(s->sync, s->image);
+    mirror_sync_apply(&s->tasks, s->home, s->image);
     if (!node_timer_running(&s->tick))
         node_timer_start(s->loop, &s->tick, TICK_MS);
 }
@@ -314,7 +314,6 @@ static void update_cb(struct node_task *t)
     struct mirror_service *s = u->service;
     if (!s->stopped && !s->image) {
         s->local = cluster_client_open_local(s->home);
-        s->sync = mirror_sync_create(s->home);
         s->rooms = mem_calloc(s->broker->settings.log_dirs_count, sizeof *s->rooms);
     }
     image_unref(s->image);
@@ -358,9 +357,7 @@ static void stop_cb(struct node_task *t)
     node_timer_stop(s->loop, &s->tick);
     node_timer_stop(s->loop, &s->report);
     cluster_client_close(s->local);
-    if (s->sync)
-        mirror_sync_destroy(s->sync);
-    s->sync = NULL;
+    mirror_sync_apply(&s->tasks, s->home, NULL);
 }
 
 struct mirror_service *mirror_service_start(struct broker *b)
@@ -376,6 +373,7 @@ struct mirror_service *mirror_service_start(struct broker *b)
                                  .tick.fire = tick_cb,
                                  .report.fire = report_cb};
     list_init(&s->sources);
+    list_init(&s->tasks);
     hmap_init(&s->copies, HMAP_SLICE);
     replica_manager_observe(b->replicas, &s->observer);
     return s;

@@ -24,11 +24,6 @@
 #define WARNING_US 60000000
 #define LINE_BYTES_MAX 480
 
-struct mirror_sync {
-    struct broker_loop *home;
-    struct list tasks;
-};
-
 struct sync_call {
     struct broker_request call; // first member
     struct sync_task *task;
@@ -392,9 +387,9 @@ static void free_task(struct sync_task *t)
     mem_free(t);
 }
 
-static struct sync_task *find_task(struct mirror_sync *s, struct slice name)
+static struct sync_task *find_task(struct list *tasks, struct slice name)
 {
-    LIST_FOR_EACH(it, &s->tasks)
+    LIST_FOR_EACH(it, tasks)
     {
         struct sync_task *t = LIST_ENTRY(it, struct sync_task, link);
         if (slice_equal_str(name, t->name))
@@ -403,19 +398,11 @@ static struct sync_task *find_task(struct mirror_sync *s, struct slice name)
     return NULL;
 }
 
-struct mirror_sync *mirror_sync_create(struct broker_loop *home)
+void mirror_sync_apply(struct list *tasks, struct broker_loop *home, const struct image *image)
 {
-    struct mirror_sync *s = mem_zalloc(sizeof *s);
-    s->home = home;
-    list_init(&s->tasks);
-    return s;
-}
-
-void mirror_sync_apply(struct mirror_sync *s, const struct image *image)
-{
-    bool here = mirror_sync_broker(image) == s->home->broker->settings.id;
+    bool here = image && mirror_sync_broker(image) == home->broker->settings.id;
     struct mirror m;
-    LIST_FOR_EACH_SAFE(it, &s->tasks)
+    LIST_FOR_EACH_SAFE(it, tasks)
     {
         struct sync_task *t = LIST_ENTRY(it, struct sync_task, link);
         if (!here || !mirror_find(image, slice_str(t->name), &m))
@@ -423,15 +410,15 @@ void mirror_sync_apply(struct mirror_sync *s, const struct image *image)
     }
     for (int32_t i = 0, count = here ? mirror_count(image) : 0; i < count; i++) {
         m = mirror_at(image, i);
-        struct sync_task *t = find_task(s, m.name);
+        struct sync_task *t = find_task(tasks, m.name);
         if (t && t->version == m.version && t->state == m.state)
             continue;
         if (!t) {
             t = mem_zalloc(sizeof *t);
-            t->home = s->home;
+            t->home = home;
             t->name = slice_dup_str(m.name);
             t->timer.fire = start_round;
-            list_add_tail(&s->tasks, &t->link);
+            list_add_tail(tasks, &t->link);
         }
         restart_task(t, image, &m);
     }
@@ -453,10 +440,10 @@ static int32_t list_lines(const struct sync_problems of[SYNC_STAGES], struct are
     return count;
 }
 
-void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_response_mirror *out,
+void mirror_sync_describe(struct list *tasks, struct kp_describe_mirrors_response_mirror *out,
                           struct arena *arena)
 {
-    const struct sync_task *t = find_task(s, out->name);
+    const struct sync_task *t = find_task(tasks, out->name);
     if (!t)
         return;
     out->sync_age_ms = t->completed ? (int64_t)((node_now(loop_of(t)) - t->completed) / 1000) : -1;
@@ -472,13 +459,4 @@ void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_resp
     out->missing_users_count = (int32_t)t->users_count;
     for (size_t i = 0; i < t->users_count; i++)
         out->missing_users[i] = arena_dup_slice(arena, slice_str(t->users[i]));
-}
-
-void mirror_sync_destroy(struct mirror_sync *s)
-{
-    if (!s)
-        return;
-    LIST_FOR_EACH_SAFE(it, &s->tasks)
-    free_task(LIST_ENTRY(it, struct sync_task, link));
-    mem_free(s);
 }

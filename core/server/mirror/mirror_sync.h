@@ -7,15 +7,14 @@
 #include "core/server/broker/broker.h"
 
 struct kp_describe_mirrors_response_mirror;
-struct mirror_sync;
 
-// All of these run on `home`, the loop of the mirror service, which creates it with the first mirror.
-struct mirror_sync *mirror_sync_create(struct broker_loop *home);
-// The newest image, after a change of mirrors, brokers or mirrored partitions. Borrowed for the call.
-void mirror_sync_apply(struct mirror_sync *s, const struct image *image);
+// Both run on `home`, the loop of the mirror service, which keeps the list of `tasks`.
+
+// The newest image, after a change of mirrors, brokers or mirrored partitions. Borrowed for the call. NULL
+// ends all tasks.
+void mirror_sync_apply(struct list *tasks, struct broker_loop *home, const struct image *image);
 // Fills in what only this broker knows of the mirror that out->name names.
-void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_response_mirror *out,
+void mirror_sync_describe(struct list *tasks, struct kp_describe_mirrors_response_mirror *out,
                           struct arena *arena);
-void mirror_sync_destroy(struct mirror_sync *s);
 
 #endif
