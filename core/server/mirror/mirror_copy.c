@@ -51,6 +51,8 @@ static void enter(struct copy *c, enum copy_state state, bool brief)
     struct source_fetcher *f = c->fetcher;
     node_timer_stop(c->service->loop, &c->timer);
     list_remove(&c->wait);
+    if (c->state == COPY_ASKING)
+        list_remove(&c->question.link);
     if (c->task)
         disown(c);
     if (f) {
@@ -351,8 +353,7 @@ void copy__take_step(struct copy *c, enum mirror_step step, const struct errmsg 
         copy__stop(c, why->text);
     } else {
         enter(c, COPY_ASKING, true);
-        c->asks = step;
-        source__ask(c->fetcher, c);
+        source__ask(c->fetcher, c, step, c->at.source_epoch);
     }
 }
 

@@ -242,7 +242,7 @@ static void done(struct broker_request *call, const struct broker_response *resp
 
 // ---- members
 
-static struct source_fetcher *obtain(struct mirror_source *s, broker_id leader, uint8_t lane)
+struct source_fetcher *source_fetcher__obtain(struct mirror_source *s, broker_id leader, uint8_t lane)
 {
     LIST_FOR_EACH(node, &s->fetchers)
     {
@@ -273,8 +273,8 @@ static struct source_fetcher *obtain(struct mirror_source *s, broker_id leader, 
 void source_fetcher__join(struct mirror_source *s, broker_id leader, struct copy *c)
 {
     uint64_t spread = hash_bytes_seeded(c->topic, strlen(c->topic), 0) + (uint64_t)c->key.index;
-    struct source_fetcher *f = c->fetcher =
-        obtain(s, leader, (uint8_t)(1 + (s->round_trip > FAR_US ? hash_u64(spread) % FAR_LANES : 0)));
+    struct source_fetcher *f = c->fetcher = source_fetcher__obtain(
+        s, leader, (uint8_t)(1 + (s->round_trip > FAR_US ? hash_u64(spread) % FAR_LANES : 0)));
     list_add_tail(&f->members, &c->member);
     c->recheck = false;
     if (uuid_is_zero(c->source_key.topic_id) && f->without_id++ == 0) { // the version changes

@@ -17,19 +17,20 @@
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/replicas/replica_observer.h"
 
-#define SOURCE_METADATA_MIN 7     // the version with leader epochs
-#define SOURCE_LIST_OFFSETS_MIN 4 // and the one that checks them
-#define SOURCE_LATEST (-1)        // timestamps of ListOffsets
-#define SOURCE_EARLIEST (-2)
-
-struct kp_metadata_request;
-
 // What a poll has found since the last fetch.
 struct source_bounds {
     bool known;
     bool recreated; // the offsets are those of another topic of that name
     log_offset start, end;
     time_ms level_at; // when the source last ended where the copy does; 0 never
+};
+
+// A copy's part of a ListOffsets. It is the copy's own while that is ASKING, and otherwise a poll's.
+struct source_question {
+    struct list_node link; // in a fetcher's `asking` or `asked`, while the answer is wanted
+    enum mirror_step asks;
+    leader_epoch epoch;                   // of the leader that is asked
+    const struct source_fetcher *sent_by; // NULL until a request names it
 };
 
 enum copy_state {
@@ -59,9 +60,8 @@ struct copy {
     uint32_t other_ids;      // Metadata requests in a row that were answered with another topic id
     struct node_timer timer; // ends HELD and DELAYED
     struct copy_task *task;  // while OPENING or ON_DISK
-    struct list_node wait;   // while LOCATING or ASKING: in a list of those that wait or were asked for
-    enum mirror_step asks;   // while ASKING
-    bool asked;              // the ListOffsets in flight names it
+    struct list_node wait;   // while LOCATING: in a list of those that wait or were asked for
+    struct source_question question;
 
     struct source_fetcher *fetcher; // from Metadata until a failure
     struct list_node member;        // in its `members`
@@ -74,6 +74,7 @@ struct copy {
     log_offset unconfirmed; // the high watermark must reach it once `unconfirmed_bytes` more are appended
     size_t unconfirmed_bytes;
     struct source_bounds bounds;
+    struct source_bounds polled;          // what a poll has found so far; `level_at` is when it began
     log_offset skipped_from, skipped_end; // as many offsets as the metadata may have yet to count; 0 none
 
     char *stop;               // why it has stopped; NULL if it has not
@@ -118,8 +119,7 @@ struct mirror_source {
     struct list locating, located; // copies that wait for Metadata, and that the request in flight is for
     bool refreshes;                // the next Metadata is for all copies
     struct list fetchers;
-    struct bounds_poll *poll; // NULL between polls
-    struct hmap copies;       // by source_key, if that has an id
+    struct hmap copies; // by source_key, if that has an id
     struct throttle throttle;
     mono_us round_trip; // the shortest; 0 none yet
 };
@@ -168,20 +168,18 @@ void copy__note(struct copy *c, enum mirror_phase phase, const char *reason);
 void copy__follow_start(struct copy *c);
 
 // mirror_source.c: Metadata and ListOffsets
-void source__locate(struct mirror_source *s, struct copy *c); // NULL: all that are fetching
-void source__ask(struct source_fetcher *f, struct copy *c);
-// Fills a Metadata request with the topics of the chosen copies.
-void source__name_topics(const struct mirror_source *s,
-                         bool (*chosen)(const struct mirror_source *s, const struct copy *c),
-                         struct kp_metadata_request *out, struct arena *arena);
-bool source__is_recreated(const struct copy *c, struct uuid listed); // the id that Metadata gives its topic
+void source__locate(struct mirror_source *s, struct copy *c); // NULL: a refresh of all copies, and a poll
+void source__ask(struct source_fetcher *f, struct copy *c, enum mirror_step asks, leader_epoch epoch);
 
 // mirror_bounds.c: the starts and ends of the source, for copies that do not fetch
-void bounds__poll_for(const struct copy *c);  // if this is one and no poll runs; it serves all of them
-void bounds__cancel(struct mirror_source *s); // after its client is closed
+bool bounds__is_polled(const struct copy *c);
+// Begins a poll at the source's leader if the copy needs one. `recreated`: the source has another such topic.
+void bounds__poll(struct copy *c, broker_id leader, leader_epoch epoch, bool recreated);
+void bounds__take(struct source_fetcher *f, struct copy *c, log_offset offset); // the answer to its question
 void bounds__correct(const struct copy *c, struct mirror_status *status);
 
 // mirror_fetcher.c: Fetch
+struct source_fetcher *source_fetcher__obtain(struct mirror_source *s, broker_id leader, uint8_t lane);
 void source_fetcher__join(struct mirror_source *s, broker_id leader, struct copy *c);
 void source_fetcher__leave(struct copy *c);
 void source_fetcher__changed(struct copy *c); // its state or position

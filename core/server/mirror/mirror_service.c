@@ -104,8 +104,8 @@ static void tick_cb(struct node_timer *t)
     size_t at = 0;
     for (struct copy *c; (c = next_copy(s, &at)) != NULL;) {
         copy__follow_start(c);
-        if (s->ticks % POLL_TICKS == 0)
-            bounds__poll_for(c);
+        if (s->ticks % POLL_TICKS == 0 && bounds__is_polled(c))
+            source__locate(c->source, NULL);
         if (c->owes)
             mirror__report_soon(s);
     }
@@ -129,6 +129,7 @@ static void disconnect(struct mirror_source *source)
     for (struct copy *c; (c = next_copy(source->service, &at)) != NULL;) {
         if (c->source == source) {
             copy__idle(c, MIRROR_PHASE_UNKNOWN);
+            list_remove(&c->question.link);
             mem_free(c->stop);
             c->stop = NULL;
             c->start = 0;
@@ -140,7 +141,6 @@ static void disconnect(struct mirror_source *source)
         source_fetcher__free(LIST_ENTRY(list_first(&source->fetchers), struct source_fetcher, link));
     cluster_client_close(source->client);
     source->client = NULL;
-    bounds__cancel(source);
 }
 
 static struct mirror_source *find_source(struct mirror_service *s, struct slice name)
@@ -195,6 +195,7 @@ static void free_source(struct mirror_source *source)
 static void free_copy(struct copy *c)
 {
     copy__idle(c, MIRROR_PHASE_UNKNOWN);
+    list_remove(&c->question.link);
     if (c->source && hmap_get(&c->source->copies, partition_key_bytes(&c->source_key)) == c)
         (void)hmap_remove(&c->source->copies, partition_key_bytes(&c->source_key));
     (void)hmap_remove(&c->service->copies, partition_key_bytes(&c->key));

@@ -9,6 +9,10 @@
 #include "core/protocol/gen/metadata_response.h"
 #include "core/protocol/mirror_report.h"
 
+#define SOURCE_METADATA_MIN 7     // the version with leader epochs
+#define SOURCE_LIST_OFFSETS_MIN 4 // and the one that checks them
+#define SOURCE_LATEST (-1)        // timestamps of ListOffsets
+#define SOURCE_EARLIEST (-2)
 #define STALE_ANSWERS_MAX 10 // then the source's epochs have really gone back
 
 static struct copy *waiting(struct list_node *n)
@@ -24,10 +28,16 @@ static void retry_all(struct list *copies, const char *reason)
 
 // ---- Metadata
 
-void source__name_topics(const struct mirror_source *s,
-                         bool (*chosen)(const struct mirror_source *s, const struct copy *c),
-                         struct kp_metadata_request *out, struct arena *arena)
+static bool is_recreated(const struct copy *c, struct uuid listed)
 {
+    return !uuid_is_zero(c->source_key.topic_id) && !uuid_is_zero(listed) &&
+           !uuid_equal(listed, c->source_key.topic_id);
+}
+
+static void build_metadata(struct broker_request *call, void *request, struct arena *arena)
+{
+    struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
+    struct kp_metadata_request *out = request;
     struct hmap named;
     hmap_init(&named, HMAP_SLICE);
     out->allow_auto_topic_creation = false;
@@ -36,27 +46,11 @@ void source__name_topics(const struct mirror_source *s,
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&s->service->copies, &at)) != NULL;) {
         struct copy *c = slot->value;
-        if (chosen(s, c) && !hmap_put(&named, slice_str(c->topic), c))
+        bool is_wanted = c->source == s && (s->refreshes || c->state == COPY_LOCATING);
+        if (is_wanted && !hmap_put(&named, slice_str(c->topic), c))
             out->topics[out->topics_count++].name = slice_str(c->topic);
     }
     hmap_fini(&named);
-}
-
-bool source__is_recreated(const struct copy *c, struct uuid listed)
-{
-    return !uuid_is_zero(c->source_key.topic_id) && !uuid_is_zero(listed) &&
-           !uuid_equal(listed, c->source_key.topic_id);
-}
-
-static bool needs_leader(const struct mirror_source *s, const struct copy *c)
-{
-    return c->source == s && (c->state == COPY_LOCATING || (s->refreshes && c->fetcher));
-}
-
-static void build_metadata(struct broker_request *call, void *request, struct arena *arena)
-{
-    struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
-    source__name_topics(s, needs_leader, request, arena);
     list_splice_tail(&s->located, &s->locating);
     s->refreshes = false;
     s->metadata_sent = node_now(s->service->loop);
@@ -91,13 +85,13 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
         struct copy *c = mirror__find(s->service, topic_id(own), i);
         if (!c || c->source != s)
             continue;
-        bool is_in_doubt = c->state == COPY_FETCHING && source__is_recreated(c, t->topic_id);
+        bool is_in_doubt = c->state == COPY_FETCHING && is_recreated(c, t->topic_id);
         if (c->state != COPY_LOCATING && !is_in_doubt)
             continue;
         if (t->error_code != KE_NONE)
             copy__retry(c, t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? "the source has no such topic"
                                                                           : kafka_error_name(t->error_code));
-        else if (!source__is_recreated(c, t->topic_id))
+        else if (!is_recreated(c, t->topic_id))
             c->other_ids = 0;
         else if (++c->other_ids < 2 * (int64_t)brokers)
             copy__retry(c, MIRROR_RECREATED ", unless one of its brokers is behind");
@@ -105,9 +99,13 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
             copy__stop(c, MIRROR_RECREATED MIRROR_ADVICE_ANEW);
     }
     for (int32_t i = 0; own && i < t->partitions_count; i++) {
-        struct copy *c = mirror__find(s->service, topic_id(own), t->partitions[i].partition_index);
-        if (c && c->source == s)
-            place(s, c, &t->partitions[i]);
+        const struct kp_metadata_response_metadata_response_partition *p = &t->partitions[i];
+        struct copy *c = mirror__find(s->service, topic_id(own), p->partition_index);
+        if (!c || c->source != s)
+            continue;
+        place(s, c, p);
+        if (t->error_code == KE_NONE && p->leader_id >= 0)
+            bounds__poll(c, p->leader_id, p->leader_epoch, is_recreated(c, t->topic_id));
     }
 }
 
@@ -132,9 +130,11 @@ static void metadata_done(struct broker_request *call, const struct broker_respo
     struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
     const struct kp_metadata_response *r = response->message;
     struct errmsg buffer;
-    s->informant = choose_informant(s, r);
-    if (!r) {
+    if (!r)
         list_splice_tail(&s->located, &s->locating);
+    if (!list_is_empty(&s->located)) // a mere refresh takes no broker's turn
+        s->informant = choose_informant(s, r);
+    if (!r) {
         LIST_FOR_EACH(node, &s->located)
         {
             waiting(node)->other_ids = 0; // the broker that knows better may be this one
@@ -165,7 +165,7 @@ void source__locate(struct mirror_source *s, struct copy *c)
     s->metadata = (struct broker_request){.api = KP_API_METADATA,
                                           .version_min = SOURCE_METADATA_MIN,
                                           .version_max = KP_METADATA_REQUEST_MAX_VERSION,
-                                          .broker = s->informant,
+                                          .broker = c ? s->informant : CLUSTER_ANY_BROKER,
                                           .build = build_metadata,
                                           .done = metadata_done};
     cluster_client_send(s->client, &s->metadata);
@@ -173,57 +173,75 @@ void source__locate(struct mirror_source *s, struct copy *c)
 
 // ---- ListOffsets
 
+static struct copy *questioner(struct list_node *n)
+{
+    return LIST_ENTRY(n, struct copy, question.link);
+}
+
 static void build_offsets(struct broker_request *call, void *request, struct arena *arena)
 {
     struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, offsets);
     struct kp_list_offsets_request *q = request;
     q->replica_id = -1;
-    q->topics = arena_alloc(arena, (f->briefly_away + 1) * sizeof *q->topics);
+    q->topics = arena_alloc(arena, (hmap_count(&f->source->service->copies) + 1) * sizeof *q->topics);
     list_splice_tail(&f->asked, &f->asking);
     LIST_FOR_EACH(node, &f->asked)
     {
-        const struct copy *c = waiting(node);
+        struct copy *c = questioner(node);
         struct kp_list_offsets_request_list_offsets_partition p = {
             .partition_index = c->key.index,
-            .current_leader_epoch = c->at.source_epoch,
-            .timestamp = c->asks == MIRROR_STEP_ASK_END ? SOURCE_LATEST : SOURCE_EARLIEST};
+            .current_leader_epoch = c->question.epoch,
+            .timestamp = c->question.asks == MIRROR_STEP_ASK_END ? SOURCE_LATEST : SOURCE_EARLIEST};
         q->topics[q->topics_count++] = (struct kp_list_offsets_request_list_offsets_topic){
             .name = slice_str(c->topic), .partitions = arena_dup(arena, &p, sizeof p), .partitions_count = 1};
-        waiting(node)->asked = true;
+        c->question.sent_by = f;
+    }
+}
+
+static void take_offset(struct source_fetcher *f, struct slice topic,
+                        const struct kp_list_offsets_response_list_offsets_partition_response *p)
+{
+    struct copy *c = mirror__find_named(f->source->service, topic, p->partition_index);
+    if (!c || !list_is_linked(&c->question.link) || c->question.sent_by != f)
+        return;
+    list_remove(&c->question.link);
+    if (c->state == COPY_ASKING) {
+        struct errmsg why = {""};
+        time_ms now = mirror__now(c->service);
+        copy__take_step(c, mirror_on_offset(&c->at, c->question.asks, p->error_code, p->offset, now, &why),
+                        &why);
+    } else if (p->error_code == KE_NONE) {
+        bounds__take(f, c, p->offset);
     }
 }
 
 static void offsets_done(struct broker_request *call, const struct broker_response *response)
 {
     struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, offsets);
-    struct mirror_service *service = f->source->service;
     const struct kp_list_offsets_response *r = response->message;
     struct errmsg buffer;
-    for (int32_t t = 0; r && t < r->topics_count; t++) {
-        for (int32_t i = 0; i < r->topics[t].partitions_count; i++) {
-            const struct kp_list_offsets_response_list_offsets_partition_response *p =
-                &r->topics[t].partitions[i];
-            struct copy *c = mirror__find_named(service, r->topics[t].name, p->partition_index);
-            struct errmsg why = {""};
-            if (c && c->fetcher == f && c->state == COPY_ASKING && c->asked)
-                copy__take_step(
-                    c,
-                    mirror_on_offset(&c->at, c->asks, p->error_code, p->offset, mirror__now(service), &why),
-                    &why);
-        }
-    }
+    struct list unanswered; // an answer can lead to the next request
+    list_init(&unanswered);
+    list_splice_tail(&unanswered, &f->asked);
     if (!r)
-        list_splice_tail(&f->asked, &f->asking);
-    retry_all(&f->asked, r ? "the ListOffsets response omits the partition"
-                           : cluster_client_explain(call, response, &buffer));
+        list_splice_tail(&unanswered, &f->asking);
+    for (int32_t t = 0; r && t < r->topics_count; t++)
+        for (int32_t i = 0; i < r->topics[t].partitions_count; i++)
+            take_offset(f, r->topics[t].name, &r->topics[t].partitions[i]);
+    const char *reason =
+        r ? "the ListOffsets response omits the partition" : cluster_client_explain(call, response, &buffer);
+    for (struct list_node *n; (n = list_pop(&unanswered)) != NULL;)
+        if (questioner(n)->state == COPY_ASKING)
+            copy__retry(questioner(n), reason);
     if (!list_is_empty(&f->asking) && !broker_request_is_active(call))
         cluster_client_send(f->source->client, call);
 }
 
-void source__ask(struct source_fetcher *f, struct copy *c)
+void source__ask(struct source_fetcher *f, struct copy *c, enum mirror_step asks, leader_epoch epoch)
 {
-    c->asked = false;
-    list_add_tail(&f->asking, &c->wait);
+    list_remove(&c->question.link);
+    c->question = (struct source_question){.asks = asks, .epoch = epoch};
+    list_add_tail(&f->asking, &c->question.link);
     if (broker_request_is_active(&f->offsets))
         return;
     f->offsets = (struct broker_request){.api = KP_API_LIST_OFFSETS,
