@@ -185,15 +185,18 @@ static int plan_configs(struct planner *p, const struct original *o, bool promot
 
 // ---- records
 
-// -1 if the source does not tell.
-static log_offset try_offset(struct planner *p, const struct original *o, int32_t at, int64_t timestamp)
+// Of one partition at a timestamp. False: the site does not tell.
+static bool try_offset(struct admin *site, const listed_topic *topic, partition_id index, int64_t timestamp,
+                       log_offset *out)
 {
-    listed_topic one = *o->listed;
-    one.partitions += at;
+    listed_topic one = *topic;
     one.partitions_count = 1;
     struct partition_offset *found = NULL;
-    (void)offsets_try(p->source, &one, timestamp, false, &found);
-    return found && found->error == KE_NONE ? found->offset : -1;
+    for (; one.partitions < topic->partitions + topic->partitions_count; one.partitions++)
+        if (one.partitions->partition_index == index)
+            (void)offsets_try(site, &one, timestamp, false, &found);
+    *out = found && found->error == KE_NONE ? found->offset : -1;
+    return found && found->error == KE_NONE;
 }
 
 static int64_t estimate_bytes(struct planner *p, const struct original *o, int32_t at, int64_t records)
@@ -207,17 +210,18 @@ static int64_t estimate_bytes(struct planner *p, const struct original *o, int32
     }
     const struct inventory_partition *replica =
         inventory_partition(&p->sizes, o->copy->name, o->ends[at].partition);
-    log_offset start = has_config(&o->configs, "remote.storage.enable", "true")
-                           ? try_offset(p, o, at, OFFSET_LOCAL_START)
-                           : o->starts[at].offset;
+    log_offset start = o->starts[at].offset;
+    if (has_config(&o->configs, "remote.storage.enable", "true"))
+        (void)try_offset(p->source, o->listed, o->ends[at].partition, OFFSET_LOCAL_START, &start);
     if (!replica || !replica->measured || start < 0 || start >= o->ends[at].offset)
         return -1;
     return (int64_t)((double)replica->size * (double)records / (double)(o->ends[at].offset - start));
 }
 
-static struct mirror_history history_of(const mirror_topic_report *t, partition_id index)
+static struct mirror_history history_of(const mirror_report *m, const struct original *o, partition_id index)
 {
-    if (!t || index < 0 || index >= t->partitions_count)
+    const mirror_topic_report *t = mirror_find_topic(m, o->copy->name);
+    if (!t || index >= t->partitions_count)
         return mirror_history_created_by(SITE_HERE);
     return mirror_history_reported(&t->partitions[index]);
 }
@@ -228,13 +232,6 @@ const listed_topic *plan_find_listed(const struct kp_metadata_response *all, str
         if (slice_equal(all->topics[i].name, name))
             return &all->topics[i];
     return NULL;
-}
-
-static log_offset shared_end(const struct planner *p, const struct original *o, partition_id index)
-{
-    struct mirror_history theirs = history_of(mirror_find_topic(p->theirs, o->copy->name), index);
-    struct mirror_history ours = history_of(o->copy, index);
-    return index < o->copy->partitions_count ? mirror_history_cut(&theirs, &ours) : -1;
 }
 
 static void fetch_headers(struct admin *a, struct log_comparison *c)
@@ -257,7 +254,6 @@ static void fetch_headers(struct admin *a, struct log_comparison *c)
 // The same comparison as the source makes before it cuts.
 static void compare_logs(struct planner *p, struct original *o)
 {
-    const mirror_topic_report *back = mirror_find_topic(p->theirs, o->copy->name);
     size_t count = (size_t)o->listed->partitions_count, failed = 0;
     o->searches = arena_zalloc(&p->source->arena, count * sizeof *o->searches + 1);
     for (size_t at = 0; at < count; at++) {
@@ -267,13 +263,13 @@ static void compare_logs(struct planner *p, struct original *o)
         if (index < 0 || index >= o->copy->partitions_count || start < 0 || end < 0)
             continue;
         const mirror_partition_report *own = &o->copy->partitions[index];
-        struct mirror_history theirs = history_of(back, index), ours = history_of(o->copy, index);
+        struct mirror_history theirs = history_of(p->theirs, o, index), ours = history_of(p->ours, o, index);
         o->searches[at] = (struct log_search){
             .topic = {o->listed->topic_id, o->copy->topic_id},
             .leader = {o->listed->partitions[at].leader_id, own->leader_id},
             .index = index,
             .bounding_epoch = mirror_history_continues(&ours, &theirs) ? own->copied_epoch : -1,
-            .cut = shared_end(p, o, index),
+            .cut = mirror_history_cut(&theirs, &ours),
             .low = start,
             .high = end};
     }
@@ -316,7 +312,8 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     struct slice name = o->copy->name;
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
-    log_offset fork = shared_end(p, o, index);
+    struct mirror_history theirs = history_of(p->theirs, o, index), ours = history_of(p->ours, o, index);
+    log_offset fork = mirror_history_cut(&theirs, &ours);
     const struct log_search *search = &o->searches[at];
     log_offset cut = search->cut;
     if (cut < 0)
@@ -338,8 +335,9 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
                  SLICE_ARG(name), index, (long long)fork, (long long)cut);
     int64_t records = end - (cut > start ? cut : start);
     bool anew = compacted || cut < start;
+    log_offset last;
     bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
-                    try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= cut;
+                    try_offset(p->source, o->listed, index, OFFSET_LAST_UPLOADED, &last) && last >= cut;
     (void)add_row(p, "cuts", name,
                   json_pack("{s:i, s:I, s:I, s:o, s:b, s:b}", "partition", index, "fork_offset",
                             (json_int_t)cut, "records", (json_int_t)records, "bytes",
@@ -378,19 +376,12 @@ static bool may_have_purged(struct planner *p, const struct original *o, partiti
     const listed_topic *own = plan_find_listed(&p->own, o->copy->name);
     const topic_config *retention = find_config(&o->configs, SLICE_LIT("delete.retention.ms"));
     int64_t retention_ms;
-    struct partition_offset *young = NULL;
+    log_offset young;
     if (!own || !retention || !config_read_long(retention->value, &retention_ms) ||
         retention_ms >= group_wall_ms() || o->copy->partitions[index].high_watermark <= fork + 1)
         return false;
-    listed_topic one = *own;
-    while (one.partitions_count > 0 && one.partitions->partition_index != index) {
-        one.partitions++;
-        one.partitions_count--;
-    }
-    one.partitions_count = one.partitions_count > 0;
-    (void)offsets_try(p->here, &one, group_wall_ms() - retention_ms, false, &young);
-    return one.partitions_count > 0 && young->error == KE_NONE &&
-           (young->offset < 0 || young->offset > fork + 1);
+    return try_offset(p->here, own, index, group_wall_ms() - retention_ms, &young) &&
+           (young < 0 || young > fork + 1);
 }
 
 // What may keep a partition that was promoted here from following at once.
