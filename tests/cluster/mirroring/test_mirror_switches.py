@@ -590,3 +590,14 @@ def test_the_plan_names_the_starts_and_configs_that_the_source_takes_over(east, 
     wait_equal(west, east, 'plan')
     until('the config', lambda: json.loads(east.admin('topics', 'describe', 'plan', '-o', 'json').stdout)[0]['configs'] ==
           {'retention.ms': '3600000', 'segment.ms': '7200000'})
+
+
+def test_a_reversal_does_not_wait_for_a_copy_whose_original_is_deleted(east, west):
+    for topic in 'orphan-gone', 'orphan-moves':
+        east.create_topic(topic, [[1]])
+    west.mirror('orphan', east)
+    for topic in 'orphan-gone', 'orphan-moves':
+        west.wait_partition('orphan', topic, state='copying')
+    east.admin('topics', 'delete', 'orphan-gone')
+    plan = json.loads(west.admin('mirror', 'reverse', 'orphan', '--topics', 'orphan-moves', '-o', 'json').stdout)['plan']
+    assert plan['new_topics'] == []

@@ -461,11 +461,10 @@ static bool has_copy(const mirrors_report *here, const listed_topic *listed)
     return false;
 }
 
-// The source's mirror that has made the topic, and in *copy what it reports of it; NULL if there is none.
-static const mirror_report *find_maker(const mirrors_report *there, const listed_topic *listed,
-                                       const mirror_topic_report **copy)
+const mirror_report *plan_find_maker(const mirrors_report *site, const listed_topic *listed,
+                                     const mirror_topic_report **copy)
 {
-    for (const mirror_report *m = there->mirrors; m < there->mirrors + there->mirrors_count; m++)
+    for (const mirror_report *m = site->mirrors; m < site->mirrors + site->mirrors_count; m++)
         for (*copy = m->topics; *copy < m->topics + m->topics_count; ++*copy)
             if (uuid_equal((*copy)->topic_id, listed->topic_id))
                 return m;
@@ -478,7 +477,7 @@ static void plan_unshared(struct planner *p)
     for (const listed_topic *t = p->all.topics; t < p->all.topics + p->all.topics_count; t++) {
         const listed_topic *own = plan_find_listed(&p->own, t->name);
         const mirror_topic_report *back = NULL;
-        const mirror_report *maker = find_maker(&p->mirrors_there, t, &back);
+        const mirror_report *maker = plan_find_maker(&p->mirrors_there, t, &back);
         bool is_copy = maker && (!mirror_report_is_promoted(maker, back) ||
                                  slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL)));
         bool is_chosen = !args_flag(&p->here->args, "topics") || mirror_find_topic(p->ours, t->name);

@@ -69,12 +69,21 @@ static const mirror_report *next_mirror(const struct planner *p)
     return p->theirs && !mirror_is(p->theirs, MIRROR_PROMOTED) ? p->theirs : p->ours;
 }
 
+// The source does not copy back a copy of a topic that it has deleted.
+static bool is_copy_of_source(const struct planner *p, const listed_topic *own)
+{
+    const mirror_topic_report *copy = NULL;
+    const mirror_report *maker = plan_find_maker(&p->mirrors_here, own, &copy);
+    return maker && !mirror_report_is_promoted(maker, copy) &&
+           slice_equal(copy->source_cluster_id, p->all.cluster_id);
+}
+
 static void plan_new_topics(struct planner *p)
 {
     json_t *names = json_object_get(p->plan, "new_topics");
     for (const listed_topic *t = p->own.topics; t < p->own.topics + p->own.topics_count; t++)
         if (!t->is_internal && !mirror_find_topic(p->ours, t->name) && !plan_find_listed(&p->all, t->name) &&
-            mirror_takes_topic(next_mirror(p), t->name))
+            mirror_takes_topic(next_mirror(p), t->name) && !is_copy_of_source(p, t))
             json_array_append_new(names, admin_text(t->name));
     admin_sort(names, NULL);
 }

@@ -39,6 +39,9 @@ struct planner {
 void plan_say(struct planner *p, const char *list, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 const listed_topic *plan_find_listed(const struct kp_metadata_response *all, struct slice name); // NULL: none
+// The site's mirror that has made the topic, and in *copy what it reports of it; NULL if there is none.
+const mirror_report *plan_find_maker(const mirrors_report *site, const listed_topic *listed,
+                                     const mirror_topic_report **copy);
 
 // ---- mirror_takeover.c
 
