@@ -58,7 +58,7 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
                                                     .copied_epoch = has_new_epoch ? c->at.copied : -1,
                                                     .fork_offset = c->fork.offset,
                                                     .keeps_tail = c->fork.keeps_tail,
-                                                    .cut_done = c->source && c->opened,
+                                                    .cut_done = c->source ? c->opened : c->fork.follows_cut,
                                                     .stop_reason = slice_str(c->stop),
                                                     .version = c->source ? c->source->version : -1};
     return has_new_epoch || c->skipped_end > 0 || (c->stop && known.stop.len == 0) ||
@@ -104,8 +104,8 @@ static void tick_cb(struct node_timer *t)
     size_t at = 0;
     for (struct copy *c; (c = next_copy(s, &at)) != NULL;) {
         copy__follow_start(c);
-        if (s->ticks % POLL_TICKS == 0)
-            bounds__poll_for(c);
+        if (s->ticks % POLL_TICKS == 0 && bounds__is_polled(c))
+            source__locate(c->source, NULL);
         if (c->owes)
             mirror__report_soon(s);
     }
@@ -129,6 +129,7 @@ static void disconnect(struct mirror_source *source)
     for (struct copy *c; (c = next_copy(source->service, &at)) != NULL;) {
         if (c->source == source) {
             copy__idle(c, MIRROR_PHASE_UNKNOWN);
+            list_remove(&c->question.link);
             mem_free(c->stop);
             c->stop = NULL;
             c->start = 0;
@@ -140,7 +141,6 @@ static void disconnect(struct mirror_source *source)
         source_fetcher__free(LIST_ENTRY(list_first(&source->fetchers), struct source_fetcher, link));
     cluster_client_close(source->client);
     source->client = NULL;
-    bounds__cancel(source);
 }
 
 static struct mirror_source *find_source(struct mirror_service *s, struct slice name)
@@ -195,6 +195,7 @@ static void free_source(struct mirror_source *source)
 static void free_copy(struct copy *c)
 {
     copy__idle(c, MIRROR_PHASE_UNKNOWN);
+    list_remove(&c->question.link);
     if (c->source && hmap_get(&c->source->copies, partition_key_bytes(&c->source_key)) == c)
         (void)hmap_remove(&c->source->copies, partition_key_bytes(&c->source_key));
     (void)hmap_remove(&c->service->copies, partition_key_bytes(&c->key));
@@ -295,7 +296,7 @@ static void review_cb(struct node_timer *timer)
             review_partition(s, topic, &origin, w.index);
     }
     drop_unwanted(s);
-    mirror_sync_apply(s->sync, s->image);
+    mirror_sync_apply(&s->tasks, s->home, s->image);
     if (!node_timer_running(&s->tick))
         node_timer_start(s->loop, &s->tick, TICK_MS);
 }
@@ -314,7 +315,6 @@ static void update_cb(struct node_task *t)
     struct mirror_service *s = u->service;
     if (!s->stopped && !s->image) {
         s->local = cluster_client_open_local(s->home);
-        s->sync = mirror_sync_create(s->home);
         s->rooms = mem_calloc(s->broker->settings.log_dirs_count, sizeof *s->rooms);
     }
     image_unref(s->image);
@@ -358,9 +358,7 @@ static void stop_cb(struct node_task *t)
     node_timer_stop(s->loop, &s->tick);
     node_timer_stop(s->loop, &s->report);
     cluster_client_close(s->local);
-    if (s->sync)
-        mirror_sync_destroy(s->sync);
-    s->sync = NULL;
+    mirror_sync_apply(&s->tasks, s->home, NULL);
 }
 
 struct mirror_service *mirror_service_start(struct broker *b)
@@ -376,6 +374,7 @@ struct mirror_service *mirror_service_start(struct broker *b)
                                  .tick.fire = tick_cb,
                                  .report.fire = report_cb};
     list_init(&s->sources);
+    list_init(&s->tasks);
     hmap_init(&s->copies, HMAP_SLICE);
     replica_manager_observe(b->replicas, &s->observer);
     return s;

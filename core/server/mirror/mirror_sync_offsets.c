@@ -52,12 +52,6 @@ struct group_changes {
 
 // ---- decisions
 
-static bool is_reversed(const struct sync_task *t, const struct snapshot_topic *topic)
-{
-    struct mirrored_topic copy;
-    return mirrored_topic_of(t->round.image, topic->id, &copy) && copy.adopted > 0;
-}
-
 // Only brings a missing or copied offset into the log, outside which a consumer would reset it. -1: it stays.
 static log_offset early_limit(const struct sync_partition *p, const struct sync_offset *local)
 {
@@ -93,7 +87,7 @@ static bool decide(const struct group_offset *o, const struct sync_offset *local
 static void change_committed(struct sync_task *t, int32_t first, int32_t end, struct group_changes *changes)
 {
     const struct synced_group *g = changes->group;
-    bool reversed = is_reversed(t, g->offsets[first].topic);
+    bool reversed = g->offsets[first].topic->now->local.origin.adopted > 0;
     // An older coordinator drops the origin.
     bool keeps_origin = release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL);
     for (int32_t i = first; i < end; i++) {
@@ -118,7 +112,7 @@ static struct copied_start *read_starts(struct sync_task *t, struct slice *row, 
         starts[i].compared = word.len == 0 || word.data[word.len - 1] != '?';
         if (!starts[i].compared)
             word.len--;
-        starts[i].offset = sync_take_number(&word);
+        starts[i].offset = private_state_take_number(&word);
     }
     return starts;
 }
@@ -129,8 +123,8 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     const struct snapshot_topic *topic = g->offsets[first].topic;
     const struct sync_row *row = sync__row(t, COPIED_TOPIC, topic->name, g->id);
     struct slice own = row ? row->own : SLICE_NULL, theirs = row ? row->theirs : SLICE_NULL;
-    int64_t era = copied_era(t->round.image, topic->id), own_era = sync_take_number(&own);
-    (void)sync_take_number(&theirs);
+    int64_t era = copied_era(t->round.image, topic->id), own_era = private_state_take_number(&own);
+    (void)private_state_take_number(&theirs);
     struct copied_start *copied = read_starts(t, &own, topic->partitions);
     const struct copied_start *sent = read_starts(t, &theirs, topic->partitions);
     if (era != 0 && era != own_era)
@@ -138,7 +132,8 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
             copied[i].compared = false;
     // Nothing tells a start that a drill has moved from an earlier one, so after a discard the source's
     // counts.
-    bool reversed = is_reversed(t, topic) && !mirrored_partition_in(t->round.image, topic->id, 0).discards;
+    bool reversed = topic->now->local.origin.adopted > 0 &&
+                    mirrored_partition_in(t->round.image, topic->id, 0).cut_kind != CUT_OF_DRILL;
     for (int32_t i = first; i < end; i++) {
         if (g->local[i].unreadable)
             continue;
@@ -176,7 +171,7 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
     const struct sync_row *row =
         g->share && t->round.local ? sync__row(t, COPIED_TOPIC, topic->name, g->id) : NULL;
     struct slice own = row ? row->own : SLICE_NULL;
-    (void)sync_take_number(&own);
+    (void)private_state_take_number(&own);
     const struct copied_start *copied = row ? read_starts(t, &own, topic->partitions) : NULL;
     for (int32_t i = first; i < end; i++) {
         const struct sync_offset *local = &g->local[i].read;
@@ -202,7 +197,7 @@ static struct group_changes *changes_of(struct sync_task *t, const struct synced
             end++;
         if (!g->offsets[first].topic->now)
             continue;
-        if (t->round.snapshot->lowering)
+        if (t->round.snapshot->kind == SNAPSHOT_LOWERING)
             change_to_fork(t, first, end, changes);
         else if (!g->share)
             change_committed(t, first, end, changes);
@@ -225,8 +220,8 @@ static int32_t topic_run(const struct group_changes *changes, int32_t first)
 // True if there is an error, which then stands for the whole commit.
 static bool take_commit_error(struct sync_task *t, const struct synced_group *g, int16_t error)
 {
-    bool lowering = t->round.snapshot->lowering,
-         has_members = error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP;
+    bool lowering = t->round.snapshot->kind == SNAPSHOT_LOWERING;
+    bool has_members = error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP;
     if (error == KE_NONE || (error == KE_UNSTABLE_OFFSET_COMMIT && !lowering))
         return false;
     if (has_members && lowering && !g->share &&
@@ -244,10 +239,11 @@ static bool take_commit_error(struct sync_task *t, const struct synced_group *g,
     return true;
 }
 
-static void build_commit(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+static const struct kp_offset_commit_request *commit_request(const struct group_changes *changes,
+                                                             struct arena *arena)
 {
-    const struct group_changes *changes = data;
-    struct kp_offset_commit_request *out = request;
+    struct kp_offset_commit_request *out = arena_alloc(arena, sizeof *out);
+    kp_offset_commit_request_init(out);
     out->group_id = changes->group->id;
     out->topics = SYNC_ARRAY(arena, out->topics, changes->count);
     for (int32_t i = 0; i < changes->count;) {
@@ -267,6 +263,7 @@ static void build_commit(struct sync_task *t, void *data, void *request, int16_t
             kp_tag_add_offset_origin(&to->partitions[j].unknown_tags, c->origin, arena);
         }
     }
+    return out;
 }
 
 static void take_commit(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -279,11 +276,10 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
                 return;
 }
 
-static void build_share_commit(struct sync_task *t, void *data, void *request, int16_t version,
-                               struct arena *arena)
+static const struct kp_alter_share_group_offsets_request *
+share_commit_request(const struct group_changes *changes, struct arena *arena)
 {
-    const struct group_changes *changes = data;
-    struct kp_alter_share_group_offsets_request *out = request;
+    struct kp_alter_share_group_offsets_request *out = arena_zalloc(arena, sizeof *out);
     out->group_id = changes->group->id;
     out->topics = SYNC_ARRAY(arena, out->topics, changes->count);
     for (int32_t i = 0; i < changes->count;) {
@@ -298,6 +294,7 @@ static void build_share_commit(struct sync_task *t, void *data, void *request, i
             to->partitions[j].start_offset = changes->offsets[i].offset;
         }
     }
+    return out;
 }
 
 static void remember_starts(struct sync_task *t, const struct group_changes *changes)
@@ -329,12 +326,9 @@ static void commit_batch(struct sync_task *t)
                                            .key = KP_API_OFFSET_COMMIT,
                                            .version_min = 8,
                                            .version_max = 9,
-                                           .build = build_commit,
                                            .take = take_commit};
-    static const struct sync_api share_commit = {.what = "move share groups here",
-                                                 .key = KP_API_ALTER_SHARE_GROUP_OFFSETS,
-                                                 .build = build_share_commit,
-                                                 .take = take_share_commit};
+    static const struct sync_api share_commit = {
+        .what = "move share groups here", .key = KP_API_ALTER_SHARE_GROUP_OFFSETS, .take = take_share_commit};
     const struct offset_snapshot *s = t->round.snapshot;
     for (int32_t i = 0; i < s->count; i++) {
         const struct synced_group *g = s->batch[i];
@@ -348,10 +342,13 @@ static void commit_batch(struct sync_task *t)
                        "-%d, since it has committed %lld here",
                        SLICE_ARG(g->id), (long long)kept->read.offset, SLICE_ARG(kept->topic->name),
                        kept->partition, (long long)changes->kept_at);
-        if (changes->count > 0)
-            sync__send(t, t->local, g->coordinator, g->share ? &share_commit : &commit, changes);
-        else
+        if (changes->count == 0)
             remember_starts(t, changes);
+        else if (g->share)
+            sync__send(t, t->local, g->coordinator, &share_commit, share_commit_request(changes, &t->batch),
+                       changes);
+        else
+            sync__send(t, t->local, g->coordinator, &commit, commit_request(changes, &t->batch), changes);
     }
     t->next = locate_batch;
 }
@@ -377,16 +374,6 @@ static void compare_batch(struct sync_task *t)
     t->next = commit_batch;
 }
 
-static void build_find(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct offset_snapshot *s = t->round.snapshot;
-    struct kp_find_coordinator_request *out = request;
-    out->coordinator_keys = SYNC_ARRAY(arena, out->coordinator_keys, s->count);
-    out->coordinator_keys_count = s->count;
-    for (int32_t i = 0; i < s->count; i++)
-        out->coordinator_keys[i] = s->batch[i]->id;
-}
-
 static void take_find(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct offset_snapshot *s = t->round.snapshot;
@@ -410,7 +397,6 @@ static void locate_batch(struct sync_task *t)
                                          .key = KP_API_FIND_COORDINATOR,
                                          .version_min = 4,
                                          .version_max = 4,
-                                         .build = build_find,
                                          .take = take_find};
     struct offset_snapshot *s = t->round.snapshot;
     arena_reset(&t->batch);
@@ -419,12 +405,15 @@ static void locate_batch(struct sync_task *t)
          s->rest = s->rest->next)
         if (s->rest->count > 0)
             s->batch[s->count++] = s->rest;
+    struct kp_find_coordinator_request q = {.coordinator_keys =
+                                                SYNC_ARRAY(&t->batch, q.coordinator_keys, s->count)};
     for (int32_t i = 0; i < s->count; i++) {
+        q.coordinator_keys[q.coordinator_keys_count++] = s->batch[i]->id;
         s->batch[i]->coordinator = -1;
         s->batch[i]->local = NULL;
     }
     if (s->count > 0)
-        sync__send(t, t->local, CLUSTER_ANY_BROKER, &find, NULL);
+        sync__send(t, t->local, CLUSTER_ANY_BROKER, &find, &q, NULL);
     t->next = s->count > 0 ? compare_batch : s->then;
 }
 

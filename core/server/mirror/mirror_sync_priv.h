@@ -71,6 +71,7 @@ struct sync_round {
     struct offset_snapshot *snapshot;     // that is being read or written
     struct configured_groups *configured; // of mirror_sync_group_configs.c
     struct acl_set *acls;                 // of mirror_sync_access.c
+    struct log_comparison *comparison;    // of mirror_sync_switch.c
     bool thorough;                        // also does configs, groups and ACLs
     bool only_revokes;                    // of ACLs, since this cluster is in a drill
     bool local;                           // it only rewinds the groups of a discard, and needs no source
@@ -79,8 +80,10 @@ struct sync_round {
     bool mutual;                          // a failback of the source would adopt what this mirror creates
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
-    bool aborted;                         // the remaining stages are skipped
-    bool lowering_failed;                 // so no records may be cut off
+    bool refused;         // a config or an ACL is not taken here, which holds up a switch but no offsets
+    bool is_quiet;        // it gathers only advice, so failures are not listed
+    bool aborted;         // the remaining stages are skipped
+    bool lowering_failed; // so no records may be cut off
 };
 
 // Follows one mirror.
@@ -118,9 +121,9 @@ struct sync_task {
     struct log_limit warnings;
     struct sync_problems omitted, omissions[SYNC_STAGES]; // what is not copied, in the same way
     struct hmap unstored;                                 // rows of mirror_sync_copied.c
-    struct offset_snapshot *offsets, *lowered;            // that waits to be written; of a lowering
-    mono_us offsets_taken;                                // of the last one that was written; 0: none
-    int64_t offsets_recopies;                             // sum of the cut epochs of new copies at that time
+    struct offset_snapshot *offsets, *own; // that waits to be written; of this cluster's groups
+    mono_us offsets_taken;                 // of the last one that was written; 0: none
+    int64_t offsets_recopies;              // sum of the cut epochs of new copies at that time
     mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;
@@ -136,17 +139,18 @@ struct sync_api {
     const char *what; // "cannot WHAT: REASON"; NULL if the source need not answer
     int16_t key, version_min, version_max;
     bool optional; // nothing happens if the source does not serve it
-    void (*build)(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena);
     void (*take)(struct sync_task *t, void *data, const void *response, int16_t version);
     void (*fail)(struct sync_task *t, const char *why); // NULL: the round fails
 };
+// The request is copied; what it points to must last until the answer, as `batch` does. NULL: its defaults.
 void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker, const struct sync_api *api,
-                void *data);
+                const void *request, void *data);
 void sync__forward(struct sync_task *t, const struct sync_api *api, const void *request, void *data);
 
-// Lists a problem. sync__fail also keeps the round from counting, and so from promoting.
+// Lists a problem. The two macros also keep the round from counting, and so from promoting.
 void sync__note(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 #define sync__fail(t, ...) ((t)->round.failed = true, sync__note((t), __VA_ARGS__))
+#define sync__refuse(t, ...) ((t)->round.refused = true, sync__note((t), __VA_ARGS__))
 // Lists something that the source has and that is not copied, which is no problem.
 void sync__omit(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 const char *sync__error(struct sync_task *t, int16_t code, struct slice message);
@@ -158,12 +162,15 @@ struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t i
 // The same for a topic that it has promoted too.
 struct sync_partition *sync__watched_partition(const struct sync_topic *topic, int32_t index);
 bool sync__follows(const struct sync_task *t, const struct sync_topic *topic);
+// Asks the source where these watched partitions end, for their `source_end`. That of the others is unknown.
+typedef bool sync_choice(const struct sync_task *t, const struct sync_topic *topic, int32_t index);
+void sync__read_ends(struct sync_task *t, sync_choice *is_wanted);
 // Fills in what names the mirror, and sends it.
 void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request);
 
 // The stages, in their order.
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
-sync_step sync__bound_cuts, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
+sync_step sync__compare_logs, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
     sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 

@@ -9,16 +9,17 @@
 
 struct sync_partition {
     broker_id source_leader;
-    log_offset source_end;              // -1 unknown, as are the other offsets
-    log_offset source_fork;             // failback: where the source stopped copying this partition
-    leader_epoch source_fork_epoch;     // of the source's fork, if that is known
-    leader_epoch bounding_epoch;        // whose end here may yet lower `source_fork`; -1 none
-    log_offset high_watermark, log_end; // here
-    log_offset log_start;               // here, if its leader has answered
-    struct slice state;                 // that its leader here gave; null if it did not answer
+    log_offset source_end;                       // -1 unknown, as are the other offsets
+    log_offset source_fork;                      // failback: where the source stopped copying this partition
+    const struct mirror_history *source_history; // as the source has it, once `source_fork` is known
+    leader_epoch bounding_epoch;                 // whose end here may yet lower `source_fork`; -1 none
+    log_offset high_watermark, log_end;          // here
+    log_offset log_start;                        // here, if its leader has answered
+    struct slice state;                          // that its leader here gave; null if it did not answer
     bool open_transaction;
     bool source_fenced;   // its leader there refuses writes and has committed all that it took
     bool waiting;         // for a failback's cut
+    bool compared;        // its batches below `source_fork` are the source's, so it may be cut there
     bool lags;            // before a fence: by seconds
     bool old_transaction; // the same: one is open since the checks began
 };
@@ -44,11 +45,14 @@ struct sync_topic {
     struct {
         int32_t partitions; // 0: there is none
         struct uuid id;
-        bool read_only;        // a copy of any mirror, and not promoted
-        bool ours;             // a topic of this mirror
-        bool promoted;         // this mirror has promoted it, so it is not ours any more
-        struct uuid source_id; // if it is either
-        int32_t waiting;       // partitions
+        bool read_only;               // a copy of any mirror, and not promoted
+        bool ours;                    // a topic of this mirror
+        bool promoted;                // this mirror has promoted it, so it is not ours any more
+        struct uuid source_id;        // if it is either
+        int32_t waiting;              // partitions, also those of a discard
+        bool fenced;                  // one of them waits for a failback
+        bool mirrored;                // by any mirror, now or earlier,
+        struct mirrored_topic origin; // as this row says
     } local;
     struct sync_partition *partitions; // if it is ours or promoted
     int32_t watched;   // of them: local.partitions, and for a promoted topic those that only the source has

@@ -16,10 +16,7 @@
 
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/protocol/gen/list_offsets_request.h"
-#include "core/protocol/gen/list_offsets_response.h"
 
-#define LATEST (-1)        // the timestamp that asks for the high watermark
 #define PATIENT_US 5000000 // a snapshot that waits for longer is listed
 
 static void free_snapshot(struct offset_snapshot **s)
@@ -27,7 +24,6 @@ static void free_snapshot(struct offset_snapshot **s)
     if (!*s)
         return;
     hmap_fini(&(*s)->topics);
-    hmap_fini(&(*s)->by_id);
     arena_fini(&(*s)->arena);
     mem_free(*s);
     *s = NULL;
@@ -36,28 +32,27 @@ static void free_snapshot(struct offset_snapshot **s)
 void sync__free_offsets(struct sync_task *t)
 {
     free_snapshot(&t->offsets);
-    free_snapshot(&t->lowered);
+    free_snapshot(&t->own);
 }
 
 static bool concerns(const struct sync_task *t, const struct offset_snapshot *s,
                      const struct sync_topic *topic)
 {
-    if (s->lowering)
+    if (s->kind == SNAPSHOT_LOWERING)
         return topic->local.ours;
     return sync__follows(t, topic) && (t->state != MIRROR_DRAINING || sync__is_promoting(t, topic));
 }
 
 static bool is_in_drill(const struct sync_round *r, const struct sync_topic *topic)
 {
-    struct mirrored_topic origin;
-    if (!(topic->local.ours || topic->local.promoted) ||
-        !mirrored_topic_of(r->image, topic->local.id, &origin))
+    const struct mirrored_topic *origin = &topic->local.origin;
+    if (!topic->local.ours && !topic->local.promoted)
         return false;
-    if (origin.promotion == PROMOTION_DRILL || (topic->local.ours && topic->source.drill))
+    if (origin->promotion == PROMOTION_DRILL || (topic->local.ours && topic->source.drill))
         return true;
     for (int32_t i = 0; topic->local.ours && i < topic->local.partitions; i++) {
-        struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, &origin, i);
-        if (p.discards && p.stop.len == 0 && (!p.cut_done || topic->partitions[i].waiting))
+        struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, origin, i);
+        if (p.cut_kind == CUT_OF_DRILL && p.stop.len == 0 && (!p.cut_done || topic->partitions[i].waiting))
             return true;
     }
     return false;
@@ -73,16 +68,15 @@ static bool may_promote(const struct sync_task *t)
     return r->sw.kind != SWITCH_TAKE || (r->sw.phase == SWITCH_READY && r->peer.phase == SWITCH_RELEASED);
 }
 
-static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
+static struct offset_snapshot *new_snapshot(struct sync_task *t, enum snapshot_kind kind)
 {
     struct sync_round *r = &t->round;
     struct offset_snapshot *s = r->snapshot = mem_alloc(sizeof *s);
-    *s = (struct offset_snapshot){.lowering = lowering, .taken = r->started};
+    *s = (struct offset_snapshot){.kind = kind, .taken = r->started};
     arena_init(&s->arena);
     hmap_init_for_peers(&s->topics, HMAP_SLICE);
-    hmap_init_for_peers(&s->by_id, HMAP_SLICE);
     for (size_t i = 0; i < r->topics_count; i++) {
-        if (!lowering && !s->drilled && !may_promote(t) && is_in_drill(r, r->topics[i]))
+        if (kind == SNAPSHOT_SOURCE && !s->drilled && !may_promote(t) && is_in_drill(r, r->topics[i]))
             s->drilled = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(r->topics[i]->name));
         if (!concerns(t, s, r->topics[i]))
             continue;
@@ -151,7 +145,7 @@ static int64_t sum_recopies(const struct sync_task *t)
     for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
         for (int32_t i = 0; i < topic->partitions; i++) {
             struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
-            if (stored.recopies && stored.cut_done)
+            if (stored.cut_kind == CUT_OF_RECOPY && stored.cut_done)
                 sum += stored.cut_epoch;
         }
     }
@@ -172,48 +166,28 @@ static const char *first_refilling(struct sync_task *t)
             if (end < 0 || !is_awaited(topic, i))
                 continue;
             struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
-            if ((stored.recopies && has_new_copy) || end < stored.cut_offset)
+            if ((stored.cut_kind == CUT_OF_RECOPY && has_new_copy) || end < stored.cut_offset)
                 return arena_printf(&t->round.arena, SLICE_FMT "-%d", SLICE_ARG(topic->name), i);
         }
     }
     return NULL;
 }
 
-static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+static bool needs_end(const struct sync_task *t, const struct sync_topic *now, int32_t index)
 {
-    struct kp_list_offsets_request *out = request;
-    out->replica_id = -1;
-    out->topics = SYNC_ARRAY(arena, out->topics, hmap_count(&t->offsets->topics));
-    size_t at = 0;
-    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
-        struct kp_list_offsets_request_list_offsets_topic to = {.name = topic->name};
-        for (int32_t i = 0; i < topic->partitions; i++) {
-            if (topic->now->partitions[i].source_leader != *(const broker_id *)data || !is_awaited(topic, i))
-                continue;
-            if (to.partitions_count == 0)
-                to.partitions = SYNC_ARRAY(arena, to.partitions, topic->partitions - i);
-            to.partitions[to.partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
-                .partition_index = i, .current_leader_epoch = -1, .timestamp = LATEST};
-        }
-        if (to.partitions_count > 0)
-            out->topics[out->topics_count++] = to;
-    }
+    const struct snapshot_topic *topic = hmap_get(&t->offsets->topics, now->name);
+    return topic && topic->now && index < topic->partitions && is_awaited(topic, index);
 }
 
 // A later end will do for one that is not known, and a lower one means that the source has lost records.
-static void take_ends(struct sync_task *t, void *data, const void *response, int16_t version)
+static void take_ends(struct sync_task *t)
 {
-    const struct kp_list_offsets_response *in = response;
-    for (int32_t i = 0; i < in->topics_count; i++) {
-        const struct snapshot_topic *topic = hmap_get(&t->offsets->topics, in->topics[i].name);
-        for (int32_t j = 0; topic && j < in->topics[i].partitions_count; j++) {
-            const struct kp_list_offsets_response_list_offsets_partition_response *from =
-                &in->topics[i].partitions[j];
-            if (from->error_code != KE_NONE || from->offset < 0 || from->partition_index < 0 ||
-                from->partition_index >= topic->partitions)
-                continue;
-            log_offset *end = &topic->ends[from->partition_index];
-            *end = *end < 0 || from->offset < *end ? from->offset : *end;
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
+        for (int32_t i = 0; i < topic->partitions; i++) {
+            log_offset end = topic->now->partitions[i].source_end;
+            if (end >= 0 && (topic->ends[i] < 0 || end < topic->ends[i]))
+                topic->ends[i] = end;
         }
     }
 }
@@ -272,6 +246,7 @@ static void written(struct sync_task *t)
 
 static void write_if_reached(struct sync_task *t)
 {
+    take_ends(t);
     bool reached = !first_awaited(t);
     list_omissions(t);
     t->round.failed |= t->state == MIRROR_DRAINING && (!reached || t->offsets->taken != t->round.started);
@@ -290,12 +265,6 @@ static bool has_offsets(const struct offset_snapshot *s)
 
 static void read_ends(struct sync_task *t)
 {
-    static const struct sync_api api = {.what = "read the source's end offsets",
-                                        .key = KP_API_LIST_OFFSETS,
-                                        .version_min = 2,
-                                        .version_max = 7,
-                                        .build = build_ends,
-                                        .take = take_ends};
     if (!has_offsets(t->offsets)) {
         list_omissions(t);
         written(t);
@@ -307,8 +276,7 @@ static void read_ends(struct sync_task *t)
         offsets__write(t, NULL);
         return;
     }
-    for (size_t i = 0; i < t->round.brokers_count; i++)
-        sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
+    sync__read_ends(t, needs_end);
     t->next = write_if_reached;
 }
 
@@ -345,6 +313,24 @@ static bool has_all_leaders(const struct offset_snapshot *s)
     return true;
 }
 
+static void read_own(struct sync_task *t, enum snapshot_kind kind, sync_step *then)
+{
+    t->own = new_snapshot(t, kind);
+    t->own->failed_before = t->round.failed;
+    t->round.failed = false;
+    t->round.is_quiet = kind == SNAPSHOT_OWN;
+    groups__read(t, then);
+}
+
+static void own_read(struct sync_task *t)
+{
+    leftovers__find(t, read_ends);
+    t->round.is_quiet = false;
+    t->round.failed = t->own->failed_before;
+    t->round.snapshot = t->offsets;
+    free_snapshot(&t->own);
+}
+
 static void groups_read(struct sync_task *t)
 {
     if (t->round.knows_copied && !t->round.failed && has_all_leaders(t->offsets))
@@ -352,7 +338,7 @@ static void groups_read(struct sync_task *t)
     if (t->state == MIRROR_DRAINING) // the source's writers may be waiting
         read_ends(t);
     else
-        leftovers__find(t, read_ends);
+        read_own(t, SNAPSHOT_OWN, own_read);
 }
 
 static void take_snapshot(struct sync_task *t)
@@ -361,7 +347,7 @@ static void take_snapshot(struct sync_task *t)
         written(t);
     if (t->round.changed) // the round does not know all copies
         return;
-    t->offsets = new_snapshot(t, false);
+    t->offsets = new_snapshot(t, SNAPSHOT_SOURCE);
     if (hmap_count(&t->offsets->topics) > 0)
         groups__read(t, groups_read);
     else
@@ -395,8 +381,8 @@ void sync__copy_groups(struct sync_task *t)
 static void lowered(struct sync_task *t)
 {
     t->round.lowering_failed |= t->round.failed;
-    t->round.failed |= t->lowered->failed_before;
-    free_snapshot(&t->lowered);
+    t->round.failed |= t->own->failed_before;
+    free_snapshot(&t->own);
 }
 
 static void lower(struct sync_task *t)
@@ -418,8 +404,5 @@ void sync__lower_groups(struct sync_task *t)
 {
     if (!has_tail(&t->round))
         return;
-    t->lowered = new_snapshot(t, true);
-    t->lowered->failed_before = t->round.failed;
-    t->round.failed = false;
-    groups__read(t, lower);
+    read_own(t, SNAPSHOT_LOWERING, lower);
 }

@@ -4,8 +4,8 @@
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
-#include "core/protocol/gen/offset_for_leader_epoch_request.h"
-#include "core/protocol/gen/offset_for_leader_epoch_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/replica/log_comparison.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define CUTS_MAX 4000       // of one commit
@@ -16,11 +16,6 @@ typedef struct kp_describe_mirrors_response_topic described_topic;
 typedef struct kp_describe_mirrors_response_partition described_partition;
 
 // ---- the leaders here
-
-static void build_status(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    ((struct kp_describe_mirrors_request *)request)->name = t->round.mirror.name;
-}
 
 static void take_led_partitions(struct sync_task *t, broker_id broker, const described_topic *in)
 {
@@ -63,92 +58,25 @@ static bool has_cut_due(const struct sync_round *r)
     return false;
 }
 
-static void ask_leaders(struct sync_task *t, const struct sync_api *api)
-{
-    struct sync_round *r = &t->round;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
-        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
-            sync__send(t, t->local, b->id, api, arena_dup(&r->arena, &b->id, sizeof b->id));
-}
-
 void sync__read_status(struct sync_task *t)
 {
-    static const struct sync_api api = {.what = "ask a broker here for its partitions",
-                                        .key = KP_API_DESCRIBE_MIRRORS,
-                                        .build = build_status,
-                                        .take = take_status};
+    static const struct sync_api api = {
+        .what = "ask a broker here for its partitions", .key = KP_API_DESCRIBE_MIRRORS, .take = take_status};
     struct sync_round *r = &t->round;
     if (r->sw.phase == SWITCH_REWINDING) {
         sync__mark_discarded(t);
         return;
     }
     bool needed = r->sw.phase <= SWITCH_READY || (r->thorough && t->groups) || has_cut_due(r);
-    if (needed && t->state != MIRROR_PROMOTED)
-        ask_leaders(t, &api);
+    if (!needed || t->state == MIRROR_PROMOTED)
+        return;
+    const struct kp_describe_mirrors_request q = {.name = r->mirror.name};
+    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
+        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
+            sync__send(t, t->local, b->id, &api, &q, arena_dup(&r->arena, &b->id, sizeof b->id));
 }
 
 // ---- a failback's cuts
-
-static void build_bounds(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct sync_round *r = &t->round;
-    struct kp_offset_for_leader_epoch_request *out = request;
-    out->replica_id = -1;
-    out->topics = SYNC_ARRAY(arena, out->topics, r->topics_count);
-    out->topics_count = 0;
-    for (size_t i = 0; i < r->topics_count; i++) {
-        const struct sync_topic *topic = r->topics[i];
-        struct kp_offset_for_leader_epoch_request_offset_for_leader_topic *to =
-            &out->topics[out->topics_count];
-        for (int32_t j = 0; topic->local.waiting > 0 && j < topic->local.partitions; j++) {
-            const struct image_partition *led = image_partition(r->image, topic->local.id, j);
-            if (topic->partitions[j].bounding_epoch < 0 || led->leader != *(const broker_id *)data)
-                continue;
-            if (to->partitions_count == 0) {
-                to->topic = topic->name;
-                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->local.partitions - j);
-                out->topics_count++;
-            }
-            to->partitions[to->partitions_count++] =
-                (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
-                    .partition = j,
-                    .current_leader_epoch = led->epoch,
-                    .leader_epoch = topic->partitions[j].bounding_epoch};
-        }
-    }
-}
-
-static void take_bounds(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_offset_for_leader_epoch_response *in = response;
-    for (int32_t i = 0; i < in->topics_count; i++) {
-        const struct sync_topic *topic = hmap_get(&t->round.by_name, in->topics[i].topic);
-        for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
-            const struct kp_offset_for_leader_epoch_response_epoch_end_offset *from =
-                &in->topics[i].partitions[j];
-            struct sync_partition *p = sync__partition(topic, from->partition);
-            if (p && from->error_code == KE_NONE) {
-                p->source_fork = mirror_fork_bound(p->source_fork, from->end_offset, p->log_start);
-                p->bounding_epoch = -1;
-            } else if (p) {
-                sync__note(t, "partition " SLICE_FMT "-%d cannot be cut yet: its leader here says %s",
-                           SLICE_ARG(topic->name), from->partition, kafka_error_name(from->error_code));
-            }
-        }
-    }
-}
-
-void sync__bound_cuts(struct sync_task *t)
-{
-    static const struct sync_api api = {.what = "ask a broker here for its leader epochs",
-                                        .key = KP_API_OFFSET_FOR_LEADER_EPOCH,
-                                        .version_min = 4,
-                                        .version_max = 4,
-                                        .build = build_bounds,
-                                        .take = take_bounds};
-    if (t->round.sw.phase != SWITCH_REWINDING && has_cut_due(&t->round))
-        ask_leaders(t, &api);
-}
 
 // A partition that waits begins no transaction, so one that has outlived every timeout has no coordinator.
 static bool has_outlived_transactions(const struct sync_task *t)
@@ -159,17 +87,100 @@ static bool has_outlived_transactions(const struct sync_task *t)
 }
 
 // The coordinator would acknowledge a commit after the cut too, but the tail would lack its marker.
-static bool awaits_transaction(struct sync_task *t, const struct sync_topic *topic, int32_t index)
+static bool is_ready_for_cut(struct sync_task *t, const struct sync_topic *topic, int32_t index)
 {
     const struct sync_partition *p = &topic->partitions[index];
-    if ((slice_equal_str(p->state, "waiting") && !p->open_transaction) || has_outlived_transactions(t))
+    if (!p->waiting || p->source_fork < 0 || !slice_equal_str(p->state, "waiting"))
         return false;
-    if (p->open_transaction)
-        sync__note(t,
-                   "partition " SLICE_FMT "-%d is cut once its open transactions have ended; see "
-                   "'kraft-admin txn list'",
-                   SLICE_ARG(topic->name), index);
-    return true;
+    if (!p->open_transaction || has_outlived_transactions(t))
+        return true;
+    sync__note(t,
+               "partition " SLICE_FMT "-%d is cut once its open transactions have ended; see "
+               "'kraft-admin txn list'",
+               SLICE_ARG(topic->name), index);
+    return false;
+}
+
+static void take_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    log_comparison_take(t->round.comparison, response);
+}
+
+static void fail_fetch(struct sync_task *t, const char *why)
+{
+    log_comparison_fail(t->round.comparison, why);
+}
+
+static void take_search(struct sync_task *t, const struct log_search *s)
+{
+    struct slice name = topic_name(image_topic(t->round.image, s->topic[OLD_SOURCE]));
+    struct sync_partition *p = sync__partition(hmap_get(&t->round.by_name, name), s->index);
+    p->compared = !s->failure;
+    if (s->failure)
+        sync__note(t, "partition " SLICE_FMT "-%d is cut once it has been compared: %s", SLICE_ARG(name),
+                   s->index, s->failure);
+    else
+        p->source_fork = s->cut;
+}
+
+static void compare_further(struct sync_task *t)
+{
+    static const struct sync_api api = {.key = KP_API_FETCH,
+                                        .version_min = LOG_COMPARISON_FETCH_VERSION,
+                                        .version_max = LOG_COMPARISON_FETCH_VERSION,
+                                        .take = take_fetch,
+                                        .fail = fail_fetch};
+    struct log_comparison *c = t->round.comparison;
+    if (log_comparison_next(c)) {
+        struct kp_fetch_request q;
+        kp_fetch_request_init(&q);
+        arena_reset(&t->batch);
+        log_comparison_build(c, &q, &t->batch);
+        // Here it reads as a repair does, which needs no right to the topic and goes beyond the high
+        // watermark.
+        if (c->side == OLD_SOURCE)
+            kp_tag_add_repair(&q.unknown_tags, KP_REPAIR_VERIFIED, &t->batch);
+        else
+            kp_tag_add_flag(&q.unknown_tags, KP_TAG_MIRROR, &t->batch);
+        sync__send(t, c->side == OLD_SOURCE ? t->local : t->source, c->leader, &api, &q, NULL);
+        t->next = compare_further;
+        return;
+    }
+    for (size_t i = 0; i < c->count; i++)
+        take_search(t, &c->searches[i]);
+}
+
+// A site that was restored repeats its leader epochs, so only its batches show where its own records begin.
+void sync__compare_logs(struct sync_task *t)
+{
+    struct sync_round *r = &t->round;
+    if (!has_cut_due(r)) {
+        t->cuts_due_since = 0;
+        return;
+    }
+    if (t->cuts_due_since == 0)
+        t->cuts_due_since = r->started;
+    size_t room = 0, count = 0;
+    for (size_t i = 0; i < r->topics_count; i++)
+        room += (size_t)r->topics[i]->local.waiting;
+    struct log_search *searches = SYNC_ARRAY(&r->arena, searches, room);
+    for (size_t i = 0; r->sw.phase != SWITCH_REWINDING && i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        for (int32_t j = 0; topic->local.waiting > 0 && j < topic->local.partitions; j++) {
+            const struct sync_partition *p = &topic->partitions[j];
+            if (is_ready_for_cut(t, topic, j))
+                searches[count++] = (struct log_search){
+                    .topic = {topic->local.id, topic->source.id},
+                    .leader = {image_partition(r->image, topic->local.id, j)->leader, p->source_leader},
+                    .index = j,
+                    .bounding_epoch = p->bounding_epoch,
+                    .cut = p->source_fork,
+                    .low = p->log_start,
+                    .high = p->log_end};
+        }
+    }
+    r->comparison = log_comparison_new(searches, count, &r->arena);
+    compare_further(t);
 }
 
 static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_t *room,
@@ -182,11 +193,13 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
     out->cuts = SYNC_ARRAY(&t->batch, out->cuts, topic->local.waiting);
     for (int32_t i = 0; i<topic->local.partitions && * room> 0; i++) {
         const struct sync_partition *p = &topic->partitions[i];
-        if (!p->waiting || p->source_fork < 0 || p->bounding_epoch >= 0 || awaits_transaction(t, topic, i) ||
-            (t->round.lowering_failed && sync_partition_has_tail(p)))
+        if (!p->compared || (t->round.lowering_failed && sync_partition_has_tail(p)))
             continue;
         out->cuts[out->cuts_count++] = (struct kp_commit_mirror_request_cut){
-            .partition_index = i, .offset = p->source_fork, .followed_epoch = p->source_fork_epoch};
+            .partition_index = i,
+            .offset = p->source_fork,
+            .followed_epoch = mirror_history_last(p->source_history).epoch,
+            .history = mirror_history_text(p->source_history, &t->batch)};
         --*room;
     }
 }
@@ -194,10 +207,6 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
 void sync__cut(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
-    if (!has_cut_due(r))
-        t->cuts_due_since = 0;
-    else if (t->cuts_due_since == 0)
-        t->cuts_due_since = r->started;
     if (!r->waiting || r->sw.phase == SWITCH_REWINDING)
         return;
     arena_reset(&t->batch);
@@ -225,7 +234,7 @@ void sync__cut(struct sync_task *t)
 
 // ---- the source's ends
 
-static bool is_compared(const struct sync_task *t, const struct sync_topic *topic)
+static bool is_compared(const struct sync_task *t, const struct sync_topic *topic, int32_t index)
 {
     const struct mirror_switch *s = &t->round.sw;
     if (topic->source.partitions == 0)
@@ -235,31 +244,27 @@ static bool is_compared(const struct sync_task *t, const struct sync_topic *topi
     return topic->local.ours && s->phase <= SWITCH_READY && mirror_switch_covers(s, topic->name);
 }
 
-static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+static struct kp_list_offsets_request ends_request(struct sync_task *t, broker_id broker,
+                                                   sync_choice *is_wanted)
 {
     const struct sync_round *r = &t->round;
-    broker_id broker = *(const broker_id *)data;
-    struct kp_list_offsets_request *out = request;
-    out->replica_id = -1;
-    out->topics = SYNC_ARRAY(arena, out->topics, r->topics_count);
-    out->topics_count = 0;
+    struct kp_list_offsets_request q = {.replica_id = -1,
+                                        .topics = SYNC_ARRAY(&t->batch, q.topics, r->topics_count)};
     for (size_t i = 0; i < r->topics_count; i++) {
         const struct sync_topic *topic = r->topics[i];
-        struct kp_list_offsets_request_list_offsets_topic *to = &out->topics[out->topics_count];
-        if (!is_compared(t, topic))
-            continue;
+        struct kp_list_offsets_request_list_offsets_topic to = {.name = topic->name};
         for (int32_t j = 0; j < topic->watched; j++) {
-            if (topic->partitions[j].source_leader != broker)
+            if (topic->partitions[j].source_leader != broker || !is_wanted(t, topic, j))
                 continue;
-            if (to->partitions_count == 0) {
-                to->name = topic->name;
-                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->watched - j);
-                out->topics_count++;
-            }
-            to->partitions[to->partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
+            if (to.partitions_count == 0)
+                to.partitions = SYNC_ARRAY(&t->batch, to.partitions, topic->watched - j);
+            to.partitions[to.partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
                 .partition_index = j, .current_leader_epoch = -1, .timestamp = LATEST};
         }
+        if (to.partitions_count > 0)
+            q.topics[q.topics_count++] = to;
     }
+    return q;
 }
 
 static void take_ends(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -277,19 +282,27 @@ static void take_ends(struct sync_task *t, void *data, const void *response, int
     }
 }
 
-void sync__compare_ends(struct sync_task *t)
+void sync__read_ends(struct sync_task *t, sync_choice *is_wanted)
 {
     static const struct sync_api api = {.what = "read the source's end offsets",
                                         .key = KP_API_LIST_OFFSETS,
                                         .version_min = 2,
                                         .version_max = 7,
-                                        .build = build_ends,
                                         .take = take_ends};
-    bool needed = false;
-    for (size_t i = 0; i < t->round.topics_count; i++)
-        needed |= is_compared(t, t->round.topics[i]);
+    const struct sync_round *r = &t->round;
+    for (size_t i = 0; i < r->topics_count; i++)
+        for (int32_t j = 0; j < r->topics[i]->watched; j++)
+            r->topics[i]->partitions[j].source_end = -1;
     arena_reset(&t->batch);
-    for (size_t i = 0; needed && i < t->round.brokers_count; i++)
-        sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
+    for (size_t i = 0; i < r->brokers_count; i++) {
+        struct kp_list_offsets_request q = ends_request(t, r->brokers[i], is_wanted);
+        if (q.topics_count > 0)
+            sync__send(t, t->source, r->brokers[i], &api, &q, &r->brokers[i]);
+    }
+}
+
+void sync__compare_ends(struct sync_task *t)
+{
+    sync__read_ends(t, is_compared);
     t->next = sync__step;
 }

@@ -24,6 +24,13 @@
         "topics", "PATTERN", "only these topics of the mirror: a regular expression; repeatable"             \
     }
 
+#define MIRROR_SOURCE_OPTIONS                                                                                \
+    {"source-profile", "NAME", "reach the mirror's source with this profile"},                               \
+        {"source-config", "FILE", "or with these client properties (default: no login)"},                    \
+    {                                                                                                        \
+        "source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"      \
+    }
+
 typedef struct kp_alter_mirror_request_setting mirror_setting;
 
 // ---- mirror_survey.c
@@ -51,18 +58,29 @@ const char *mirror_first_failing(struct admin *a, const mirror_report *m,
 typedef const char *mirror_obstacle(struct admin *a, const mirror_report *m, void *data, bool *hopeless);
 // Polls until there is no obstacle. On failure, a->said has the reason, which is not printed.
 int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obstacle *obstacle, void *data);
-bool mirror_wait_limit(struct admin *a, int64_t *limit_ms); // of --wait. False: a usage error was printed
+// Waits until the mirror has completed a round that began after this call, and so has its source's configs,
+// offsets and ACLs. It fails as mirror_wait does.
+int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms);
+
+// Runs a command in a session with the mirror's source, as MIRROR_SOURCE_OPTIONS say.
+int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct admin_verb *verb);
 
 static inline bool mirror_is(const mirror_report *m, enum mirror_state state)
 {
     return slice_equal_str(m->state, mirror_state_name(state));
 }
 
+static inline bool mirror_partition_is_copying(const mirror_partition_report *p)
+{
+    return slice_equal_str(p->state, "copying");
+}
+
 // ---- mirror_status.c
 
 json_t *mirror_number(int64_t number); // null if negative
+json_t *mirror_texts(const struct slice *texts, int32_t count);
+void mirror_print_lines(const json_t *lines, const char *heading, FILE *out); // nothing if there are none
 json_t *mirror_not_copied(const mirror_report *m);
-void mirror_print_not_copied(const json_t *outcome); // that list, which it has under the key not_copied
 // Adds the problems of all mirrors to the list. Returns their summaries, or NULL if there are none.
 json_t *mirror_check_health(struct admin *a, struct problems *list);
 
@@ -77,11 +95,17 @@ int mirror_select(struct admin *a, const mirror_report *m, struct mirror_selecti
 // The report without the other topics. It is in the arena, and has its topics sorted by name.
 mirror_report *mirror_narrow(struct admin *a, const mirror_report *m, const struct mirror_selection *s);
 const mirror_topic_report *mirror_find_topic(const mirror_report *narrowed, struct slice name); // NULL: none
-bool mirror_matches(struct slice pattern, struct slice name); // an empty or bad pattern matches nothing
+bool mirror_matches(struct slice pattern, struct slice name);       // an empty or bad pattern matches nothing
+bool mirror_takes_topic(const mirror_report *m, struct slice name); // by its patterns
+
+#define MIRROR_WAIT_MS 60000 // the default of --wait
+
 // Reads an option in seconds. False: a usage error was printed.
 bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,
                     int32_t *out);
 int mirror_check_upgraded(struct admin *a, const char *name); // the cluster can store switches
+// No ACL is copied while a site is in a drill. The text says so if one of its mirrors is; else NULL.
+const char *mirror_find_drill(struct admin *a, const mirrors_report *site);
 // Begins a switch of the selection. The caller has filled in the action and what else that needs.
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id);
@@ -103,8 +127,8 @@ mirror_obstacle mirror_until_writable; // its data is a mirror_selection
 // ---- mirror_plan.c
 
 // What a reversal does to the source. `theirs` is the source's mirror of this cluster, or NULL. Both reports
-// are narrowed. The plan has the arrays `topics`, `cuts`, `diverged`, `starts`, `configs`, `notes` and
-// `obstacles`.
+// are narrowed. The plan has the arrays `topics`, `cuts`, `starts`, `configs`, `notes` and `obstacles`, and
+// for old scripts an empty `diverged`.
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
                 const mirror_report *theirs, bool keeps, json_t **plan);
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror drill and discard: makes the copies writable for a test, and takes that back.
+#include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 
@@ -10,20 +11,12 @@ static bool is_in_drill(const mirror_topic_report *t)
     return slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL));
 }
 
-static json_t *names_json(const mirror_report *m)
-{
-    json_t *names = json_array();
-    for (int32_t i = 0; i < m->topics_count; i++)
-        json_array_append_new(names, admin_text(m->topics[i].name));
-    return names;
-}
-
 // Reads what both commands take. The report is narrowed.
 static int open_mirror(struct admin *a, const mirror_report **m, struct mirror_selection *selection,
-                       int64_t *limit_ms)
+                       int32_t *limit_ms)
 {
     const char *name = admin_need(a, "mirror");
-    if (!name || !mirror_wait_limit(a, limit_ms))
+    if (!name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, limit_ms))
         return ADMIN_USAGE;
     int status = mirror_survey_one(a, name, m);
     if (status == ADMIN_OK && (status = mirror_select(a, *m, selection)) == ADMIN_OK)
@@ -41,7 +34,8 @@ static int drill(struct admin *a)
                 "wrote."};
     const mirror_report *m;
     struct mirror_selection selection;
-    int64_t limit_ms, id;
+    int32_t limit_ms;
+    int64_t id;
     int status = open_mirror(a, &m, &selection, &limit_ms);
     if (status != ADMIN_OK)
         return status;
@@ -65,7 +59,7 @@ static int drill(struct admin *a)
         return admin_refused(a, "the drill has begun, but %s", a->said.text);
     return admin_print(a,
                        json_pack("{s:o, s:s, s:o}", "mirror", admin_text(m->name), "outcome", "drill",
-                                 "topics", names_json(mirror_narrow(a, m, &copies))),
+                                 "topics", mirror_texts(copies.names, copies.count)),
                        &view);
 }
 
@@ -92,7 +86,8 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
         else if (mirror_report_is_promoted(m, t))
             real = t;
     }
-    if (!real || (out->count > 0 && !is_named && !forced))
+    bool has_work = out->count > 0 || slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_DISCARD));
+    if (!real || (has_work && !is_named && !forced))
         return ADMIN_OK;
     return admin_refused(
         a, "nothing was changed: topic " SLICE_FMT " was promoted for good, not for a drill%s",
@@ -135,40 +130,26 @@ static int list_active_groups(struct admin *a, json_t *found)
     return status;
 }
 
-// *topic is one of the report's in which the group has offsets, or NULL.
-static int find_read_topic(struct group_client *g, const mirror_report *m, const char **topic)
-{
-    json_t *answer = NULL;
-    int status =
-        g->share ? group_call(g, KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
-                              json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", g->id, "topics"), &answer)
-                 : group_committed(g, &answer);
-    *topic = NULL;
-    if (status != ADMIN_OK)
-        return status;
-    const json_t *row;
-    for (size_t i = 0; g->share && (row = field_at(field_at(answer, "groups", 0), "topics", i)); i++)
-        if (mirror_find_topic(m, slice_str(field_text(row, "topicName"))))
-            *topic = field_text(row, "topicName");
-    for (void *it = g->share ? NULL : json_object_iter(answer); it; it = json_object_iter_next(answer, it))
-        if (mirror_find_topic(m, slice_str(field_text(json_object_iter_value(it), "topic"))))
-            *topic = field_text(json_object_iter_value(it), "topic");
-    return g->share ? group_check(g, answer) : ADMIN_OK;
-}
-
 // A member would go on from where the drill has taken it, and commit that over the group's real offset.
 static int check_group(struct admin *a, const mirror_report *m, const json_t *listed)
 {
     struct group_client g;
-    const char *topic = NULL;
+    json_t *offsets = NULL;
     int status = group_open(&g, a);
     g.id = field_text(listed, "group");
     g.share = strcmp(field_text(listed, "protocol_type"), "share") == 0;
-    if (status == ADMIN_OK && (status = find_read_topic(&g, m, &topic)) == ADMIN_OK && topic)
-        status = admin_refused(a,
-                               "nothing was changed: group %s has offsets in %s, and still has members. Stop "
-                               "them first, or give --ignore-members",
-                               g.id, topic);
+    if (status == ADMIN_OK)
+        status = g.share ? share_group_offsets(&g, &offsets) : group_committed(&g, &offsets);
+    for (void *it = json_object_iter(offsets); it && status == ADMIN_OK;
+         it = json_object_iter_next(offsets, it)) {
+        const char *topic = field_text(json_object_iter_value(it), "topic");
+        if (mirror_find_topic(m, slice_str(topic)))
+            status =
+                admin_refused(a,
+                              "nothing was changed: group %s has offsets in %s, and still has members. Stop "
+                              "them first, or give --ignore-members",
+                              g.id, topic);
+    }
     group_close(&g);
     return status;
 }
@@ -189,16 +170,23 @@ static json_t *losses_json(const mirror_report *m)
     return rows;
 }
 
-static bool is_copy(const mirror_partition_report *p)
-{
-    return slice_equal_str(p->state, "copying");
-}
-
 static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     const mirror_report *part = mirror_narrow(a, m, data);
     *hopeless = mirror_sum_of(part).stopped > 0;
-    return mirror_first_failing(a, part, is_copy);
+    return mirror_first_failing(a, part, mirror_partition_is_copying);
+}
+
+static int await_groups(struct admin *a, int64_t id, int64_t limit_ms)
+{
+    if (mirror_wait_for_switch(a, args_value(&a->args, "mirror"),
+                               limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
+                               &(struct mirror_ending){.id = id}) == ADMIN_OK)
+        return ADMIN_OK;
+    return admin_refused(
+        a,
+        "the discard goes on, and may not have rewound all groups yet: %s. Run this command again to finish",
+        a->said.text);
 }
 
 static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
@@ -213,22 +201,25 @@ static int carry_out(struct admin *a, const mirror_report *m, struct mirror_sele
         &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .shown_version = m->version}, &id);
     if (status != ADMIN_OK)
         return status;
-    if (mirror_wait_for_switch(a, name, limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
-                               &(struct mirror_ending){.id = id}) == ADMIN_OK)
-        return ADMIN_OK;
-    return admin_refused(a, "the discard goes on, and may not have rewound all groups yet: %s", a->said.text);
+    return await_groups(a, id, limit_ms);
 }
 
 static int await_source(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
 {
-    if (mirror_wait(a, args_value(&a->args, "mirror"), limit_ms, until_copying, chosen) == ADMIN_OK)
+    const char *name = args_value(&a->args, "mirror");
+    if (mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK &&
+        mirror_wait_for_round(a, name, limit_ms) == ADMIN_OK)
         return ADMIN_OK;
     return admin_refused(
-        a, "the topics are copies again, and can be promoted, but do not follow the source yet: %s",
+        a,
+        "the topics are copies again, and can be promoted, but do not follow the source yet: "
+        "%s. Run this command again to finish",
         a->said.text);
 }
 
-static int discard_unless_read(struct admin *a, json_t *active_groups)
+// Takes over `partitions` and `acls`.
+static int report(struct admin *a, const mirror_report *m, const struct mirror_selection *s,
+                  json_t *partitions, json_t *acls)
 {
     static const struct view view = {.line = "{outcome} the writes to {topics|no topic} of mirror {mirror}",
                                      .rows = "partitions",
@@ -237,15 +228,42 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
                                                  {"FROM-OFFSET", "{from_offset|?}"},
                                                  {"OFFSETS", "{offsets|?}"},
                                                  {"RECORDS-ARE", "{kept?set aside:dropped}"}}};
+    return admin_print(a,
+                       json_pack("{s:o, s:s, s:o, s:o, s:o}", "mirror", admin_text(m->name), "outcome",
+                                 args_flag(&a->args, "dry-run") ? "would discard" : "discarded", "topics",
+                                 mirror_texts(s->names, s->count), "partitions", partitions, "acls", acls),
+                       &view);
+}
+
+// With nothing to discard, the command waits for the end of the last discard, which a run may have missed.
+static int finish_last(struct admin *a, const mirror_report *m, int64_t limit_ms)
+{
+    struct mirror_selection cut = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *cut.names + 1),
+                                   0};
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!mirror_report_is_promoted(m, t) &&
+            (m->switch_topics_count == 0 || is_among(t->name, m->switch_topics, m->switch_topics_count)))
+            cut.names[cut.count++] = t->name;
+    bool was_discard = slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_DISCARD));
+    if (!was_discard || cut.count == 0 || args_flag(&a->args, "dry-run"))
+        return admin_refused(a, "nothing was changed: mirror " SLICE_FMT " has no %stopic in a drill",
+                             SLICE_ARG(m->name), args_flag(&a->args, "topics") ? "such " : "");
+    int status = await_groups(a, m->switch_id, limit_ms);
+    if (status != ADMIN_OK || (status = await_source(a, &cut, limit_ms)) != ADMIN_OK)
+        return status;
+    return report(a, m, &cut, json_array(), json_array());
+}
+
+static int discard_unless_read(struct admin *a, json_t *active_groups)
+{
     const mirror_report *m;
     struct mirror_selection selection, chosen;
-    int64_t limit_ms;
+    int32_t limit_ms;
     int status = open_mirror(a, &m, &selection, &limit_ms);
     if (status != ADMIN_OK || (status = choose(a, m, selection.count > 0, &chosen)) != ADMIN_OK)
         return status;
     if (chosen.count == 0)
-        return admin_refused(a, "nothing was changed: mirror " SLICE_FMT " has no %stopic in a drill",
-                             SLICE_ARG(m->name), selection.count > 0 ? "such " : "");
+        return finish_last(a, m, limit_ms);
     m = mirror_narrow(a, m, &chosen);
     bool dry_run = args_flag(&a->args, "dry-run");
     for (int32_t i = 0; status == ADMIN_OK && i < m->topics_count; i++)
@@ -268,11 +286,7 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     if (!a->json)
         mirror_print_acl_changes(acls, "These ACLs are as before the drill again:", stdout);
     if (dry_run || (status = await_source(a, &chosen, limit_ms)) == ADMIN_OK)
-        status = admin_print(a,
-                             json_pack("{s:o, s:s, s:o, s:o, s:O}", "mirror", admin_text(m->name), "outcome",
-                                       dry_run ? "would discard" : "discarded", "topics", names_json(m),
-                                       "partitions", losses_json(m), "acls", acls),
-                             &view);
+        status = report(a, m, &chosen, losses_json(m), json_incref(acls));
     json_decref(acls);
     return status;
 }

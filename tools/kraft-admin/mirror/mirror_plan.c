@@ -6,49 +6,35 @@
 #include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror_old_rows.h"
+#include "core/metadata/release.h"
 #include "core/metadata/seen_configs.h"
-#include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
-#include "core/protocol/gen/offset_for_leader_epoch_request.h"
-#include "core/protocol/gen/offset_for_leader_epoch_response.h"
-#include "tools/kraft-admin/mirror/mirror_compare.h"
+#include "core/protocol/gen/describe_copied_request.h"
+#include "core/protocol/gen/describe_copied_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/replica/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
-#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OFFSET_LOCAL_START (-4) // timestamps of ListOffsets
 #define OFFSET_LAST_UPLOADED (-5)
 
-typedef struct kp_metadata_response_metadata_response_topic listed_topic;
 typedef struct kp_describe_configs_response_describe_configs_result topic_configs;
 typedef struct kp_describe_configs_response_describe_configs_resource_result topic_config;
-
-struct planner {
-    struct admin *here, *source;
-    const mirror_report *ours, *theirs;
-    bool keeps;
-    json_t *plan;
-    struct inventory sizes; // of the source
-    bool measured;
-    const struct kp_metadata_response *all; // the source's brokers and topics
-    struct kp_metadata_response own;        // this cluster's topics
-    struct seen_rows seen;
-};
 
 // One topic, as the source has it.
 struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
-    bool follows;                                    // it has been cut already
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
-    log_offset *bounds;          // by partition: where its bounding epoch ends (mirror_fork.h); -1 nowhere
-    struct log_comparison *logs; // by partition
+    struct log_search *searches;                     // in the order of `listed`
     topic_configs configs;
 };
 
-__attribute__((format(printf, 3, 4))) static void say(struct planner *p, const char *list, const char *fmt,
-                                                      ...)
+void plan_say(struct planner *p, const char *list, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -67,17 +53,11 @@ static json_t *add_row(struct planner *p, const char *list, struct slice topic, 
 
 static int read_configs(struct admin *a, struct slice topic, topic_configs *out)
 {
-    struct kp_describe_configs_request_describe_configs_resource resource = {
-        .resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = topic, .configuration_keys_count = -1};
-    const struct kp_describe_configs_request q = {.resources = &resource, .resources_count = 1};
     struct kp_describe_configs_response r;
-    int err = admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, &r);
-    if (err != 0)
-        return admin_failed(a, err);
-    if (r.results_count != 1)
-        return admin_refused(a, "the cluster has not described the configs of " SLICE_FMT, SLICE_ARG(topic));
-    *out = r.results[0];
-    return out->error_code ? admin_refusal(a, topic, out->error_code, out->error_message) : ADMIN_OK;
+    int status = configs_fetch(a, CONFIG_RESOURCE_TOPIC, topic, false, &r);
+    if (status == ADMIN_OK)
+        *out = r.results[0];
+    return status;
 }
 
 static const topic_config *find_config(const topic_configs *all, struct slice name)
@@ -110,10 +90,28 @@ static struct slice next_value(const struct planner *p, const topic_config *ther
     return here->value;
 }
 
+// False: the cluster does not tell. The source's mirror prefers its own row to one of the same version.
+static bool read_seen(struct planner *p, struct admin *site, struct slice other_id)
+{
+    const struct kp_describe_copied_request q = {.cluster_id = other_id};
+    struct kp_describe_copied_response r;
+    if (admin_call(site, KP_API_DESCRIBE_COPIED, &q, &r) != 0 || r.error_code != KE_NONE)
+        return false;
+    for (const struct kp_describe_copied_response_row *in = r.rows; in < r.rows + r.rows_count; in++) {
+        if (in->kind < 0 || in->kind >= COPIED_KINDS || in->part.len > 0)
+            continue;
+        struct seen_row row = {in->version, in->value, site == p->source};
+        const struct seen_row *known = hmap_get(&p->seen[in->kind], in->name);
+        if (!known || row.version > known->version || (row.version == known->version && row.theirs))
+            (void)hmap_put(&p->seen[in->kind], in->name, arena_dup(&site->arena, &row, sizeof row));
+    }
+    return true;
+}
+
 // What was last seen of a config, with this cluster as the local one.
 static struct seen_config find_seen(const struct seen_row *r, struct slice name)
 {
-    struct slice text = r->row.value;
+    struct slice text = r->value;
     const uint8_t *space = text.len > 0 ? memchr(text.data, ' ', text.len) : NULL; // behind the era
     if (!space)
         return (struct seen_config){0};
@@ -140,11 +138,12 @@ static void plan_difference(struct planner *p, const struct original *o, const t
                             ? !mirror_config_retains_as_much(here->name, here->value, there->value)
                             : !has_config(&o->configs, "cleanup.policy", "delete");
     bool reaches_source = deletes_more && has_config(own, "cleanup.policy", "delete") && !p->keeps;
-    say(p, reaches_source ? "obstacles" : "notes",
-        SLICE_FMT " has " SLICE_FMT "=" SLICE_FMT " here, but " SLICE_FMT " at the source%s",
-        SLICE_ARG(o->copy->name), SLICE_ARG(here->name), SLICE_ARG(here->value), SLICE_ARG(there->value),
-        reaches_source ? ", which would lose what this cluster deletes. Set that value here, or pass --keep"
-                       : ". Each site keeps its own.");
+    plan_say(p, reaches_source ? "obstacles" : "notes",
+             SLICE_FMT " has " SLICE_FMT "=" SLICE_FMT " here, but " SLICE_FMT " at the source%s",
+             SLICE_ARG(o->copy->name), SLICE_ARG(here->name), SLICE_ARG(here->value), SLICE_ARG(there->value),
+             reaches_source
+                 ? ", which would lose what this cluster deletes. Set that value here, or pass --keep"
+                 : ". Each site keeps its own.");
 }
 
 // The source takes what has changed here while the topic was writable. Without a row, it takes whatever
@@ -163,7 +162,7 @@ static bool is_taken_over(const struct planner *p, const struct seen_row *row, c
 // Until the promotion, this cluster still takes what has changed there.
 static int plan_configs(struct planner *p, const struct original *o, bool promoted)
 {
-    const struct seen_row *row = mirror_seen_topic(&p->seen, o->copy->name);
+    const struct seen_row *row = hmap_get(&p->seen[COPIED_TOPIC], o->copy->name);
     topic_configs own;
     int status = read_configs(p->here, o->copy->name, &own);
     for (int32_t i = 0; status == ADMIN_OK && i < own.configs_count; i++) {
@@ -186,15 +185,18 @@ static int plan_configs(struct planner *p, const struct original *o, bool promot
 
 // ---- records
 
-// -1 if the source does not tell.
-static log_offset try_offset(struct planner *p, const struct original *o, int32_t at, int64_t timestamp)
+// Of one partition at a timestamp. False: the site does not tell.
+static bool try_offset(struct admin *site, const listed_topic *topic, partition_id index, int64_t timestamp,
+                       log_offset *out)
 {
-    listed_topic one = *o->listed;
-    one.partitions += at;
+    listed_topic one = *topic;
     one.partitions_count = 1;
     struct partition_offset *found = NULL;
-    (void)offsets_try(p->source, &one, timestamp, false, &found);
-    return found && found->error == KE_NONE ? found->offset : -1;
+    for (; one.partitions < topic->partitions + topic->partitions_count; one.partitions++)
+        if (one.partitions->partition_index == index)
+            (void)offsets_try(site, &one, timestamp, false, &found);
+    *out = found && found->error == KE_NONE ? found->offset : -1;
+    return found && found->error == KE_NONE;
 }
 
 static int64_t estimate_bytes(struct planner *p, const struct original *o, int32_t at, int64_t records)
@@ -208,143 +210,100 @@ static int64_t estimate_bytes(struct planner *p, const struct original *o, int32
     }
     const struct inventory_partition *replica =
         inventory_partition(&p->sizes, o->copy->name, o->ends[at].partition);
-    log_offset start = has_config(&o->configs, "remote.storage.enable", "true")
-                           ? try_offset(p, o, at, OFFSET_LOCAL_START)
-                           : o->starts[at].offset;
+    log_offset start = o->starts[at].offset;
+    if (has_config(&o->configs, "remote.storage.enable", "true"))
+        (void)try_offset(p->source, o->listed, o->ends[at].partition, OFFSET_LOCAL_START, &start);
     if (!replica || !replica->measured || start < 0 || start >= o->ends[at].offset)
         return -1;
     return (int64_t)((double)replica->size * (double)records / (double)(o->ends[at].offset - start));
 }
 
-static struct mirror_fork fork_of(const mirror_topic_report *t, partition_id index)
+static struct mirror_history history_of(const mirror_report *m, const struct original *o, partition_id index)
 {
-    if (!t || index < 0 || index >= t->partitions_count)
-        return MIRROR_FORK_NONE;
-    return mirror_fork_reported(&t->partitions[index]);
+    const mirror_topic_report *t = mirror_find_topic(m, o->copy->name);
+    if (!t || index >= t->partitions_count)
+        return mirror_history_created_by(SITE_HERE);
+    return mirror_history_reported(&t->partitions[index]);
 }
 
-static int read_bounds_from(struct planner *p, const struct original *o, broker_id leader)
+const listed_topic *plan_find_listed(const struct kp_metadata_response *all, struct slice name)
 {
-    const mirror_topic_report *back = mirror_find_topic(p->theirs, o->copy->name);
-    struct kp_offset_for_leader_epoch_request_offset_for_leader_topic topic = {
-        .topic = o->copy->name,
-        .partitions = arena_alloc(&p->source->arena,
-                                  (size_t)o->listed->partitions_count * sizeof *topic.partitions + 1)};
-    for (int32_t at = 0; at < o->listed->partitions_count; at++) {
-        partition_id index = o->listed->partitions[at].partition_index;
-        leader_epoch epoch = mirror_fork_bounding_epoch(fork_of(back, index), fork_of(o->copy, index));
-        if (epoch >= 0 && o->listed->partitions[at].leader_id == leader)
-            topic.partitions[topic.partitions_count++] =
-                (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
-                    .partition = index, .current_leader_epoch = -1, .leader_epoch = epoch};
-    }
-    if (topic.partitions_count == 0)
-        return ADMIN_OK;
-    const struct kp_offset_for_leader_epoch_request q = {
-        .replica_id = -1, .topics = &topic, .topics_count = 1};
-    struct kp_offset_for_leader_epoch_response r;
-    int rc = admin_call_node(p->source, leader, KP_API_OFFSET_FOR_LEADER_EPOCH, -1, &q, &r);
-    if (rc != 0)
-        return admin_failed(p->source, rc);
-    for (int32_t i = 0; r.topics_count == 1 && i < r.topics->partitions_count; i++) {
-        const struct kp_offset_for_leader_epoch_response_epoch_end_offset *end = &r.topics->partitions[i];
-        if (end->error_code != KE_NONE)
-            say(p, "obstacles", SLICE_FMT "-%d cannot be compared: the source says %s",
-                SLICE_ARG(topic.topic), end->partition, kafka_error_name(end->error_code));
-        else if (end->partition >= 0 && end->partition < o->copy->partitions_count)
-            o->bounds[end->partition] = end->end_offset;
-    }
-    return ADMIN_OK;
-}
-
-static int read_bounds(struct planner *p, struct original *o)
-{
-    o->bounds = arena_alloc(&p->source->arena, (size_t)o->copy->partitions_count * sizeof *o->bounds + 1);
-    for (int32_t i = 0; i < o->copy->partitions_count; i++)
-        o->bounds[i] = -1;
-    int status = ADMIN_OK;
-    for (int32_t i = 0; status == ADMIN_OK && i < p->all->brokers_count; i++)
-        status = read_bounds_from(p, o, p->all->brokers[i].node_id);
-    return status;
-}
-
-static const listed_topic *find_own(const struct planner *p, struct slice name)
-{
-    for (int32_t i = 0; i < p->own.topics_count; i++)
-        if (slice_equal(p->own.topics[i].name, name))
-            return &p->own.topics[i];
+    for (int32_t i = 0; i < all->topics_count; i++)
+        if (slice_equal(all->topics[i].name, name))
+            return &all->topics[i];
     return NULL;
 }
 
-static log_offset shared_end(const struct planner *p, const struct original *o, partition_id index)
+static void fetch_headers(struct admin *a, struct log_comparison *c)
 {
-    return mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, o->copy->name), index),
-                            fork_of(o->copy, index));
+    struct arena scratch;
+    struct kp_fetch_request q;
+    struct kp_fetch_response r;
+    struct kclient_conn *conn;
+    arena_init(&scratch);
+    kp_fetch_request_init(&q);
+    log_comparison_build(c, &q, &scratch);
+    if (kclient_node(a->client, c->leader, &conn, &a->err) == 0 &&
+        kclient_call(conn, KP_API_FETCH, LOG_COMPARISON_FETCH_VERSION, &q, &r, &scratch, &a->err) == 0)
+        log_comparison_take(c, &r);
+    else
+        log_comparison_fail(c, a->err.text);
+    arena_fini(&scratch);
 }
 
-// A source that was restored repeats its leader epochs, so only the batches below the cut show what it has
-// lost.
+// The same comparison as the source makes before it cuts.
 static void compare_logs(struct planner *p, struct original *o)
 {
-    int32_t count = o->copy->partitions_count, failed = 0, first = 0;
-    o->logs = arena_zalloc(&p->source->arena, (size_t)count * sizeof *o->logs + 1);
-    for (int32_t at = 0; at < o->listed->partitions_count; at++) {
+    size_t count = (size_t)o->listed->partitions_count, failed = 0;
+    o->searches = arena_zalloc(&p->source->arena, count * sizeof *o->searches + 1);
+    for (size_t at = 0; at < count; at++) {
         partition_id index = o->ends[at].partition;
-        if (index < 0 || index >= count || o->starts[at].error != KE_NONE || o->ends[at].error != KE_NONE)
+        log_offset start = o->starts[at].offset, end = o->ends[at].offset;
+        o->searches[at].bounding_epoch = -1;
+        if (index < 0 || index >= o->copy->partitions_count || start < 0 || end < 0)
             continue;
-        log_offset start = o->starts[at].offset, own_start = o->copy->partitions[index].log_start;
-        log_offset cut = o->follows ? fork_of(o->copy, index).shared
-                                    : mirror_fork_bound(shared_end(p, o, index), o->bounds[index], start);
-        o->logs[index].start = start > own_start ? start : own_start;
-        o->logs[index].end = cut < o->ends[at].offset ? cut : o->ends[at].offset;
+        const mirror_partition_report *own = &o->copy->partitions[index];
+        struct mirror_history theirs = history_of(p->theirs, o, index), ours = history_of(p->ours, o, index);
+        o->searches[at] = (struct log_search){
+            .topic = {o->listed->topic_id, o->copy->topic_id},
+            .leader = {o->listed->partitions[at].leader_id, own->leader_id},
+            .index = index,
+            .bounding_epoch = mirror_history_continues(&ours, &theirs) ? own->copied_epoch : -1,
+            .cut = mirror_history_cut(&theirs, &ours),
+            .low = start,
+            .high = end};
     }
-    mirror_compare_logs((struct compared_topic){p->source, o->listed},
-                        (struct compared_topic){p->here, find_own(p, o->copy->name)}, o->logs, count);
-    for (int32_t i = 0; i < count; i++)
-        if (o->logs[i].failure && failed++ == 0)
-            first = i;
-    if (failed > 0)
-        say(p, "notes",
-            SLICE_FMT
-            " could not be compared in %d of %d partitions, and may differ below the fork. Partition %d: %s.",
-            SLICE_ARG(o->copy->name), failed, count, first, o->logs[first].failure);
+    struct log_comparison *c = log_comparison_new(o->searches, count, &p->source->arena);
+    while (log_comparison_next(c))
+        fetch_headers(c->side == OLD_SOURCE ? p->source : p->here, c);
+    for (const struct log_search *s = o->searches; s < o->searches + count; s++)
+        if (s->failure && failed++ == 0)
+            plan_say(p, "notes",
+                     SLICE_FMT " may have longer tails, since partition %d could not be compared: %s.",
+                     SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
-// The source empties a compacted log that has a tail, and keeps only the tail for good.
-static void require_saved(struct planner *p, const struct original *o, partition_id index, const char *why)
+static bool source_compares(struct planner *p)
 {
-    if (!o->follows && !args_flag(&p->here->args, "saved"))
-        say(p, "obstacles",
-            SLICE_FMT "-%d is compacted and %s, so the source may lose records below the fork. Stop its "
-                      "producers there, copy the .log files from its leader, and pass --saved",
-            SLICE_ARG(o->copy->name), index, why);
+    if (!p->releases.told.data)
+        p->releases = releases_read(p->source);
+    bool compares = true;
+    for (int32_t i = 0; i < p->all.brokers_count; i++) {
+        struct slice release = kp_tag_find_release(p->releases.told, p->all.brokers[i].node_id);
+        compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
+    }
+    return compares;
 }
 
-// The source's own records in front of `end`, where its log is cut or ends.
-static void plan_divergence(struct planner *p, const struct original *o, int32_t at, log_offset end)
+// Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
+static void require_comparing_source(struct planner *p, const struct original *o, partition_id index)
 {
-    partition_id index = o->ends[at].partition;
-    const struct log_comparison *log = &o->logs[index];
-    bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
-    bool anew = compacted && end < o->ends[at].offset;
-    if (log->differs_from < 0 && log->failure && anew)
-        require_saved(p, o, index, "could not be compared this time");
-    if (log->differs_from < 0 || log->differs_from >= end)
-        return;
-    log_offset start = o->starts[at].offset, from = log->differs_from > start ? log->differs_from : start;
-    log_offset equal_end = log->equal_end > start ? log->equal_end : start;
-    bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
-                    try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= 0;
-    (void)add_row(p, "diverged", o->copy->name,
-                  json_pack("{s:i, s:I, s:I, s:b, s:b, s:b}", "partition", index, "from_offset",
-                            (json_int_t)from, "records", (json_int_t)(end - from), "compacted", compacted,
-                            "copied_anew", anew, "uploaded", uploaded));
-    if (equal_end < from)
-        say(p, "notes", SLICE_FMT "-%d may also differ at offsets %lld to %lld, which could not be compared.",
-            SLICE_ARG(o->copy->name), index, (long long)equal_end, (long long)(from - 1));
-    if (compacted) // it may get a tail before the fence
-        require_saved(p, o, index,
-                      arena_printf(&p->here->arena, "differs from offset %lld on", (long long)from));
+    if (!source_compares(p))
+        plan_say(p, "obstacles",
+                 SLICE_FMT
+                 "-%d may differ below the fork, and only Kraft 0.5 or later sets those records aside. "
+                 "Upgrade the source, or leave the topic out with --topics",
+                 SLICE_ARG(o->copy->name), index);
 }
 
 // Returns where the source's log will end.
@@ -353,37 +312,44 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     struct slice name = o->copy->name;
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
-    log_offset fork = shared_end(p, o, index);
-    log_offset cut = mirror_fork_bound(fork, o->bounds[index], start);
+    struct mirror_history theirs = history_of(p->theirs, o, index), ours = history_of(p->ours, o, index);
+    log_offset fork = mirror_history_cut(&theirs, &ours);
+    const struct log_search *search = &o->searches[at];
+    log_offset cut = search->cut;
     if (cut < 0)
-        say(p, "obstacles",
-            SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
-            SLICE_ARG(name), index);
+        plan_say(p, "obstacles",
+                 SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
+                 SLICE_ARG(name), index);
+    bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
+    if (search->differs || (search->failure && compacted && cut < end))
+        require_comparing_source(p, o, index);
+    if (search->is_beyond_bound && cut > search->bound && !source_compares(p))
+        cut = search->bound;
     if (cut < 0 || cut >= end)
         return end;
-    if (o->logs[index].differs_next > cut) // a batch is cut off whole
-        cut = o->logs[index].differs_from;
     if (cut < fork)
-        say(p, "notes",
-            SLICE_FMT "-%d was copied up to offset %lld, but the source may have lost records and reused "
-                      "their offsets. So its tail begins at %lld.",
-            SLICE_ARG(name), index, (long long)fork, (long long)cut);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d was copied up to offset %lld, but the source may have lost records and reused "
+                 "their offsets. So its tail begins at %lld.",
+                 SLICE_ARG(name), index, (long long)fork, (long long)cut);
     int64_t records = end - (cut > start ? cut : start);
-    bool anew = has_config(&o->configs, "cleanup.policy", "compact") || cut < start;
+    bool anew = compacted || cut < start;
+    log_offset last;
     bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
-                    try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= cut;
+                    try_offset(p->source, o->listed, index, OFFSET_LAST_UPLOADED, &last) && last >= cut;
     (void)add_row(p, "cuts", name,
                   json_pack("{s:i, s:I, s:I, s:o, s:b, s:b}", "partition", index, "fork_offset",
                             (json_int_t)cut, "records", (json_int_t)records, "bytes",
                             mirror_number(estimate_bytes(p, o, at, records)), "copied_anew", anew, "uploaded",
                             uploaded));
     if (uploaded)
-        say(p, "notes",
-            SLICE_FMT
-            "-%d has uploaded records beyond the fork to its tier, where they cannot be cut. It becomes "
-            "read-only and stops. Save them with 'consume --offset %lld', then delete the topic there, "
-            "and it is copied anew.",
-            SLICE_ARG(name), index, (long long)cut);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d has uploaded records beyond the fork to its tier, where they cannot be cut. It becomes "
+                 "read-only and stops. Save them with 'consume --offset %lld', then delete the topic there, "
+                 "and it is copied anew.",
+                 SLICE_ARG(name), index, (long long)cut);
     return cut;
 }
 
@@ -393,9 +359,10 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
     log_offset from = o->starts[at].offset, to = o->copy->partitions[index].log_start;
     bool anew = end < o->ends[at].offset && has_config(&o->configs, "cleanup.policy", "compact");
     if (p->keeps && !anew && to > end)
-        say(p, "notes",
-            SLICE_FMT "-%d starts at %lld here, but ends at %lld there. It keeps its records, and stops.",
-            SLICE_ARG(o->copy->name), index, (long long)to, (long long)end);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d starts at %lld here, but ends at %lld there. It keeps its records, and stops.",
+                 SLICE_ARG(o->copy->name), index, (long long)to, (long long)end);
     if ((p->keeps && !anew) || to <= from || end <= from)
         return;
     (void)add_row(p, "starts", o->copy->name,
@@ -406,22 +373,15 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
 // Whether this cluster has written something behind the marker at `fork` longer ago than tombstones stay.
 static bool may_have_purged(struct planner *p, const struct original *o, partition_id index, log_offset fork)
 {
-    const listed_topic *own = find_own(p, o->copy->name);
+    const listed_topic *own = plan_find_listed(&p->own, o->copy->name);
     const topic_config *retention = find_config(&o->configs, SLICE_LIT("delete.retention.ms"));
     int64_t retention_ms;
-    struct partition_offset *young = NULL;
+    log_offset young;
     if (!own || !retention || !config_read_long(retention->value, &retention_ms) ||
         retention_ms >= group_wall_ms() || o->copy->partitions[index].high_watermark <= fork + 1)
         return false;
-    listed_topic one = *own;
-    while (one.partitions_count > 0 && one.partitions->partition_index != index) {
-        one.partitions++;
-        one.partitions_count--;
-    }
-    one.partitions_count = one.partitions_count > 0;
-    (void)offsets_try(p->here, &one, group_wall_ms() - retention_ms, false, &young);
-    return one.partitions_count > 0 && young->error == KE_NONE &&
-           (young->offset < 0 || young->offset > fork + 1);
+    return try_offset(p->here, own, index, group_wall_ms() - retention_ms, &young) &&
+           (young < 0 || young > fork + 1);
 }
 
 // What may keep a partition that was promoted here from following at once.
@@ -430,25 +390,23 @@ static void plan_delays(struct planner *p, const struct original *o, int32_t at,
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset;
     if (o->stable[at].error == KE_NONE && o->stable[at].offset < end)
-        say(p, "notes",
-            SLICE_FMT "-%d has an open transaction there. It is cut once that has ended, so that its tail "
-                      "has the outcome.",
-            SLICE_ARG(o->copy->name), index);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d has an open transaction there. It is cut once that has ended, so that its tail "
+                 "has the outcome.",
+                 SLICE_ARG(o->copy->name), index);
     if (cut == end && end > o->starts[at].offset && has_config(&o->configs, "cleanup.policy", "compact") &&
         may_have_purged(p, o, index, cut))
-        say(p, "notes",
-            SLICE_FMT "-%d is compacted, and was promoted longer ago than delete.retention.ms. If tombstones "
-                      "were purged since, it stops there; then run 'mirror recopy' there.",
-            SLICE_ARG(o->copy->name), index);
+        plan_say(p, "notes",
+                 SLICE_FMT
+                 "-%d is compacted, and was promoted longer ago than delete.retention.ms. If tombstones "
+                 "were purged since, it stops there; then run 'mirror recopy' there.",
+                 SLICE_ARG(o->copy->name), index);
 }
 
 static void plan_partition(struct planner *p, const struct original *o, int32_t at, bool promoted)
 {
-    log_offset end = promoted && !o->follows ? plan_cut(p, o, at) : o->ends[at].offset;
-    if (promoted)
-        plan_divergence(p, o, at, end);
-    if (o->follows)
-        return;
+    log_offset end = promoted ? plan_cut(p, o, at) : o->ends[at].offset;
     plan_start(p, o, at, end);
     if (promoted)
         plan_delays(p, o, at, end);
@@ -466,19 +424,18 @@ static bool follows(const struct planner *p, const mirror_topic_report *copy)
 
 static int plan_topic(struct planner *p, const mirror_topic_report *copy, const listed_topic *listed)
 {
-    struct original o = {.copy = copy, .listed = listed, .follows = follows(p, copy)};
+    struct original o = {.copy = copy, .listed = listed};
     bool promoted = mirror_report_is_promoted(p->ours, copy);
     if (promoted && listed->partitions_count > copy->partitions_count) {
-        say(p, "obstacles",
-            SLICE_FMT " has %d partitions at the source; add as many here with 'topics alter'",
-            SLICE_ARG(copy->name), listed->partitions_count);
+        plan_say(p, "obstacles",
+                 SLICE_FMT " has %d partitions at the source; add as many here with 'topics alter'",
+                 SLICE_ARG(copy->name), listed->partitions_count);
         return ADMIN_OK;
     }
     int status = offsets_of(p->source, listed, OFFSET_EARLIEST, false, &o.starts);
     if (status != ADMIN_OK ||
         (status = offsets_of(p->source, listed, OFFSET_LATEST, false, &o.ends)) != ADMIN_OK ||
         (promoted && (status = offsets_of(p->source, listed, OFFSET_LATEST, true, &o.stable)) != ADMIN_OK) ||
-        (promoted && (status = read_bounds(p, &o)) != ADMIN_OK) ||
         (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
         return status;
     if (promoted)
@@ -486,11 +443,12 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     for (int32_t at = 0; at < listed->partitions_count; at++) {
         partition_id index = o.ends[at].partition;
         if (o.starts[at].error != KE_NONE || o.ends[at].error != KE_NONE)
-            say(p, "obstacles", SLICE_FMT "-%d has no leader at the source", SLICE_ARG(copy->name), index);
+            plan_say(p, "obstacles", SLICE_FMT "-%d has no leader at the source", SLICE_ARG(copy->name),
+                     index);
         else if (index >= 0 && index < copy->partitions_count)
             plan_partition(p, &o, at, promoted);
     }
-    return o.follows ? ADMIN_OK : plan_configs(p, &o, promoted);
+    return plan_configs(p, &o, promoted);
 }
 
 static bool has_copy(const mirrors_report *here, const listed_topic *listed)
@@ -503,11 +461,10 @@ static bool has_copy(const mirrors_report *here, const listed_topic *listed)
     return false;
 }
 
-// The source's mirror that has made the topic, and in *copy what it reports of it; NULL if there is none.
-static const mirror_report *find_maker(const mirrors_report *there, const listed_topic *listed,
-                                       const mirror_topic_report **copy)
+const mirror_report *plan_find_maker(const mirrors_report *site, const listed_topic *listed,
+                                     const mirror_topic_report **copy)
 {
-    for (const mirror_report *m = there->mirrors; m < there->mirrors + there->mirrors_count; m++)
+    for (const mirror_report *m = site->mirrors; m < site->mirrors + site->mirrors_count; m++)
         for (*copy = m->topics; *copy < m->topics + m->topics_count; ++*copy)
             if (uuid_equal((*copy)->topic_id, listed->topic_id))
                 return m;
@@ -515,84 +472,87 @@ static const mirror_report *find_maker(const mirrors_report *there, const listed
 }
 
 // A matching topic that has no copy here would stay writable at the source.
-static int plan_unshared(struct planner *p, const struct kp_metadata_response *all)
+static void plan_unshared(struct planner *p)
 {
-    mirrors_report here, there;
-    int status = mirror_survey(p->here, NULL, &here);
-    if (status != ADMIN_OK || (status = mirror_survey(p->source, NULL, &there)) != ADMIN_OK)
-        return status;
-    for (const listed_topic *t = all->topics; t < all->topics + all->topics_count; t++) {
-        const listed_topic *own = find_own(p, t->name);
+    for (const listed_topic *t = p->all.topics; t < p->all.topics + p->all.topics_count; t++) {
+        const listed_topic *own = plan_find_listed(&p->own, t->name);
         const mirror_topic_report *back = NULL;
-        const mirror_report *maker = find_maker(&there, t, &back);
+        const mirror_report *maker = plan_find_maker(&p->mirrors_there, t, &back);
         bool is_copy = maker && (!mirror_report_is_promoted(maker, back) ||
                                  slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL)));
         bool is_chosen = !args_flag(&p->here->args, "topics") || mirror_find_topic(p->ours, t->name);
-        if (t->is_internal || !is_chosen || is_copy || has_copy(&here, t) ||
-            !mirror_matches(mirror_report_setting(p->ours, MIRROR_TOPICS), t->name) ||
-            mirror_matches(mirror_report_setting(p->ours, MIRROR_EXCLUDE), t->name))
+        if (t->is_internal || !is_chosen || is_copy || has_copy(&p->mirrors_here, t) ||
+            !mirror_takes_topic(p->ours, t->name))
             continue;
         const char *way = "or leave it out with 'kraft-admin mirror alter --exclude'";
         if (own && maker && uuid_equal(back->source_topic_id, own->topic_id))
-            say(p, "obstacles",
-                "the source has copied topic " SLICE_FMT
-                " from here, and promoted it. Run 'kraft-admin mirror discard " SLICE_FMT
-                " --force --topics " SLICE_FMT "' there, %s",
-                SLICE_ARG(t->name), SLICE_ARG(maker->name), SLICE_ARG(t->name), way);
+            plan_say(p, "obstacles",
+                     "the source has copied topic " SLICE_FMT
+                     " from here, and promoted it. Run 'kraft-admin mirror discard " SLICE_FMT
+                     " --force --topics " SLICE_FMT "' there, %s",
+                     SLICE_ARG(t->name), SLICE_ARG(maker->name), SLICE_ARG(t->name), way);
         else if (own)
-            say(p, "obstacles",
-                "each cluster has its own topic " SLICE_FMT
-                ". Save the source's records and delete it there, %s",
-                SLICE_ARG(t->name), way);
+            plan_say(p, "obstacles",
+                     "each cluster has its own topic " SLICE_FMT
+                     ". Save the source's records and delete it there, %s",
+                     SLICE_ARG(t->name), way);
         else if (mirror_is(p->ours, MIRROR_PROMOTED))
-            say(p, "obstacles",
-                "only the source has topic " SLICE_FMT
-                ". Copy it with another mirror and reverse that one, or delete it there, %s",
-                SLICE_ARG(t->name), way);
+            plan_say(p, "obstacles",
+                     "only the source has topic " SLICE_FMT
+                     ". Delete it there, %s. To keep it, leave it out, "
+                     "copy it with another mirror and reverse that one",
+                     SLICE_ARG(t->name), way);
     }
-    return ADMIN_OK;
+}
+
+static int read_sites(struct planner *p)
+{
+    int status = admin_metadata(p->source, NULL, &p->all);
+    if (status != ADMIN_OK || (status = admin_metadata(p->here, NULL, &p->own)) != ADMIN_OK)
+        return status;
+    bool has_ours = read_seen(p, p->here, p->all.cluster_id);
+    if (!read_seen(p, p->source, p->own.cluster_id) || !has_ours)
+        plan_say(p, "notes",
+                 "A cluster has not told what it has copied, so other configs and ACLs may change.");
+    status = mirror_survey(p->here, NULL, &p->mirrors_here);
+    return status == ADMIN_OK ? mirror_survey(p->source, NULL, &p->mirrors_there) : status;
 }
 
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
                 const mirror_report *theirs, bool keeps, json_t **plan)
 {
     struct planner p = {.here = here, .source = source, .ours = ours, .theirs = theirs, .keeps = keeps};
-    *plan = p.plan = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts", "diverged",
-                               "starts", "configs", "notes", "obstacles");
-    struct kp_metadata_response all;
-    p.all = &all;
-    int status = admin_metadata(source, NULL, &all);
+    *plan = p.plan =
+        json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts",
+                  "diverged", "starts", "configs", "notes", "obstacles", "new_topics", "acls", "groups");
+    for (int i = 0; i < COPIED_KINDS; i++)
+        hmap_init_for_peers(&p.seen[i], HMAP_SLICE);
+    int status = read_sites(&p);
     if (status == ADMIN_OK)
-        status = admin_metadata(here, NULL, &p.own);
-    if (status == ADMIN_OK && !mirror_seen_read(here, p.own.cluster_id, source, all.cluster_id, &p.seen))
-        say(&p, "notes", "A cluster has not told what it has copied, so other configs and ACLs may change.");
-    if (status == ADMIN_OK)
-        status = plan_unshared(&p, &all);
-    for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
-        const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
-        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id))
+        plan_unshared(&p);
+    for (int32_t i = 0; status == ADMIN_OK && i < p.all.topics_count; i++) {
+        const mirror_topic_report *copy = mirror_find_topic(ours, p.all.topics[i].name);
+        if (!copy || !uuid_equal(copy->source_topic_id, p.all.topics[i].topic_id) || follows(&p, copy))
             continue;
         const mirror_topic_report *back = mirror_find_topic(theirs, copy->name);
-        if (follows(&p, copy)) {
-            if (mirror_sum_of_topic(back).stopped > 0)
-                status = plan_topic(&p, copy, &all.topics[i]);
-            continue;
-        }
         if (back && slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL))) {
-            say(&p, "obstacles",
-                SLICE_FMT " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
-                          "out with --topics",
-                SLICE_ARG(copy->name));
+            plan_say(&p, "obstacles",
+                     SLICE_FMT
+                     " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
+                     "out with --topics",
+                     SLICE_ARG(copy->name));
             continue;
         }
         json_array_append_new(json_object_get(p.plan, "topics"), admin_text(copy->name));
-        status = plan_topic(&p, copy, &all.topics[i]);
+        status = plan_topic(&p, copy, &p.all.topics[i]);
     }
     admin_sort(json_object_get(p.plan, "topics"), NULL);
     admin_sort(json_object_get(p.plan, "cuts"), "topic");
-    admin_sort(json_object_get(p.plan, "diverged"), "topic");
     admin_sort(json_object_get(p.plan, "starts"), "topic");
     admin_sort(json_object_get(p.plan, "configs"), "topic");
-    const struct takeover rest = {here, source, ours, theirs, &all, &p.seen};
-    return status == ADMIN_OK ? mirror_plan_takeover(&rest, p.plan) : status;
+    if (status == ADMIN_OK)
+        mirror_plan_takeover(&p);
+    for (int i = 0; i < COPIED_KINDS; i++)
+        hmap_fini(&p.seen[i]);
+    return status;
 }

@@ -14,15 +14,6 @@ static bool is_writable(const mirror_partition_report *p)
     return is_promoted(p) && p->leader_id >= 0 && !p->under_min_isr;
 }
 
-static json_int_t count_writable(const mirror_report *m)
-{
-    json_int_t count = 0;
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        for (int32_t i = 0; i < t->partitions_count; i++)
-            count += is_writable(&t->partitions[i]);
-    return count;
-}
-
 const char *mirror_until_writable(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     return mirror_first_failing(a, mirror_narrow(a, m, data), is_writable);
@@ -38,27 +29,18 @@ static json_t *transactions_json(const mirror_partition_report *p)
     return list;
 }
 
-// -1 if it is unknown. What a partition has beyond an earlier fork is its own.
-static int64_t source_end_of(const mirror_topic_report *t, const mirror_partition_report *p)
+// The source's end as the leader knew it before the promotion; -1 if it is unknown. What a partition has
+// beyond an earlier fork is its own.
+static int64_t source_end_of(const mirror_topic_report *t, partition_id index)
 {
+    if (!t || index < 0 || index >= t->partitions_count)
+        return -1;
+    const mirror_partition_report *p = &t->partitions[index];
     if (slice_equal_str(t->promotion, promotion_name(PROMOTION_PLANNED)))
         return p->fork_offset;
     if (p->lag_records < 0)
         return -1;
     return (p->fork_offset >= 0 ? p->fork_offset : p->high_watermark) + p->lag_records;
-}
-
-// The source's ends as the leaders knew them before the promotion, in a table of partitions.
-static json_t *source_ends(struct admin *a, const mirror_report *m)
-{
-    json_t *table = json_object();
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
-        for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
-            json_object_set_new(group_row(table, topic, p->partition_index), "end",
-                                json_integer(source_end_of(t, p)));
-    }
-    return table;
 }
 
 // -1 if it is unknown. 0.3.0 promotes a partition that has never copied without a fork.
@@ -69,14 +51,14 @@ static int64_t count_missing(const mirror_partition_report *p, int64_t source_en
     return source_end < 0 ? -1 : source_end > p->fork_offset ? source_end - p->fork_offset : 0;
 }
 
-static json_t *partitions_json(struct admin *a, const mirror_report *before, const mirror_report *m,
-                               bool forced)
+static json_t *partitions_json(const mirror_report *before, const mirror_report *m, bool forced,
+                               json_int_t *writable)
 {
-    json_t *rows = json_array(), *ends = source_ends(a, before);
+    json_t *rows = json_array();
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++) {
-            int64_t end = field_number(group_find_row(ends, topic, p->partition_index), "end");
+            *writable += is_writable(p);
+            int64_t end = source_end_of(mirror_find_topic(before, t->name), p->partition_index);
             end = end >= 0 && p->source_end > end ? p->source_end : end;
             int64_t missing = forced ? count_missing(p, end) : 0;
             json_array_append_new(
@@ -86,7 +68,6 @@ static json_t *partitions_json(struct admin *a, const mirror_report *before, con
                                 "aborted_transactions", transactions_json(p)));
         }
     }
-    json_decref(ends);
     admin_sort(rows, "topic");
     return rows;
 }
@@ -134,17 +115,18 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
     static const struct view view = {.line = "promoted mirror {mirror}{forced? by force:}: {writable} of "
                                              "{partition_count} partition{partition_count#} can be written"};
     struct mirror_sum sum = mirror_sum_of(m);
+    json_int_t writable = 0;
+    json_t *partitions = partitions_json(before, m, forced, &writable);
     json_t *outcome =
         json_pack("{s:o, s:b, s:I, s:I, s:I, s:o}", "mirror", admin_text(m->name), "forced", forced,
-                  "partition_count", (json_int_t)sum.partitions, "writable", count_writable(m), "lag_ms",
-                  (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions",
-                  partitions_json(a, before, m, forced));
+                  "partition_count", (json_int_t)sum.partitions, "writable", writable, "lag_ms",
+                  (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions", partitions);
     json_object_set_new(outcome, "not_copied", mirror_not_copied(before));
     int status = admin_print(a, json_incref(outcome), &view);
     if (forced && !a->json)
         print_losses(outcome, mirror_sum_of(before).waiting == 0);
     if (!a->json)
-        mirror_print_not_copied(outcome);
+        mirror_print_lines(json_object_get(outcome, "not_copied"), "\nnot copied:", stdout);
     json_decref(outcome);
     return status;
 }
@@ -199,14 +181,41 @@ static int await(struct admin *a, const mirror_report *before, struct mirror_sel
     return waited == ADMIN_OK ? status : admin_refused(a, "%s", obstacle.text);
 }
 
+static bool is_all_forced(const mirror_report *m)
+{
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!slice_equal_str(t->promotion, promotion_name(PROMOTION_FORCED)))
+            return false;
+    return m->topics_count > 0;
+}
+
+// Refuses a planned promotion that could not be complete. Nothing is copied to a topic once it is promoted.
+static int check_planned(struct admin *a, const mirror_report *m)
+{
+    if (is_all_forced(m))
+        return admin_refused(
+            a, "nothing was changed: these topics were promoted by force, and may lack records, "
+               "configs and ACLs. 'kraft-admin mirror status' shows what the source has kept");
+    if (mirror_is(m, MIRROR_PROMOTED) || !slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true"))
+        return ADMIN_OK;
+    for (int32_t i = 0; i < m->not_copied_count; i++)
+        if (slice_equal_str(m->not_copied[i], "ACLs" MIRROR_SOURCE_DRILLS))
+            return admin_refused(a, "nothing was promoted: the mirror copies no ACLs" MIRROR_SOURCE_DRILLS);
+    mirrors_report all;
+    int status = mirror_survey(a, NULL, &all);
+    const char *obstacle = status == ADMIN_OK ? mirror_find_drill(a, &all) : NULL;
+    return obstacle ? admin_refused(a, "nothing was promoted: %s", obstacle) : status;
+}
+
 static int promote(struct admin *a)
 {
     const char *name = admin_need(a, "mirror");
     const mirror_report *before;
     struct mirror_selection selection;
     struct kp_alter_mirror_request q = {0};
-    int64_t limit_ms, id = -1;
-    if (!name || !mirror_wait_limit(a, &limit_ms) ||
+    int32_t limit_ms;
+    int64_t id = -1;
+    if (!name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, &limit_ms) ||
         !mirror_read_ms(a, "deadline", 1000, limit_ms > SWITCH_LIMIT_MS ? limit_ms : SWITCH_LIMIT_MS,
                         &q.limit_ms) ||
         !mirror_read_ms(a, "quiet-for", 1, SWITCH_QUIET_MS, &q.quiet_ms))
@@ -216,6 +225,8 @@ static int promote(struct admin *a)
         return status;
     before = mirror_narrow(a, before, &selection);
     bool forced = args_flag(&a->args, "force");
+    if (!forced && (status = check_planned(a, before)) != ADMIN_OK)
+        return status;
     if (mirror_is(before, MIRROR_PROMOTED))
         return await(a, before, &selection, id, limit_ms);
     struct mirror_sum sum = mirror_sum_of(before);

@@ -3,10 +3,10 @@
 //
 //   1. Show the plan, and wait until the copies are close behind.
 //   2. Store the switch here, and then at the source. From here on the two clusters finish it or undo it.
-//   3. Wait until the old source copies and has the ACLs. Retire the mirror here unless it has other topics.
+//   3. Wait until the old source copies, and has taken over the configs and ACLs.
+//   4. Retire the mirror here unless it has other topics.
 //
 // The clusters hold all progress, so the command can be run again.
-#include "core/base/shell_word.h"
 #include "core/metadata/mirror_configs.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -27,8 +27,7 @@ struct reversal {
     const mirror_report *theirs; // the source's mirror of this cluster; NULL: none
     struct slice cluster_id;     // here
     const char *address;         // here
-    int64_t limit_ms;
-    int32_t deadline_ms;
+    int32_t limit_ms, deadline_ms;
     int64_t id; // of the switch
     json_t *plan;
     bool has_stopped; // a partition of the old source
@@ -102,9 +101,7 @@ static int check_topics(struct reversal *r)
                                  " is in a drill, and the source would "
                                  "lose its records for the drill's. Run 'kraft-admin mirror discard %s'",
                                  SLICE_ARG(t->name), r->name);
-        if (!mirror_report_is_promoted(m, t) &&
-            (!mirror_matches(mirror_report_setting(m, MIRROR_TOPICS), t->name) ||
-             mirror_matches(mirror_report_setting(m, MIRROR_EXCLUDE), t->name)))
+        if (!mirror_report_is_promoted(m, t) && !mirror_takes_topic(m, t->name))
             return admin_refused(r->here,
                                  "nothing was changed: topic " SLICE_FMT " no longer matches the mirror. "
                                  "Include it with 'kraft-admin mirror alter'",
@@ -222,12 +219,18 @@ static int await_switch(struct admin *source, struct reversal *r)
     if (!e.undone)
         return admin_refused(here, "%s%s. Run this command again, or 'mirror status' in both clusters",
                              why.text, theirs);
-    if (waiting_poll(source, OUTCOME_MS, check_source_at_rest, r) != ADMIN_OK)
+    if (waiting_poll(source, OUTCOME_MS, check_source_at_rest, r) == ADMIN_OK)
+        return admin_refused(here, "%s%s. Both clusters are as they were", why.text, theirs);
+    (void)admin_refused(here, "%s", why.text);
+    (void)admin_refused(here, "the source has not confirmed that: %s", source->said.text);
+    if (mirror_sum_of(r->mirror).promoted > 0)
         return admin_refused(here,
-                             "%s. But %s. It takes writes again when it learns of that; 'mirror promote %s "
-                             "--force' there does not wait",
-                             why.text, source->said.text, r->name);
-    return admin_refused(here, "%s%s. Both clusters are as they were", why.text, theirs);
+                             "the promoted topics stay writable here, and may be so at the source too. Keep "
+                             "their clients here, and run this command again");
+    return admin_refused(here,
+                         "the source takes writes again when it learns of that; 'mirror promote %s "
+                         "--force' there does not wait",
+                         r->name);
 }
 
 static int run_switch(struct admin *source, struct reversal *r, bool is_open)
@@ -252,12 +255,7 @@ static int run_switch(struct admin *source, struct reversal *r, bool is_open)
 
 // ---- after it
 
-static bool is_copying(const mirror_partition_report *p)
-{
-    return slice_equal_str(p->state, "copying");
-}
-
-// Checks the source's mirror for the topics of the plan.
+// Checks the source's mirror for the topics of the plan. A partition there waits until it has been compared.
 static const char *until_following(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
     struct reversal *r = data;
@@ -275,7 +273,7 @@ static const char *until_following(struct admin *a, const mirror_report *all, vo
     struct mirror_sum sum = mirror_sum_of(&planned);
     *hopeless = sum.stopped > 0 && sum.stopped + sum.copying == sum.partitions;
     r->has_stopped = *hopeless;
-    const char *failing = mirror_first_failing(a, &planned, is_copying);
+    const char *failing = mirror_first_failing(a, &planned, mirror_partition_is_copying);
     if (sum.waiting > 0 && m->problems_count > 0)
         return arena_printf(&a->arena, "%s, and it reports: " SLICE_FMT, failing, SLICE_ARG(m->problems[0]));
     return !failing && mirror_report_is_switching(m) ? "it has not learned that the switch is done" : failing;
@@ -293,39 +291,9 @@ static int report(struct reversal *r, const char *outcome)
         puts("'kraft-admin history' at the old source lists the tails, and 'kraft-admin undo' sends them "
              "here.");
     else if (!r->here->json && mirror_is(r->mirror, MIRROR_PROMOTED))
-        puts("If the old source took writes after the plan was made, 'kraft-admin history' there lists "
-             "their tails.");
+        puts("If an earlier run or a late write has left tails, 'kraft-admin history' at the old source "
+             "lists them.");
     return status;
-}
-
-// Says how a partition that differs below the fork follows, and how its records get here. Returns whether it
-// waits for that.
-static bool advise(struct reversal *r, const json_t *row)
-{
-    struct admin *a = r->here;
-    const char *topic = field_text(row, "topic");
-    long long index = field_number(row, "partition"), from = field_number(row, "from_offset");
-    const char *lead = arena_printf(&a->arena, "%s-%lld differs from offset %lld on.", topic, index, from);
-    bool compacted = json_is_true(json_object_get(row, "compacted"));
-    const char *replay = arena_printf(&a->arena, "kraft-admin replay --topic %s --partition %lld --%s %lld",
-                                      topic, index, compacted ? "fork" : "from", from);
-    bool anew = json_is_true(json_object_get(row, "copied_anew"));
-    if (anew)
-        (void)admin_refused(
-            a, "warning: %s Replay its tail first. Then '%s' with the saved files sends those records here",
-            lead, replay);
-    else if (json_is_true(json_object_get(row, "uploaded")))
-        (void)admin_refused(a,
-                            "%s It is tiered, so save its records at the old source with 'consume --offset "
-                            "%lld', and the topic's tails. Then delete the topic there",
-                            lead, from);
-    else
-        (void)admin_refused(a,
-                            "%s Run 'kraft-admin mirror recopy %s %s -p %lld' at the old source. Then '%s' "
-                            "with its *.recopied-* files sends those records here",
-                            lead, SHELL_OPERAND("mirror", r->name), SHELL_OPERAND("topic", topic), index,
-                            replay);
-    return !anew;
 }
 
 static int await_following(struct admin *source, struct reversal *r)
@@ -335,20 +303,6 @@ static int await_following(struct admin *source, struct reversal *r)
     struct errmsg why = source->said;
     if (status != ADMIN_OK && !r->has_stopped)
         return admin_refused(r->here, "%s yet: %s. Run this command again to finish", lead, why.text);
-    if (status != ADMIN_OK && !field_at(r->plan, "diverged", 0)) { // it may have taken writes since the plan
-        json_decref(r->plan);
-        r->plan = NULL;
-        (void)make_plan(source, r);
-    }
-    bool waits = false;
-    const json_t *row;
-    for (size_t i = 0; (row = field_at(r->plan, "diverged", i)); i++)
-        waits |= advise(r, row);
-    if (waits)
-        return admin_refused(
-            r->here,
-            "%s until those partitions are copied anew. After that, this command finishes the reversal",
-            lead);
     if (status != ADMIN_OK)
         return admin_refused(r->here,
                              "%s: %s. Waiting does not help; do what 'kraft-admin mirror status %s' says "
@@ -357,14 +311,28 @@ static int await_following(struct admin *source, struct reversal *r)
     return ADMIN_OK;
 }
 
-// Only a warning, since a drill holds ACLs back, and an operator may have changed them since the plan.
-static void await_acls(struct admin *source, struct reversal *r)
+// A topic gets its ACLs only in a round that finds its copy.
+static const char *until_new_topics(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
-    if (field_at(r->plan, "acls", 0) &&
-        waiting_poll(source, r->limit_ms, mirror_check_acls_taken, r->plan) != ADMIN_OK)
-        (void)admin_refused(r->here,
-                            "warning: the ACLs may differ: %s. See 'kraft-admin mirror status %s' there",
-                            source->said.text, r->name);
+    const mirror_report *m = mirror_narrow(a, all, &(struct mirror_selection){0});
+    const json_t *name;
+    for (size_t i = 0; (name = field_at(data, "new_topics", i)); i++)
+        if (!mirror_find_topic(m, slice_str(json_string_value(name))))
+            return arena_printf(&a->arena, "it has no copy of %s; see 'kraft-admin mirror status' there",
+                                json_string_value(name));
+    return NULL;
+}
+
+static int await_takeover(struct admin *source, struct reversal *r)
+{
+    if (mirror_wait(source, r->name, r->limit_ms, until_new_topics, r->plan) == ADMIN_OK &&
+        mirror_wait_for_round(source, r->name, r->limit_ms) == ADMIN_OK)
+        return ADMIN_OK;
+    return admin_refused(
+        r->here,
+        "this cluster takes writes, but the old source has not taken over all topics, configs "
+        "and ACLs yet: %s. Run this command again to finish",
+        source->said.text);
 }
 
 static int finish(struct admin *source, struct reversal *r)
@@ -375,7 +343,7 @@ static int finish(struct admin *source, struct reversal *r)
                              here->said.text);
     int status = await_following(source, r);
     if (status == ADMIN_OK)
-        await_acls(source, r);
+        status = await_takeover(source, r);
     if (status == ADMIN_OK && r->selection.count == 0)
         status = mirror_alter(here, r->name, MIRROR_RETIRE, NULL, 0);
     return status == ADMIN_OK ? report(r, "reversed") : status;
@@ -453,27 +421,15 @@ static const char *own_address(struct admin *a, const struct kp_metadata_respons
     return list;
 }
 
-static void add_common_option(struct args *line, const char *name, const char *value)
-{
-    for (const struct args_option *o = line->program->options; value && o->name; o++)
-        if (strncmp(o->name, name, strlen(name)) == 0)
-            line->options[line->options_count++] = (struct args_given){o, value};
-}
-
 static int reverse(struct admin *a)
 {
     struct reversal r = {
         .verb = {{.name = a->verb}, run_reversal}, .here = a, .name = admin_need(a, "mirror")};
-    const char *profile = args_value(&a->args, "source-profile"),
-               *file = args_value(&a->args, "source-config"),
-               *servers = args_value(&a->args, "source-server");
     struct kp_metadata_response metadata;
-    if (!r.name || !mirror_wait_limit(a, &r.limit_ms) ||
+    if (!r.name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, &r.limit_ms) ||
         !mirror_read_ms(a, "deadline", 1000, r.limit_ms > DEADLINE_MS_MIN ? r.limit_ms : DEADLINE_MS_MIN,
                         &r.deadline_ms))
         return ADMIN_USAGE;
-    if (profile && file)
-        return admin_usage(a, "give either --source-profile or --source-config");
     int status = mirror_survey_one(a, r.name, &r.mirror);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &metadata)) != ADMIN_OK)
         return status;
@@ -486,18 +442,7 @@ static int reverse(struct admin *a)
     r.mirror = mirror_narrow(a, r.mirror, &r.selection);
     r.cluster_id = metadata.cluster_id;
     r.address = args_flag(&a->args, "address") ? args_value(&a->args, "address") : own_address(a, &metadata);
-    if (!servers && !profile)
-        servers =
-            arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(mirror_report_setting(r.mirror, MIRROR_SOURCE)));
-
-    // An empty --command-config keeps the environment's login, which is this cluster's, from the source.
-    struct args line = {.program = a->args.program, .command = &r.verb.command};
-    add_common_option(&line, "bootstrap-server", servers);
-    add_common_option(&line, "profile", profile);
-    add_common_option(&line, "command-config", profile || file ? file : "");
-    add_common_option(&line, "timeout", args_value(&a->args, "timeout"));
-    add_common_option(&line, "retry-connect", args_value(&a->args, "retry-connect"));
-    return admin_run(&line);
+    return mirror_run_at_source(a, r.mirror, &r.verb);
 }
 
 static const struct args_option options[] = {
@@ -505,11 +450,9 @@ static const struct args_option options[] = {
     MIRROR_TOPICS_OPTION,
     {"dry-run", NULL, "show the plan, and change nothing"},
     {"keep", NULL, "the source keeps the records that this cluster has deleted"},
-    {"saved", NULL, "you have copied the files of the compacted partitions that differ below the fork"},
+    {"saved", NULL, NULL},
     {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
-    {"source-profile", "NAME", "reach the source with this profile"},
-    {"source-config", "FILE", "or with these client properties (default: no login)"},
-    {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"},
+    MIRROR_SOURCE_OPTIONS,
     {"address", "HOST:PORT",
      "where the source's brokers reach this cluster (default: its advertised addresses)"},
     {"credentials", "NAME", "they connect with the keys kraft.mirror.NAME.* of their config files"},

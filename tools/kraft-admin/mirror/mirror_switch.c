@@ -29,6 +29,12 @@ bool mirror_matches(struct slice pattern, struct slice name)
     return found;
 }
 
+bool mirror_takes_topic(const mirror_report *m, struct slice name)
+{
+    return mirror_matches(mirror_report_setting(m, MIRROR_TOPICS), name) &&
+           !mirror_matches(mirror_report_setting(m, MIRROR_EXCLUDE), name);
+}
+
 // Each pattern must match, so that a mistyped one does not leave a part of an application behind.
 static int mark_matches(struct admin *a, const mirror_report *m, const char *text, bool *marks)
 {
@@ -106,6 +112,18 @@ int mirror_check_upgraded(struct admin *a, const char *name)
                         "source");
 }
 
+const char *mirror_find_drill(struct admin *a, const mirrors_report *site)
+{
+    for (const mirror_report *m = site->mirrors; m < site->mirrors + site->mirrors_count; m++)
+        for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+            if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+                return arena_printf(&a->arena,
+                                    "no ACL is copied while " SLICE_FMT
+                                    " is in a drill. Run 'kraft-admin mirror discard " SLICE_FMT "'",
+                                    SLICE_ARG(t->name), SLICE_ARG(m->name));
+    return NULL;
+}
+
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id)
 {
@@ -151,9 +169,7 @@ json_t *mirror_switch_json(const mirror_report *m)
 {
     if (m->switch_id < 0)
         return json_null();
-    json_t *topics = json_array();
-    for (int32_t i = 0; i < m->switch_topics_count; i++)
-        json_array_append_new(topics, admin_text(m->switch_topics[i]));
+    json_t *topics = mirror_texts(m->switch_topics, m->switch_topics_count);
     return json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "id", (json_int_t)m->switch_id, "kind",
                      admin_text(m->switch_kind), "phase", admin_text(m->switch_phase), "topics", topics,
                      "left_ms", mirror_number(m->switch_left_ms), "reason",
