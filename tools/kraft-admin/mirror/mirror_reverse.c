@@ -442,7 +442,12 @@ static int reverse(struct admin *a)
     r.mirror = mirror_narrow(a, r.mirror, &r.selection);
     r.cluster_id = metadata.cluster_id;
     r.address = args_flag(&a->args, "address") ? args_value(&a->args, "address") : own_address(a, &metadata);
-    return mirror_run_at_source(a, r.mirror, &r.verb);
+    status = mirror_run_at_source(a, r.mirror, &r.verb);
+    if (status == ADMIN_UNREACHABLE)
+        (void)admin_refused(
+            a, "this command also needs the mirror's source. Run it again when both clusters answer, "
+               "with --source-server if the source has another address from here");
+    return status;
 }
 
 static const struct args_option options[] = {

@@ -255,10 +255,5 @@ int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct a
     add_common_option(&line, "command-config", profile || file ? file : "");
     add_common_option(&line, "timeout", args_value(&a->args, "timeout"));
     add_common_option(&line, "retry-connect", args_value(&a->args, "retry-connect"));
-    int status = admin_run(&line);
-    if (status == ADMIN_UNREACHABLE)
-        (void)admin_refused(
-            a, "this command also needs the mirror's source. Run it again when both clusters answer, "
-               "with --source-server if the source has another address from here");
-    return status;
+    return admin_run(&line);
 }
