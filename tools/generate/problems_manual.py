@@ -16,7 +16,7 @@ The programs print each next step with the names filled in, and the [alerts](ale
 SECTIONS = {
     'CRITICAL': ('Critical', 'Reads or writes have stopped, records were lost, or one of these will follow from the next restart. `health` exits with 1.'),
     'FAILING': ('Warnings that fail `health`', 'Mend these before you restart another node. `health` exits with 1.'),
-    'WARNING': ('Other warnings', '`health` lists them, and exits with 0. Some cannot wait all the same, such as `commit_beyond_end`.'),
+    'WARNING': ('Other warnings', '`health` lists them, and exits with 0. Some still need quick action, such as `commit_beyond_end`.'),
 }
 NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR', '{replicas}': 'N'}
 # The pages of the guide that have a longer procedure, each with its problems.
