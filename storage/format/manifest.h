@@ -9,7 +9,7 @@
 //   line 1  kraft-manifest 1
 //   line 2  RECOVERY-CRC WATERMARK-CRC START-CRC   CRC-32C of the three checkpoint files, in hexadecimal
 //   line 3  COUNT
-//   lines   TOPIC PARTITION TOPIC-ID START END WATERMARK RECOVERY SIZE EPOCH STAMP FIRST
+//   lines   TOPIC PARTITION TOPIC-ID START END WATERMARK RECOVERY SIZE EPOCH LIST-CRC FIRST
 //   last    end CRC                                CRC-32C of all before it
 //
 // Older releases neither write nor read the last two numbers of a line.
