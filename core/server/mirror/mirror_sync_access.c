@@ -227,7 +227,9 @@ static void add_listed(struct comparison *c, const struct kp_describe_acls_respo
             if (k)
                 k->listed = true;
             else if (sync_acl_is_copied(&a))
-                sync__refuse(t, "an ACL of the source is too long to be copied");
+                sync__refuse(t, "an ACL of %.40s on %.40s is too long to be copied; delete it at the source",
+                             arena_printf(&t->round.arena, SLICE_FMT, SLICE_ARG(a.principal)),
+                             arena_printf(&t->round.arena, SLICE_FMT, SLICE_ARG(a.resource)));
         }
     }
     if (of_cluster)
