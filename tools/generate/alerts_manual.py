@@ -14,8 +14,8 @@ INTRO = '''# Alerts
 
 <!-- Generated: tools/generate/alerts_manual.py > docs/alerts.md -->
 
-The rules of `deploy/monitoring/alerts.yml`, [for Prometheus](monitoring.md#prometheus-and-grafana). The critical ones are in bold.
-Where an alert stands for a [problem](problems.md), run `kraft-admin health` and follow that problem's next step, which is also the alert's `runbook`.
+`deploy/monitoring/alerts.yml` has these rules [for Prometheus](monitoring.md#prometheus-and-grafana). Critical alerts are in bold.
+If an alert links to a [problem](problems.md), run `kraft-admin health` and follow that problem's next step. The alert's `runbook` repeats the step.
 
 | Alert | When | What to do |
 |---|---|---|'''

@@ -11,12 +11,12 @@ INTRO = '''# Problems
 
 <!-- Generated: tools/generate/problems_manual.py > docs/problems.md -->
 
-[`kraft-admin health`](troubleshooting.md), the console, the metric `kraft_problems` and the log name problems by these codes, which never change.
-The programs print each next step with the names filled in, and the [alerts](alerts.md) repeat it. A code with a link leads to a longer procedure.'''
+[`kraft-admin health`](troubleshooting.md), the console, the metric `kraft_problems` and the log identify problems by these codes, which never change.
+`health` fills in the real names, and the [alerts](alerts.md) repeat the next steps. A linked code leads to a longer procedure.'''
 SECTIONS = {
-    'CRITICAL': ('Critical', 'Reads or writes have stopped, records were lost, or one of these will follow from the next restart. `health` exits with 1.'),
-    'FAILING': ('Warnings that fail `health`', 'Mend these before you restart another node. `health` exits with 1.'),
-    'WARNING': ('Other warnings', '`health` lists them, and exits with 0. Some still need quick action, such as `commit_beyond_end`.'),
+    'CRITICAL': ('Critical', 'Reads or writes have stopped, records were lost, or the next restart will cause either. `health` exits with 1.'),
+    'FAILING': ('Warnings that fail `health`', 'Fix these problems before you restart another node. `health` exits with 1.'),
+    'WARNING': ('Other warnings', '`health` lists these warnings, but exits with 0. Some need quick action, such as `commit_beyond_end`.'),
 }
 NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR', '{replicas}': 'N'}
 # The pages of the guide that have a longer procedure, each with its problems.
