@@ -88,8 +88,20 @@ static bool has_survived(struct elections *e, const struct ledger_partition *p, 
 {
     struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
     const struct sim_node *n = sim_broker(e->sim, id);
-    return damage < DAMAGE_OLD_DISK ? sim_ledger_has_kept_end(ledger, p, n)
-                                    : sim_ledger_first_lacking(ledger, p, n) >= p->committed;
+    if (damage >= DAMAGE_OLD_DISK)
+        return sim_ledger_first_lacking(ledger, p, n) >= p->committed;
+    return p->replicas.of[id].kept_to >= p->committed || sim_ledger_has_kept_end(ledger, p, n);
+}
+
+// Once the last batches of a log have rotted, its disk no longer shows that a power cut has left them.
+static void look_before_rot(struct elections *e, const struct sim_node *n)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        struct ledger_partition *p = sim_ledger_at(ledger, i);
+        if (p->replicas.of[n->id].damage != DAMAGE_NONE && sim_ledger_has_kept_end(ledger, p, n))
+            p->replicas.of[n->id].kept_to = p->committed;
+    }
 }
 
 static void follow(struct elections *e, const struct image *img, struct uuid topic, partition_id index)
@@ -216,6 +228,8 @@ static void note(void *state, const struct sim_note *n)
     struct elections *e = state;
     if ((n->kind == NOTE_ADMIN_SENT || n->kind == NOTE_ADMIN_ANSWER) && n->admin->kind == ADMIN_ELECT_UNCLEAN)
         note_unclean(e, n);
+    if (n->kind == NOTE_FAULT && n->node && n->event && n->event->kind == PLAN_DAMAGE)
+        look_before_rot(e, n->node);
     if (n->kind != NOTE_DISK_CHANGED)
         return;
     const struct image_broker *b =

@@ -39,6 +39,7 @@ static enum replica_damage damage_at_start(const struct replica_set *r, const st
 
 void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id, enum replica_damage how)
 {
+    r->of[id].kept_to = 0;
     r->of[id].earlier = damage_at_start(r, img, id);
     if (how > r->of[id].latest || r->of[id].damage == DAMAGE_NONE || is_back_damaged(r, img, id))
         r->of[id].latest = how;

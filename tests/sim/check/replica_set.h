@@ -32,7 +32,8 @@ struct replica_set {
         broker_epoch epoch;          // of the last process that ran before that
         enum replica_damage earlier; // what that registration had suffered before it started
         enum replica_damage latest;  // of `damage`, what came after that process had started
-    } of[REPLICA_SET_IDS];           // by broker id
+        log_offset kept_to; // it had all committed batches below this after that damage, before any rotted
+    } of[REPLICA_SET_IDS];  // by broker id
 };
 
 // What a change of leader means for committed records.
