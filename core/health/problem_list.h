@@ -22,9 +22,9 @@ PROBLEM(NO_CONTROLLER, "no_controller", CRITICAL, "quorum",
 PROBLEM(FOREIGN_QUORUM, "foreign_quorum", CRITICAL, "quorum",
     "controller {node} has this cluster's id, but belongs to another quorum",
     "{count} controllers have this cluster's id, but belong to other quorums",
-    "choose the quorum to keep, and stop the nodes of the other, whose disks have records of their own; "
-    "'kraft-admin quorum describe' has the voters of this one. They can join on new directories, formatted "
-    "with --no-initial-controllers")
+    "choose the quorum to keep; 'kraft-admin quorum describe' has the voters of this one. Stop the other "
+    "quorum's nodes, whose disks have records of their own. Those nodes can join on new directories, "
+    "formatted with --no-initial-controllers")
 PROBLEM(OFFLINE_PARTITIONS, "offline_partitions", CRITICAL, "partitions",
     "1 partition is offline", "{count} partitions are offline",
     "start the broker that 'kraft-admin partitions explain {topic} {partition}' names")
@@ -75,8 +75,8 @@ PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
     "repair or replace the disk, then run 'kraft-admin log-dirs retry --broker {node}'")
 PROBLEM(LOG_DIR_MISSING, "log_dir_missing", CRITICAL, "disks",
     "a log directory of broker {node} is gone or not mounted", "{count} log directories are gone or not mounted",
-    "mount its disk or put it back before the broker restarts, which would take the path for a new disk; "
-    "'kraft-admin log-dirs --broker {node}' shows how much it held")
+    "mount its disk or put it back before the broker restarts, or the broker takes the empty path for a new "
+    "disk; 'kraft-admin log-dirs --broker {node}' shows how much it held")
 PROBLEM(OUT_OF_DESCRIPTORS, "out_of_descriptors", CRITICAL, "brokers",
     "broker {node} has no file descriptors left for its logs", "{count} brokers have no file descriptors left for their logs",
     "raise its limit of open files (LimitNOFILE, ulimit -n), or that of the machine (fs.file-max)")
@@ -123,7 +123,8 @@ PROBLEM(COORDINATOR_NOT_LOADING, "coordinator_not_loading", CRITICAL, "partition
     "'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(INTERNAL_TOPIC_MISSING, "internal_topic_missing", CRITICAL, "brokers",
     "{detail}", "{count} internal topics cannot be created",
-    "remove that cause, and the next client creates the topic; 'kraft-admin brokers list' has the brokers")
+    "remove the cause that health names, and the next client creates the topic; 'kraft-admin brokers list' "
+    "has the brokers")
 PROBLEM(TRANSACTION_HANGING, "transaction_hanging", CRITICAL, "transactions",
     "a transaction has outlived every timeout and blocks readers of 1 partition",
     "transactions have outlived every timeout and block readers of {count} partitions",
@@ -149,8 +150,8 @@ PROBLEM(SHARE_STATE_MISSING, "share_state_missing", CRITICAL, "shares",
     "them again; 'kraft-admin topics offsets {topic}' shows the choices")
 PROBLEM(NODE_LOGIN_LOST, "node_login_lost", CRITICAL, "brokers",
     "node {node} could not log in again", "{count} logins of nodes would fail",
-    "before any node restarts, use kraft-admin users set to give that user the password in the node's file. "
-    "If it has that already, or the file is wrong, start the node with the right one")
+    "before any node restarts, use kraft-admin users set to give the node's user the password in the node's "
+    "file. If the passwords match already, or the file is wrong, start the node with the right password")
 PROBLEM(NODE_RIGHT_LOST, "node_right_lost", CRITICAL, "brokers",
     "node {node} may not act as a node", "{count} logins of nodes may not act as nodes",
     "use kraft-admin acls add or remove to allow its principal cluster-action on the cluster, with a "
@@ -199,8 +200,9 @@ PROBLEM(TIER_FAILING, "tier_failing", FAILING, "tiers",
     "remove the cause that 'kraft-admin tier status {topic}' names; the broker keeps trying")
 PROBLEM(MIRROR_STOPPED, "mirror_stopped", FAILING, "mirrors",
     "the mirror of 1 partition has stopped", "the mirrors of {count} partitions have stopped",
-    "if the source has created the topic again, save its records and delete the topic here; otherwise run "
-    "'kraft-admin mirror recopy {mirror} {topic} -p {partition}', which sets them aside")
+    "if the source has created the topic again, save the copy's records and delete the topic here; "
+    "otherwise run 'kraft-admin mirror recopy {mirror} {topic} -p {partition}', which sets those records "
+    "aside")
 PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
     "retention and compaction are paused on broker {node}",
     "retention and compaction are paused on {count} brokers",
@@ -212,8 +214,8 @@ PROBLEM(LOADING, "loading", WARNING, "brokers",
     "wait; the log of the node shows the progress")
 PROBLEM(UNCLEAN_SHUTDOWN, "unclean_shutdown", WARNING, "partitions",
     "a crash may have cost 1 partition its unsynced records", "a crash may have cost {count} partitions their unsynced records",
-    "it left no evidence of that, and this warning ends a day after the crash; 'kraft-admin history' says when that "
-    "was. With log.flush.interval.messages=1, a crash costs no record")
+    "no loss was detected. This warning ends a day after the crash, whose time 'kraft-admin history' shows. "
+    "With log.flush.interval.messages=1, a crash costs no record")
 PROBLEM(RESTORE_SET_ASIDE, "restore_set_aside", WARNING, "partitions",
     "a restored copy was set aside, because another replica kept the partition's log",
     "{count} restored copies were set aside, because other replicas kept their partitions' logs",
@@ -227,8 +229,8 @@ PROBLEM(FILES_REPLACED, "files_replaced", WARNING, "disks",
 PROBLEM(RESTORE_UNCONFIRMED, "restore_unconfirmed", WARNING, "partitions",
     "1 partition was restored, and nothing expires from its topic",
     "{count} partitions were restored, and nothing expires from their topics",
-    "'kraft-admin history' lists the restore. Lift the hold with kraft-admin accept ID, whose --dry-run shows "
-    "what retention would now delete")
+    "'kraft-admin history' lists the restore. Let retention resume with kraft-admin accept ID, whose "
+    "--dry-run shows what retention would now delete")
 PROBLEM(COMMIT_BEYOND_END, "commit_beyond_end", WARNING, "groups",
     "a group has committed an offset beyond the end of a log, and can skip new records",
     "groups have committed {count} offsets beyond the ends of logs, and can skip new records",
@@ -262,8 +264,9 @@ PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "run 'kraft-admin quorum add {node}'")
 PROBLEM(LISTENERS_DIFFER, "listeners_differ", WARNING, "brokers",
     "broker {node} {detail}", "the listeners of {count} brokers differ from those of others",
-    "the clients of that listener cannot use the broker's partitions. Unless that is meant, correct its "
-    "listeners and restart it, before it gets replicas; 'kraft-admin brokers describe {node}' counts those")
+    "clients of the listener that differs cannot use the broker's partitions. Unless you intend that, "
+    "correct the broker's listeners and restart it before it gets replicas; 'kraft-admin brokers describe "
+    "{node}' counts those")
 PROBLEM(SHARED_NODE_ID, "shared_node_id", WARNING, "brokers",
     "a broker and a separate controller both have the id {node}",
     "{count} ids belong both to a broker and to a separate controller",
@@ -341,7 +344,8 @@ PROBLEM(MIRROR_RETRYING, "mirror_retrying", WARNING, "mirrors",
     "remove the cause that 'kraft-admin mirror status {mirror} {topic}' names; the mirror keeps trying")
 PROBLEM(MIRROR_SYNC, "mirror_sync", WARNING, "mirrors",
     "{detail}", "mirrors have {count} errors in following their sources",
-    "remove that cause; 'kraft-admin mirror status {mirror}' shows the mirror, which keeps trying")
+    "remove the cause that health names; 'kraft-admin mirror status {mirror}' shows the mirror, which keeps "
+    "trying")
 PROBLEM(MIRROR_UNREPORTED, "mirror_unreported", WARNING, "mirrors",
     "the state of 1 mirrored partition is unknown", "the state of {count} mirrored partitions is unknown",
     "start the broker that 'kraft-admin partitions explain {topic} {partition}' names")

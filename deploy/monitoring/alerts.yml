@@ -56,7 +56,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The active controller keeps changing'
-          description: Elections have kept happening for 5 minutes.
+          description: Elections of the controller have kept happening for 5 minutes.
           runbook: Look for a lagging voter with `kraft-admin quorum describe`, then check its disk latency, processor and network.
 
       - alert: KraftBrokerFenced
@@ -212,7 +212,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} will soon be full'
-          description: Under 10% is free, or the disk will be full in 4 hours.
+          description: Under 10% of a disk is free, or it will be full in 4 hours.
           problems: log_dir_low
           runbook: "Run `kraft-admin health`. For `log_dir_low`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/disks.md#a-disk-is-full."
 
@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Produce requests to {{ $labels.instance }} are slow'
-          description: The 95th percentile has been over 100 ms for 5 minutes.
+          description: The 95th percentile of the produce latency has been over 100 ms for 5 minutes.
           runbook: See the produce stages on the dashboard. Local time points to this broker; remote time to a flush, a follower or a move (`kraft-admin rebalance --status`).
 
       - alert: KraftConsumerLagging
@@ -307,7 +307,7 @@ groups:
           summary: 'Mirror {{ $labels.mirror }} has stopped in {{ $value }} partitions'
           description: A mirrored partition has stopped.
           problems: mirror_stopped
-          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the source has created the topic again, save its records and delete the topic here; otherwise run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`, which sets them aside. See docs/mirror-copies.md#a-partition-has-stopped."
+          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the source has created the topic again, save the copy's records and delete the topic here; otherwise run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`, which sets those records aside. See docs/mirror-copies.md#a-partition-has-stopped."
 
       - alert: KraftMirrorLagging
         expr: max by (kafka_cluster, mirror) (kraft_mirror_lag_seconds) > 60 or max by (kafka_cluster, mirror) (kraft_mirror_problems) > 0
@@ -317,7 +317,7 @@ groups:
           summary: 'Mirror {{ $labels.mirror }} does not keep up with its source'
           description: A mirror has been a minute behind, or had errors, for 5 minutes.
           problems: mirror_lagging, mirror_retrying, mirror_sync
-          runbook: "Run `kraft-admin health`. For `mirror_lagging`: Check the link to the source and the rate limit in `kraft-admin mirror status MIRROR`. For `mirror_retrying`: Remove the cause that `kraft-admin mirror status MIRROR TOPIC` names; the mirror keeps trying. For `mirror_sync`: Remove that cause; `kraft-admin mirror status MIRROR` shows the mirror, which keeps trying."
+          runbook: "Run `kraft-admin health`. For `mirror_lagging`: Check the link to the source and the rate limit in `kraft-admin mirror status MIRROR`. For `mirror_retrying`: Remove the cause that `kraft-admin mirror status MIRROR TOPIC` names; the mirror keeps trying. For `mirror_sync`: Remove the cause that health names; `kraft-admin mirror status MIRROR` shows the mirror, which keeps trying."
 
       - alert: KraftMirrorSourceAhead
         expr: kraft_mirror_source_ahead_records > 0
