@@ -87,6 +87,15 @@ static void read_epochs(const struct kp_report_logs_request_log *in, struct log_
     }
 }
 
+// A replica that has missed a mirror's cut still counts the records beyond it as committed.
+static void apply_mirror_cut(const struct controller *c, const struct log_survey *survey,
+                             struct log_answer *a)
+{
+    struct mirrored_partition p = mirrored_partition_in(c->image, survey->topic_id, survey->index);
+    if (log_answer_last_epoch(a) < p.cut_epoch && a->high_watermark > p.cut_offset)
+        a->high_watermark = p.cut_offset;
+}
+
 static void take_answer(struct controller *c, const struct image_broker *broker,
                         const struct kp_report_logs_request_log *in, struct record_list *records)
 {
@@ -109,6 +118,7 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .exact_former_end = in->exact_former_end,
                                 .damaged = in->damaged_offsets};
     read_epochs(in, &answer);
+    apply_mirror_cut(c, survey, &answer);
     log_survey_put(survey, &answer);
     struct partition_change b;
     partition_change__init(&b, c, image_topic(c->image, in->topic_id), in->partition_index, p);
