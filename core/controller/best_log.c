@@ -379,6 +379,15 @@ broker_id best_log_confirm(const struct partition_change *b, broker_id eligible)
     return best ? best->broker : eligible;
 }
 
+bool best_log_shows_lack(const struct partition_change *b, broker_id leader, broker_id replica)
+{
+    const struct tally t = {.b = b, .survey = survey_of_flags(b)};
+    if (!t.survey)
+        return false;
+    const struct log_answer *own = readable_answer(&t, leader), *other = readable_answer(&t, replica);
+    return own && other && other->end < own->high_watermark;
+}
+
 bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out)
 {
     const struct log_survey *survey = survey_of_flags(b);

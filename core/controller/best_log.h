@@ -19,6 +19,8 @@ bool best_log_check_flags(const struct partition_change *b, struct record_list *
 // The leader in place of `eligible`: that one, or after best_log_check_flags a replica whose log continues
 // its log. LEADER_NONE while the election waits.
 broker_id best_log_confirm(const struct partition_change *b, broker_id eligible);
+// Whether that comparison has shown that a replica lacks records which the leader knows to be committed.
+bool best_log_shows_lack(const struct partition_change *b, broker_id leader, broker_id replica);
 // Whether recovery has cut intact batches which that leader lacks. Nothing says that they were committed.
 bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out);
 // Starts the survey of a leaderless partition. True: a running replica has yet to answer.

@@ -260,6 +260,14 @@ static bool may_lose_records(const struct partition_change *b, broker_id leader,
     return b->p->replicas_count > 1 && !was_whole && best_log_may_lose(b, leader, loss);
 }
 
+// A snapshot of a disk has passed for the whole log of such a replica, and would win the next election.
+static void drop_lacking_from_elr(struct partition_change *b, broker_id leader)
+{
+    for (int32_t i = 0; i < b->replicas_count; i++)
+        if (best_log_shows_lack(b, leader, b->replicas[i]))
+            b->elr_count = list_without(b->elr, b->elr_count, b->replicas[i]);
+}
+
 // Returns the leader for the record, and appends the loss that it may cause.
 static broker_id try_election(struct partition_change *b, struct record_list *records)
 {
@@ -461,6 +469,8 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     complete_reassignment(b);
     populate_elr(b);
     broker_id leader = try_election(b, records);
+    if (leader >= 0)
+        drop_lacking_from_elr(b, leader);
     struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
     // A new leader epoch would void the marks of lost logs.

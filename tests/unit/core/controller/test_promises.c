@@ -116,6 +116,30 @@ static void also_beside_one_that_was_out_of_sync(void **state)
     assert_int_equal(leader(), 2);
 }
 
+// The last leader returns with such a log, and the replica that takes its place goes too.
+static broker_id next_leader_beside(struct log log)
+{
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "min.insync.replicas", "2");
+    all_die();
+    return_synced(2);
+    return_synced(3);
+    answer(2, (struct log){.end = 95, .committed = 90});
+    answer(3, log);
+    assert_int_equal(leader(), 2);
+    cluster_gone(k, 2);
+    return leader();
+}
+
+static void a_log_that_lacks_committed_records_is_no_longer_eligible(void **state)
+{
+    assert_int_equal(next_leader_beside((struct log){.end = 10}), LEADER_NONE);
+}
+
+static void one_that_lacks_only_uncommitted_records_stays_eligible(void **state)
+{
+    assert_int_equal(next_leader_beside((struct log){.end = 90}), 3);
+}
+
 static void a_damaged_log_leads_if_it_has_committed_more(void **state)
 {
     all_die();
@@ -211,6 +235,8 @@ TEST_GROUP("promises")
         BOTH(a_log_without_a_common_epoch_continues_nothing),
         BOTH(a_leader_that_is_known_to_run_stays),
         BOTH(the_promise_of_an_older_registration_does_not_count),
+        ONCE(a_log_that_lacks_committed_records_is_no_longer_eligible),
+        ONCE(one_that_lacks_only_uncommitted_records_stays_eligible),
         ONCE(a_broker_that_dies_before_it_is_unfenced_makes_way_for_the_elr),
         ONCE(intact_batches_that_were_cut_leave_a_doubt_for_a_day),
     };
