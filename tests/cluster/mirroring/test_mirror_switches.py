@@ -593,11 +593,11 @@ def test_the_plan_names_the_starts_and_configs_that_the_source_takes_over(east, 
 
 
 def test_a_reversal_does_not_wait_for_a_copy_whose_original_is_deleted(east, west):
-    for topic in 'orphan-gone', 'orphan-moves':
+    for topic in 'bereft-gone', 'bereft-moves':
         east.create_topic(topic, [[1]])
-    west.mirror('orphan', east)
-    for topic in 'orphan-gone', 'orphan-moves':
-        west.wait_partition('orphan', topic, state='copying')
-    east.admin('topics', 'delete', 'orphan-gone')
-    plan = json.loads(west.admin('mirror', 'reverse', 'orphan', '--topics', 'orphan-moves', '-o', 'json').stdout)['plan']
+    west.mirror('bereft', east)
+    for topic in 'bereft-gone', 'bereft-moves':
+        west.wait_partition('bereft', topic, state='copying')
+    east.admin('topics', 'delete', 'bereft-gone')
+    plan = json.loads(west.admin('mirror', 'reverse', 'bereft', '--topics', 'bereft-moves', '-o', 'json').stdout)['plan']
     assert plan['new_topics'] == []

@@ -158,6 +158,13 @@ def test_the_directories_of_0_4_open_whole(cluster):
     assert [(row['topic'], row['partition'], row['state']) for row in ask(site, 'restores')] == [('restored', 0, 'held')]
 
 
+def is_accepted(command, option):
+    """For an option that has left the help: the program complains only about the one behind it."""
+    program, *words = command.split()
+    done = subprocess.run([kraft.tool(program), *words, option, '1', '--nonsense'], capture_output=True, text=True, check=False)
+    return 'unknown option: --nonsense' in done.stderr
+
+
 @pytest.mark.skipif(not STORED_FIFTH.is_dir(), reason=f'{STORED_FIFTH} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('stored', [STORED_FOURTH, STORED_FIFTH], ids=['0.3.0', '0.4.0'])
 def test_everything_that_a_release_offered_is_still_there(cluster, stored):
@@ -168,6 +175,7 @@ def test_everything_that_a_release_offered_is_still_there(cluster, stored):
         program, *words = command.split()
         text = subprocess.run([kraft.tool(program), *words, '--help'], capture_output=True, text=True, check=True).stdout
         offered[command] = re.findall(r'--?[\w-]+', text)
+        offered[command] += [option for option in surface[command] if option not in offered[command] and is_accepted(command, option)]
     node = monitoring.single(cluster)
     kraft.admin(node.address, 'topics', 'create', 't')
     monitoring.commit([node], 'g', 't', 0)
