@@ -268,7 +268,7 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
     if (forks && r->keeps_tail)
         p.cut_done = false;
     if (p.mode == MIRROR_MODE_PROMOTED)
-        mirrored_partition_fork_at(&p, forks ? r->fork_offset : p.fork_offset);
+        mirrored_partition_fork_at(&p, forks ? r->fork_offset : p.fork_offset, r->newest_timestamp);
     if (stops)
         p.stop = r->stop_reason;
     if (has_copied)

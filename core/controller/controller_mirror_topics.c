@@ -120,7 +120,7 @@ static void promote_partition(struct controller *c, const struct mirror_switch *
         p.mode = MIRROR_MODE_NONE;
         p.fork_kind = FORK_OF_ORIGINAL;
     } else {
-        mirrored_partition_promote(&p, mirrors__next_epoch(c, w->topic, index, records), c->wall,
+        mirrored_partition_promote(&p, mirrors__next_epoch(c, w->topic, index, records),
                                    s->kind == SWITCH_DRILL);
     }
     mirrored_partition_write(records, c->image, w->id, &w->origin, index, &p);

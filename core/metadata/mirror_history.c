@@ -22,10 +22,10 @@ void mirror_history_append(struct mirror_history *h, struct history_entry entry)
     h->entries[h->count++] = entry;
 }
 
-// The entries are from the histories of different sites.
+// The entries are from the histories of different sites. A restored site can repeat an epoch.
 static bool is_same_entry(struct history_entry a, struct history_entry b)
 {
-    if (a.site == b.site || (a.promoted > 0 && b.promoted > 0 && a.promoted != b.promoted))
+    if (a.site == b.site || (a.newest > 0 && b.newest > 0 && a.newest != b.newest))
         return false;
     if (a.epoch >= 0 && b.epoch >= 0)
         return a.epoch == b.epoch;
@@ -62,8 +62,8 @@ struct slice mirror_history_text(const struct mirror_history *h, struct arena *a
 {
     const char *text = arena_printf(arena, "%d", h->count);
     for (const struct history_entry *e = h->entries; e < h->entries + h->count; e++)
-        text = arena_printf(arena, "%s %s %d %" PRId64 " %" PRId64, text, site_names[e->site], e->epoch,
-                            e->offset, e->promoted);
+        text = arena_printf(arena, "%s %s %d %" PRId64 " %" PRId64 " %" PRId64, text, site_names[e->site],
+                            e->epoch, e->offset, e->fork, e->newest);
     return slice_str(text);
 }
 
@@ -74,16 +74,18 @@ bool mirror_history_take(struct slice *text, struct mirror_history *out)
     while (out->count < count && out->count < MIRROR_HISTORY_MAX) {
         struct slice site = private_state_take_word(text);
         int64_t epoch = private_state_take_number(text), offset = private_state_take_number(text);
-        time_ms promoted = private_state_take_number(text);
+        log_offset fork = private_state_take_number(text);
+        time_ms newest = private_state_take_number(text);
         bool is_here = slice_equal_str(site, site_names[SITE_HERE]);
         if (!is_here && !slice_equal_str(site, site_names[SITE_PEER]))
             return false;
-        if (epoch < -1 || epoch > INT32_MAX || offset < -1 || promoted < 0)
+        if (epoch < -1 || epoch > INT32_MAX || offset < -1 || fork < -1 || newest < 0)
             return false;
         out->entries[out->count++] = (struct history_entry){.site = is_here ? SITE_HERE : SITE_PEER,
                                                             .epoch = (leader_epoch)epoch,
                                                             .offset = offset,
-                                                            .promoted = promoted};
+                                                            .fork = fork,
+                                                            .newest = newest};
     }
     return count > 0 && out->count == count;
 }

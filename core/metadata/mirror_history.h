@@ -19,7 +19,8 @@ struct history_entry {
     enum mirror_site site;
     leader_epoch epoch; // of that site, at its promotion; 0 if it created the partition
     log_offset offset;  // of the first record that it wrote
-    time_ms promoted;   // tells two promotions apart if a restored site repeats its epochs; 0 unknown
+    log_offset fork;    // of its promotion; above `offset` if that has left its older tail in the log
+    time_ms newest;     // the highest timestamp among the last records that it had copied; 0 unknown
 };
 
 struct mirror_history {
@@ -38,10 +39,11 @@ static inline struct history_entry mirror_history_last(const struct mirror_histo
 // comes after the partition's creation.
 bool mirror_history_continues(const struct mirror_history *h, const struct mirror_history *other);
 // Where a site must cut its log to follow the promoted site `other`: at the entry by which one history
-// continues the other. If neither does, as after a restore, it is an upper bound. -1: not known yet.
+// continues the other. After a restore, only the batches can confirm it (core/replica/log_comparison.h).
+// -1: not known yet.
 log_offset mirror_history_cut(const struct mirror_history *own, const struct mirror_history *other);
 
-// The text, in rows and requests, is COUNT and then SITE EPOCH OFFSET PROMOTED for each entry.
+// The text, in rows and requests, is COUNT and then SITE EPOCH OFFSET FORK NEWEST for each entry.
 struct slice mirror_history_text(const struct mirror_history *h, struct arena *arena);
 // Takes a history off the front of a text. False: the text does not begin with one.
 bool mirror_history_take(struct slice *text, struct mirror_history *out);

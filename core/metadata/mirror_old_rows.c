@@ -34,9 +34,10 @@ static struct mirror_history history_of(const old_fork *f)
     else if (f->followed_epoch < 0 && f->cut_offset >= 0) // 0.3.0 took part in the cut
         h.entries[0] = (struct history_entry){.site = SITE_PEER, .epoch = -1, .offset = f->cut_offset};
     if (f->shared_epoch > 0 || f->shared_offset >= 0)
-        mirror_history_append(
-            &h,
-            (struct history_entry){.site = SITE_HERE, .epoch = f->shared_epoch, .offset = f->shared_offset});
+        mirror_history_append(&h, (struct history_entry){.site = SITE_HERE,
+                                                         .epoch = f->shared_epoch,
+                                                         .offset = f->shared_offset,
+                                                         .fork = f->fork_offset});
     return h;
 }
 
@@ -114,7 +115,7 @@ static void read_state(struct slice row, old_fork *f, struct mirrored_partition 
     p->cut_offset = private_state_take_number(&row);
     p->cut_done = private_state_take_number(&row) > 0;
     leader_epoch fork_epoch = (leader_epoch)private_state_take_number(&row);
-    log_offset fork_offset = private_state_take_number(&row);
+    f->fork_offset = private_state_take_number(&row);
     p->stop = row;
     f->waited = fork_epoch == 0 || (p->cut_epoch < 0 && p->cut_done);
     if (f->waited) {
@@ -123,8 +124,8 @@ static void read_state(struct slice row, old_fork *f, struct mirrored_partition 
     }
     f->cut_offset = p->cut_offset;
     if (fork_epoch >= 0) {
-        mirrored_partition_promote(p, fork_epoch, 0, false);
-        mirrored_partition_fork_at(p, fork_offset);
+        mirrored_partition_promote(p, fork_epoch, false);
+        mirrored_partition_fork_at(p, f->fork_offset, 0);
     }
     if (fork_epoch == 0) {
         p->mode = MIRROR_MODE_NONE;

@@ -42,15 +42,14 @@ void mirrored_partition_follow(struct mirrored_partition *p, const struct mirror
         p->history.entries[i].site = source->entries[i].site == SITE_HERE ? SITE_PEER : SITE_HERE;
 }
 
-void mirrored_partition_promote(struct mirrored_partition *p, leader_epoch epoch, time_ms now, bool for_drill)
+void mirrored_partition_promote(struct mirrored_partition *p, leader_epoch epoch, bool for_drill)
 {
     if (p->mode == MIRROR_MODE_WAITING) {
         p->fork_kind = FORK_OF_ORIGINAL; // the writer stays the same
     } else {
         p->fork_kind = for_drill ? FORK_OF_DRILL : FORK_OF_COPY;
-        mirror_history_append(
-            &p->history,
-            (struct history_entry){.site = SITE_HERE, .epoch = epoch, .offset = -1, .promoted = now});
+        mirror_history_append(&p->history,
+                              (struct history_entry){.site = SITE_HERE, .epoch = epoch, .offset = -1});
     }
     p->mode = MIRROR_MODE_PROMOTED;
     p->fork_epoch = epoch;
@@ -58,12 +57,17 @@ void mirrored_partition_promote(struct mirrored_partition *p, leader_epoch epoch
 }
 
 // A log whose cut no leader has confirmed may still have this site's older records from the cut on.
-void mirrored_partition_fork_at(struct mirrored_partition *p, log_offset offset)
+void mirrored_partition_fork_at(struct mirrored_partition *p, log_offset offset, time_ms newest)
 {
     bool may_have_tail = p->cut_epoch >= 0 && !p->cut_done && p->cut_offset < offset;
     p->fork_offset = offset;
-    if (p->fork_kind != FORK_OF_ORIGINAL)
-        p->history.entries[p->history.count - 1].offset = may_have_tail ? p->cut_offset : offset;
+    if (p->fork_kind == FORK_OF_ORIGINAL)
+        return;
+    struct history_entry *last = &p->history.entries[p->history.count - 1];
+    last->offset = may_have_tail ? p->cut_offset : offset;
+    last->fork = offset;
+    if (last->newest == 0 && newest > 0) // a later leader would also count the records beyond the fork
+        last->newest = newest;
 }
 
 void mirrored_partition_discard(struct mirrored_partition *p, leader_epoch epoch)

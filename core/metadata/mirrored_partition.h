@@ -53,10 +53,9 @@ void mirrored_partition_fence(struct mirrored_partition *p);
 // `source` is the history as the source has it.
 void mirrored_partition_follow(struct mirrored_partition *p, const struct mirror_history *source,
                                leader_epoch epoch, log_offset offset);
-void mirrored_partition_promote(struct mirrored_partition *p, leader_epoch epoch, time_ms now,
-                                bool for_drill);
-// Takes a leader's report of the fork. Its report of the cut comes first.
-void mirrored_partition_fork_at(struct mirrored_partition *p, log_offset offset);
+void mirrored_partition_promote(struct mirrored_partition *p, leader_epoch epoch, bool for_drill);
+// Takes a leader's report of the fork, with `newest` for the history or 0. Its report of the cut comes first.
+void mirrored_partition_fork_at(struct mirrored_partition *p, log_offset offset, time_ms newest);
 // The partition must have been a copy, and must know its fork.
 void mirrored_partition_discard(struct mirrored_partition *p, leader_epoch epoch);
 void mirrored_partition_recopy(struct mirrored_partition *p, leader_epoch epoch);

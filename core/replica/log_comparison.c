@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Bisects the logs of many partitions together, with one fetch for each leader and step.
 //
-// Logs that have parted do not meet again, so an equal last batch ends a search in its first step. An offset
-// that either side has deleted, compacted away or lost to damage tells nothing, and the search looks past it.
-//
-// The epochs bound a cut too low if the copy's leader died before it had reported the last one. So batches
-// beyond that bound are compared too, and those that are equal stay out of the tail.
+// The histories give the cut, unless a site has lost records and given their offsets to others. The passes of
+// a search correct it for that (enum search_pass). Logs that have parted do not meet again, so each pass
+// first reads the batch next to the cut, which usually ends it. An offset that a site has deleted, compacted
+// away or lost to damage tells nothing, and a pass looks past it.
 #include "core/replica/log_comparison.h"
 
 #include "core/protocol/gen/errors.h"
@@ -15,30 +14,44 @@
 #define FETCH_WAIT_MS 3000 // for a read from the tier
 #define PARTITION_BYTES_MIN (16 << 10)
 #define PARTITION_BYTES_MAX (1 << 20) // a larger batch is served once it is the first of a fetch
-#define STEPS_MAX 500                 // a bisection takes at most 64; the others are for gaps
+#define STEPS_MAX 500                 // of a pass; a bisection takes at most 64, and the others are for gaps
 
-// ---- one search
+static log_offset lower(log_offset a, log_offset b)
+{
+    return a < b ? a : b;
+}
+
+static log_offset higher(log_offset a, log_offset b)
+{
+    return a > b ? a : b;
+}
+
+struct copied_range copied_range_of(const struct mirror_history *old, const struct mirror_history *new,
+                                    leader_epoch copied)
+{
+    log_offset end = mirror_history_cut(old, new);
+    return (struct copied_range){
+        .end = end,
+        .limit = higher(end, higher(mirror_history_last(old).fork, mirror_history_last(new).fork)),
+        .epoch = mirror_history_continues(new, old) ? copied : -1,
+        .newest = mirror_history_continues(old, new) ? 0 : mirror_history_last(new).newest};
+}
+
+// ---- one pass
 
 static bool is_open(const struct log_search *s)
 {
-    return (s->low < s->high || s->bounding_epoch >= 0) && !s->failure;
-}
-
-// What lies beyond the bound is a tail anyway.
-static void note_difference(struct log_search *s)
-{
-    if (!s->is_beyond_bound)
-        s->differs = true;
+    return s->low < s->high && !s->failure;
 }
 
 // What is still open after the last step counts as different, so that it is kept.
 static void probe_at(struct log_search *s, log_offset offset)
 {
     s->has_header[OLD_SOURCE] = s->has_header[NEW_SOURCE] = false;
-    s->is_outside = false;
+    s->question = PROBE_BATCH;
     s->probe = offset;
     if (is_open(s) && ++s->steps == STEPS_MAX) {
-        note_difference(s);
+        s->differs = true;
         s->high = s->low;
     }
 }
@@ -66,55 +79,77 @@ static log_offset end_of_gap(const uint8_t *batch, log_offset probe)
     return end > probe ? end : probe;
 }
 
+enum verdict { EQUAL, DIFFERENT, UNKNOWN };
+
 // Compaction changes the checksum, and then only a time tells two batches without a producer apart. It keeps
 // the first timestamp unless a delete horizon takes its place, and the highest one unless it removes records.
-static bool is_equal(const uint8_t *a, const uint8_t *b)
+static enum verdict compare(const uint8_t *a, const uint8_t *b)
 {
     if (!mirror_is_same_batch(a, b))
-        return false;
+        return DIFFERENT;
     if (!batch_has_delete_horizon(a) && !batch_has_delete_horizon(b))
-        return batch_base_timestamp(a) == batch_base_timestamp(b);
+        return batch_base_timestamp(a) == batch_base_timestamp(b) ? EQUAL : DIFFERENT;
+    if (batch_max_timestamp(a) == batch_max_timestamp(b))
+        return EQUAL;
     bool is_whole = batch_count(a) > batch_last_offset_delta(a) && batch_count(b) == batch_count(a);
-    return !is_whole || batch_max_timestamp(a) == batch_max_timestamp(b);
+    return is_whole ? DIFFERENT : UNKNOWN;
+}
+
+static enum verdict judge(const struct log_search *s)
+{
+    if (s->pass == PASS_NEWER)
+        return batch_max_timestamp(s->header[OLD_SOURCE]) > s->copied.newest ? DIFFERENT : EQUAL;
+    return compare(s->header[OLD_SOURCE], s->header[NEW_SOURCE]);
 }
 
 static void step(struct log_search *s)
 {
-    const uint8_t *old = s->header[OLD_SOURCE], *new = s->header[NEW_SOURCE];
+    const uint8_t *old = s->header[OLD_SOURCE], *new = s->pass == PASS_NEWER ? old : s->header[NEW_SOURCE];
     log_offset shared = end_of_gap(new, end_of_gap(old, s->probe));
+    enum verdict verdict = judge(s);
     if (shared >= s->high || shared > batch_last_offset(old) || shared > batch_last_offset(new)) {
         skip_to(s, shared);
-    } else if (is_equal(old, new)) {
+    } else if (verdict == UNKNOWN) {
+        skip_to(s, batch_next_offset(old));
+    } else if (verdict == EQUAL) {
         s->equal_end = batch_next_offset(old);
         narrow(s, s->equal_end, s->high);
     } else {
-        note_difference(s);
+        s->differs = true;
         narrow(s, s->low, s->middle);
     }
 }
 
-// A site that has lost copied records has given their offsets to others, in later epochs. So its cut is
-// bounded by the end of the bounding epoch in its log, which is -1 if the log has not come to that epoch.
-static void begin(struct log_search *s, log_offset epoch_end)
+// ---- the passes
+
+static void begin_pass(struct log_search *s, enum search_pass pass)
 {
-    s->bounding_epoch = -1;
-    s->fork = s->cut < s->high ? s->cut : s->high;
-    if (epoch_end >= 0 && epoch_end < s->cut && s->low < s->cut)
-        s->cut = epoch_end > s->low ? epoch_end : s->low;
-    s->bound = s->cut;
-    s->high = s->cut < s->high ? s->cut : s->high;
-    s->probe = s->middle = s->high - 1;
+    bool is_skipped = pass == PASS_DONE || s->cut < 0 || (pass == PASS_EPOCH && s->copied.epoch < 0) ||
+                      (pass == PASS_NEWER && s->copied.newest == 0);
+    s->pass = pass;
+    s->differs = false;
+    s->steps = 0;
+    if (pass == PASS_BEYOND) {
+        s->low = s->equal_end = s->middle = s->cut;
+        s->high = lower(s->copied.limit, s->end);
+    } else {
+        s->low = s->equal_end = s->start;
+        s->high = pass == PASS_EPOCH ? s->cut : lower(s->cut, s->end);
+        s->middle = s->high - 1;
+    }
+    if (is_skipped)
+        s->high = s->low;
+    probe_at(s, s->middle);
 }
 
-// It begins at the bound, where a source that has lost records differs at once.
-static void go_beyond_bound(struct log_search *s)
+// Takes the result of each pass that has ended, and begins the next one.
+static void advance(struct log_search *s)
 {
-    if (is_open(s) || s->failure || s->differs || s->is_beyond_bound || s->bound >= s->fork)
-        return;
-    s->is_beyond_bound = true;
-    s->low = s->middle = s->equal_end = s->bound;
-    s->high = s->fork;
-    probe_at(s, s->low);
+    while (!is_open(s) && !s->failure && s->pass != PASS_DONE) {
+        if (s->differs || s->pass == PASS_BEYOND)
+            s->cut = s->equal_end;
+        begin_pass(s, s->pass == PASS_BELOW && s->differs ? PASS_DONE : s->pass + 1);
+    }
 }
 
 // ---- fetches
@@ -122,11 +157,10 @@ static void go_beyond_bound(struct log_search *s)
 struct log_comparison *log_comparison_new(struct log_search *searches, size_t count, struct arena *arena)
 {
     for (struct log_search *s = searches; s < searches + count; s++) {
-        s->equal_end = s->low;
+        s->cut = s->cut_by_epoch = s->copied.end;
         s->bytes = PARTITION_BYTES_MIN;
-        s->probe = s->high + 1; // a fetch beyond the end diverges, and tells where its last epoch ends
-        if (s->bounding_epoch < 0)
-            begin(s, -1);
+        begin_pass(s, PASS_EPOCH);
+        advance(s);
     }
     struct log_comparison c = {.searches = searches, .count = count, .arena = arena};
     c.asked = (struct log_search **)arena_alloc(arena, (count + 1) * sizeof *c.asked);
@@ -135,7 +169,8 @@ struct log_comparison *log_comparison_new(struct log_search *searches, size_t co
 
 static bool waits_for_leader(const struct log_comparison *c, const struct log_search *s)
 {
-    return is_open(s) && !s->has_header[c->side] && s->leader[c->side] == c->leader;
+    bool is_read = c->side == OLD_SOURCE || s->pass >= PASS_BELOW;
+    return is_open(s) && is_read && !s->has_header[c->side] && s->leader[c->side] == c->leader;
 }
 
 static void fail(struct log_comparison *c, struct log_search *s, const char *why)
@@ -176,9 +211,7 @@ bool log_comparison_next(struct log_comparison *c)
     for (struct log_search *s = c->searches; s < c->searches + c->count; s++) {
         if (is_open(s))
             step(s);
-        go_beyond_bound(s);
-        if (s->differs || s->is_beyond_bound)
-            s->cut = s->equal_end;
+        advance(s);
     }
     return choose(c, OLD_SOURCE);
 }
@@ -195,8 +228,14 @@ void log_comparison_build(const struct log_comparison *c, struct kp_fetch_reques
         kp_fetch_request_fetch_partition_init(p);
         p->partition = s->index;
         p->fetch_offset = s->probe;
-        p->last_fetched_epoch =
-            s->is_outside ? 0 : s->bounding_epoch; // with 0, only a deleted offset is refused
+        if (s->pass == PASS_EPOCH) { // a fetch beyond the end diverges, and tells where the epoch ends
+            p->fetch_offset = s->end + 1;
+            p->last_fetched_epoch = s->copied.epoch;
+        } else if (s->question == PROBE_IS_DELETED) { // an offset beyond the end then diverges instead
+            p->last_fetched_epoch = 0;
+        } else if (s->question == PROBE_IS_END) { // only then is the next offset out of range
+            p->fetch_offset++;
+        }
         p->partition_max_bytes = s->bytes;
         out->topics[out->topics_count++] = (struct kp_fetch_request_fetch_topic){
             .topic_id = s->topic[c->side], .partitions = p, .partitions_count = 1};
@@ -227,8 +266,16 @@ static void take_end(struct log_search *s, log_offset end)
         probe_at(s, s->probe);
         return;
     }
-    note_difference(s);
-    narrow(s, s->low, end < s->middle ? end : s->middle);
+    s->differs = true;
+    narrow(s, s->low, lower(end, s->middle));
+}
+
+// A log that has not come to the epoch tells no end of it.
+static void take_epoch_end(struct log_search *s, const struct kp_fetch_response_partition_data *p)
+{
+    if (p->diverging_epoch.epoch >= 0)
+        s->cut = s->cut_by_epoch = lower(s->cut, higher(p->diverging_epoch.end_offset, s->start));
+    s->high = s->low;
 }
 
 // False: it has neither an error nor a batch.
@@ -236,17 +283,21 @@ static bool take_answer(struct log_comparison *c, struct log_search *s,
                         const struct kp_fetch_response_partition_data *p)
 {
     struct batch_iter it = batch_iter_of(p->records.bytes);
-    if (s->bounding_epoch >= 0 && (p->error_code == KE_NONE || p->error_code == KE_OFFSET_OUT_OF_RANGE)) {
-        begin(s, p->diverging_epoch.epoch >= 0 ? p->diverging_epoch.end_offset : -1);
-    } else if (p->error_code == KE_OFFSET_OUT_OF_RANGE && !s->is_outside) {
-        s->is_outside = true;
-    } else if (p->error_code == KE_OFFSET_OUT_OF_RANGE) { // deleted, with all in front of it
-        narrow(s, s->probe + 1, s->high);
-    } else if (p->error_code == KE_CORRUPT_MESSAGE &&
-               s->bounding_epoch < 0) { // no repair is expected; the strides double
-        skip_to(s, s->probe + (s->probe - s->middle) + 1);
-    } else if (p->error_code != KE_NONE) {
+    bool is_outside = p->error_code == KE_OFFSET_OUT_OF_RANGE;
+    if (p->error_code == KE_CORRUPT_MESSAGE && s->pass != PASS_EPOCH) { // no repair is expected
+        skip_to(s, s->probe + (s->probe - s->middle) + 1);              // the strides double
+    } else if (p->error_code != KE_NONE && !is_outside) {
         fail(c, s, kafka_error_name(p->error_code));
+    } else if (s->pass == PASS_EPOCH) {
+        take_epoch_end(s, p);
+    } else if (s->question == PROBE_IS_END && is_outside) {
+        take_end(s, s->probe);
+    } else if (s->question == PROBE_IS_END) {
+        fail(c, s, arena_printf(c->arena, "offset %lld is not committed", (long long)s->probe));
+    } else if (s->question == PROBE_IS_DELETED && is_outside) { // and so is all in front of it
+        narrow(s, s->probe + 1, s->high);
+    } else if (is_outside) {
+        s->question = PROBE_IS_DELETED;
     } else if (p->diverging_epoch.epoch >= 0) {
         take_end(s, p->high_watermark);
     } else if (!batch_iter_next(&it)) {
@@ -257,12 +308,13 @@ static bool take_answer(struct log_comparison *c, struct log_search *s,
     } else {
         memcpy(s->header[c->side], it.batch, BATCH_HEADER_BYTES);
         s->has_header[c->side] = true;
-        s->is_outside = false;
+        s->question = PROBE_BATCH;
     }
     return true;
 }
 
-// A response has at least one batch, however large that is. Without any, each log ends in a gap.
+// A response has at least one batch, however large that is. Without any, each log ends at its probe or in a
+// gap.
 void log_comparison_take(struct log_comparison *c, const struct kp_fetch_response *r)
 {
     bool any = false;
@@ -274,9 +326,11 @@ void log_comparison_take(struct log_comparison *c, const struct kp_fetch_respons
     for (size_t i = 0; !any && i < c->asked_count; i++) {
         struct log_search *s = c->asked[i];
         const struct kp_fetch_response_partition_data *p = find_answer(r, s->topic[c->side], s->index);
-        if (p && p->high_watermark > s->probe)
+        if (!p)
+            fail(c, s, "no answer");
+        else if (p->high_watermark > s->probe)
             skip_to(s, p->high_watermark);
         else
-            fail(c, s, arena_printf(c->arena, "offset %lld is not served", (long long)s->probe));
+            s->question = PROBE_IS_END;
     }
 }

@@ -6,6 +6,7 @@
 #ifndef KRAFT_REPLICA_LOG_COMPARISON_H
 #define KRAFT_REPLICA_LOG_COMPARISON_H
 
+#include "core/metadata/mirror_history.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/record/batch.h"
@@ -14,24 +15,49 @@
 
 enum log_side { OLD_SOURCE, NEW_SOURCE, LOG_SIDES };
 
-// Of one partition. The caller sets the fields up to `high`, and zeroes the rest.
+// What the histories say about the records that both sites have.
+struct copied_range {
+    log_offset end;     // unless a site has lost records; -1 not known yet
+    log_offset limit;   // of that end even then: the higher of the two forks
+    leader_epoch epoch; // the old source's last one among them; -1 unknown
+    time_ms newest;     // their highest timestamp; 0 unknown
+};
+// `copied` is the old source's last epoch that the new source has copied.
+struct copied_range copied_range_of(const struct mirror_history *old, const struct mirror_history *new,
+                                    leader_epoch copied);
+
+// The passes of a search, in their order. The first two read only the old source.
+enum search_pass {
+    PASS_EPOCH,  // lowers the cut to the end of the last epoch that was copied
+    PASS_NEWER,  // lowers it to the first batch that is newer than all that were copied
+    PASS_BELOW,  // lowers it to the first batch that differs
+    PASS_BEYOND, // raises it behind the batches that are equal
+    PASS_DONE,
+};
+enum probe_question {
+    PROBE_BATCH,      // which batch is at `probe`
+    PROBE_IS_DELETED, // `probe` was out of range: is it below the log's start, or beyond its end?
+    PROBE_IS_END,     // `probe` was not served: does the log end there, or is it not committed?
+};
+
+// Of one partition. The caller sets the fields up to `end`, and zeroes the rest.
 struct log_search {
     struct uuid topic[LOG_SIDES];
     broker_id leader[LOG_SIDES]; // -1 none
     partition_id index;
-    leader_epoch bounding_epoch; // the old source's last one that was copied, until its end is known; -1 none
-    log_offset cut;              // where the histories part; in the end, where the logs do
-    log_offset low, high;        // the offsets that are still open; at first the old source's whole log
+    struct copied_range copied;
+    log_offset start, end; // of the old source's log
 
-    const char *failure;  // why the search has not finished, or NULL
-    bool differs;         // the batches have lowered the cut,
-    log_offset equal_end; // to here: behind the last one that was found equal, or else to the log start
+    const char *failure;     // why the search has not finished, or NULL
+    log_offset cut;          // where the logs part
+    log_offset cut_by_epoch; // after the first pass, which is where 0.4.0 cuts
 
-    log_offset bound;         // the cut as the epochs alone give it
-    log_offset fork;          // the cut as the histories give it, but at most the old source's end
-    bool is_beyond_bound;     // nothing below `bound` differs, and the search goes on up to `fork`
+    enum search_pass pass;
+    log_offset low, high;     // the offsets that the pass has yet to decide
+    log_offset equal_end;     // behind the last batch that it has found equal, or else where it began
+    bool differs;             // it has found a batch that differs
     log_offset middle, probe; // the offsets from `middle` up to `probe` cannot be compared
-    bool is_outside;          // `probe` was out of range, and the next fetch finds out at which end
+    enum probe_question question;
     unsigned steps;
     int32_t bytes; // to ask for; doubles while a batch does not fit
     bool has_header[LOG_SIDES];

@@ -189,3 +189,11 @@ int plog_search_time(struct partition_log *log, const struct plog_time_search *s
         w.from = search->from < w.bound ? search->from : w.bound;
     return find_first(log, &w, out, msg);
 }
+
+time_ms plog_recent_timestamp(struct partition_log *log, struct mutex *lock)
+{
+    unsigned count = log->loaded->count;
+    time_ms active = count > 0 ? plog__segment_time(log, count - 1) : -1;
+    time_ms closed = count > 1 ? plog__segment_time_unlocking(log, count - 2, lock) : -1;
+    return active > closed ? active : closed;
+}

@@ -256,7 +256,7 @@ BUGS = [
     Bug('released-fence-is-lifted', 'core/metadata/mirror_switches.c', 's->phase <= SWITCH_FENCING', 's->phase <= SWITCH_RELEASED', SWITCHES),
     Bug('switch-goes-on-after-its-deadline', 'core/controller/controller_mirror_switches.c', 'to < SWITCH_DONE &&', 'false &&', SWITCHES),
     Bug('split-sites-meet-at-the-later-fork', 'core/metadata/mirror_history.c', 'if (is_own_later)', 'if (false)',
-        'tests/unit/core/metadata/test_metadata mirror_history'),
+        'tests/unit/core/replica/test_replica mirror_history'),
     Bug('tail-begins-where-the-log-is-cut', 'storage/log/log_keep.c', '|| s->base < k->copied_below', '', 'tests/unit/storage/test_storage aside'),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',

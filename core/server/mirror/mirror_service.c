@@ -58,6 +58,7 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
                                                     .copied_epoch = has_new_epoch ? c->at.copied : -1,
                                                     .fork_offset = c->fork.offset,
                                                     .keeps_tail = c->fork.keeps_tail,
+                                                    .newest_timestamp = c->fork.newest,
                                                     .cut_done = c->source ? c->opened : c->fork.follows_cut,
                                                     .stop_reason = slice_str(c->stop),
                                                     .version = c->source ? c->source->version : -1};

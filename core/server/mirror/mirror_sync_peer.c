@@ -62,7 +62,7 @@ static void take_fork(struct sync_task *t, struct sync_topic *topic, const mirro
     struct mirror_history other = mirror_history_reported(in);
     p->source_history = arena_dup(&t->round.arena, &other, sizeof other);
     p->source_fork = mirror_history_cut(&own, &other);
-    p->bounding_epoch = mirror_history_continues(&other, &own) ? in->copied_epoch : -1;
+    p->copied_epoch = in->copied_epoch;
 }
 
 // A source that has followed this cluster before its own promotion shares all that it copied. Its marker

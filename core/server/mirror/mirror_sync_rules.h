@@ -12,10 +12,10 @@ struct sync_partition {
     log_offset source_end;                       // -1 unknown, as are the other offsets
     log_offset source_fork;                      // failback: where the source stopped copying this partition
     const struct mirror_history *source_history; // as the source has it, once `source_fork` is known
-    leader_epoch bounding_epoch;                 // whose end here may yet lower `source_fork`; -1 none
-    log_offset high_watermark, log_end;          // here
-    log_offset log_start;                        // here, if its leader has answered
-    struct slice state;                          // that its leader here gave; null if it did not answer
+    leader_epoch copied_epoch;          // this cluster's last one that the source has copied; known with that
+    log_offset high_watermark, log_end; // here
+    log_offset log_start;               // here, if its leader has answered
+    struct slice state;                 // that its leader here gave; null if it did not answer
     bool open_transaction;
     bool source_fenced;   // its leader there refuses writes and has committed all that it took
     bool waiting;         // for a failback's cut

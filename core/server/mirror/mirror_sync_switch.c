@@ -168,15 +168,16 @@ void sync__compare_logs(struct sync_task *t)
         const struct sync_topic *topic = r->topics[i];
         for (int32_t j = 0; topic->local.waiting > 0 && j < topic->local.partitions; j++) {
             const struct sync_partition *p = &topic->partitions[j];
-            if (is_ready_for_cut(t, topic, j))
-                searches[count++] = (struct log_search){
-                    .topic = {topic->local.id, topic->source.id},
-                    .leader = {image_partition(r->image, topic->local.id, j)->leader, p->source_leader},
-                    .index = j,
-                    .bounding_epoch = p->bounding_epoch,
-                    .cut = p->source_fork,
-                    .low = p->log_start,
-                    .high = p->log_end};
+            if (!is_ready_for_cut(t, topic, j))
+                continue;
+            struct mirror_history own = mirrored_partition_in(r->image, topic->local.id, j).history;
+            searches[count++] = (struct log_search){
+                .topic = {topic->local.id, topic->source.id},
+                .leader = {image_partition(r->image, topic->local.id, j)->leader, p->source_leader},
+                .index = j,
+                .copied = copied_range_of(&own, p->source_history, p->copied_epoch),
+                .start = p->log_start,
+                .end = p->log_end};
         }
     }
     r->comparison = log_comparison_new(searches, count, &r->arena);

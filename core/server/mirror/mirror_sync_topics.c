@@ -59,12 +59,8 @@ static void watch_partitions(struct sync_round *r, struct sync_topic *topic, int
     topic->watched = count;
     topic->partitions = SYNC_ARRAY(&r->arena, topic->partitions, count);
     for (int32_t i = 0; i < count; i++)
-        topic->partitions[i] = (struct sync_partition){.source_leader = -1,
-                                                       .source_end = -1,
-                                                       .source_fork = -1,
-                                                       .bounding_epoch = -1,
-                                                       .high_watermark = -1,
-                                                       .log_end = -1};
+        topic->partitions[i] = (struct sync_partition){
+            .source_leader = -1, .source_end = -1, .source_fork = -1, .high_watermark = -1, .log_end = -1};
 }
 
 static void add_own_topics(struct sync_task *t)

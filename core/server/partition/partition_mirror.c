@@ -13,6 +13,7 @@
 #include "core/server/partition/partition_mirror_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/partition_write.h"
+#include "storage/log/log_indexes.h"
 #include "storage/log/log_prepare.h"
 #include "storage/repair/log_verify.h"
 
@@ -261,6 +262,15 @@ static struct written_fork find_fork(const struct partition *p)
                                  .follows_cut = role->cut_epoch >= 0 && last >= role->cut_epoch};
 }
 
+// A log that retention has emptied had only records that are older than now. Releases the lock meanwhile.
+static int find_newest_locked(struct mirror_op *op, time_ms *out, struct errmsg *why)
+{
+    MUST_HOLD(&op->p->lock);
+    time_ms newest = plog_recent_timestamp(op->p->log, &op->p->lock);
+    *out = newest > 0 ? newest : op->now;
+    return partition_mirror__recheck(op, why);
+}
+
 static bool drill_has_tail(const struct partition *p)
 {
     const struct partition_mirror *m = p->mirror;
@@ -278,6 +288,8 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
     err = err ? err : cut_before_fork_locked(&op, why);
     if (err == 0)
         *fork = find_fork(p);
+    if (err == 0 && p->mirror->role.fork_offset < 0)
+        err = find_newest_locked(&op, &fork->newest, why);
     if (err == 0 && !has_fork(p))
         err = fork_locked(&op, fork->offset, why);
     if (err == 0)

@@ -259,19 +259,16 @@ static void compare_logs(struct planner *p, struct original *o)
     for (size_t at = 0; at < count; at++) {
         partition_id index = o->ends[at].partition;
         log_offset start = o->starts[at].offset, end = o->ends[at].offset;
-        o->searches[at].bounding_epoch = -1;
         if (index < 0 || index >= o->copy->partitions_count || start < 0 || end < 0)
             continue;
         const mirror_partition_report *own = &o->copy->partitions[index];
         struct mirror_history theirs = history_of(p->theirs, o, index), ours = history_of(p->ours, o, index);
-        o->searches[at] = (struct log_search){
-            .topic = {o->listed->topic_id, o->copy->topic_id},
-            .leader = {o->listed->partitions[at].leader_id, own->leader_id},
-            .index = index,
-            .bounding_epoch = mirror_history_continues(&ours, &theirs) ? own->copied_epoch : -1,
-            .cut = mirror_history_cut(&theirs, &ours),
-            .low = start,
-            .high = end};
+        o->searches[at] = (struct log_search){.topic = {o->listed->topic_id, o->copy->topic_id},
+                                              .leader = {o->listed->partitions[at].leader_id, own->leader_id},
+                                              .index = index,
+                                              .copied = copied_range_of(&theirs, &ours, own->copied_epoch),
+                                              .start = start,
+                                              .end = end};
     }
     struct log_comparison *c = log_comparison_new(o->searches, count, &p->source->arena);
     while (log_comparison_next(c))
@@ -312,19 +309,17 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     struct slice name = o->copy->name;
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
-    struct mirror_history theirs = history_of(p->theirs, o, index), ours = history_of(p->ours, o, index);
-    log_offset fork = mirror_history_cut(&theirs, &ours);
     const struct log_search *search = &o->searches[at];
-    log_offset cut = search->cut;
+    log_offset cut = search->cut, fork = search->copied.end;
     if (cut < 0)
         plan_say(p, "obstacles",
                  SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
                  SLICE_ARG(name), index);
     bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
-    if (search->differs || (search->failure && compacted && cut < end))
+    if ((cut < search->cut_by_epoch && cut < end) || (search->failure && compacted && cut < end))
         require_comparing_source(p, o, index);
-    if (search->is_beyond_bound && cut > search->bound && !source_compares(p))
-        cut = search->bound;
+    if (cut > search->cut_by_epoch && !source_compares(p))
+        cut = search->cut_by_epoch;
     if (cut < 0 || cut >= end)
         return end;
     if (cut < fork)

@@ -110,7 +110,8 @@ static void report_fork(const char *name, partition_id index, log_offset offset)
                                                     topic_id(image_topic_named(k->img, slice_str(name))),
                                                 .partition_index = index,
                                                 .leader_epoch = cluster_part(k, name, index)->epoch,
-                                                .fork_offset = offset};
+                                                .fork_offset = offset,
+                                                .newest_timestamp = 1000000};
     assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
 }
 
@@ -480,20 +481,20 @@ static void follow(struct kp_commit_mirror_request_cut cut)
 
 static void a_history_outlasts_a_drill_and_promotions_without_a_copy(void **state)
 {
-    const char *text = "2 peer 0 0 0 here 17 43 0";
+    const char *text = "2 peer 0 0 0 0 here 17 43 43 0";
     const struct mirror_history source = history_from(text);
     follow((struct kp_commit_mirror_request_cut){
         .offset = 43, .followed_epoch = 17, .history = slice_str(text)});
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
     report_fork("t", 0, 2);
-    expect_history("3 here 0 0 0 peer 17 43 0 here 2 2 1000000");
+    expect_history("3 here 0 0 0 0 peer 17 43 43 0 here 2 2 2 1000000");
     assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_NONE);
     assert_int_equal(part("t", 0).history.count, 2);
     assert_int_equal(go_to(SWITCH_DONE), KE_NONE);
     for (int round = 0; round < 3; round++) {
         assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
         report_fork("t", 0, 2 + 50 * round);
-        expect_history("3 here 0 0 0 peer 17 43 0 here 4 2 1000000");
+        expect_history("3 here 0 0 0 0 peer 17 43 43 0 here 4 2 2 1000000");
         assert_int_equal(alter(MIRROR_DELETE, NULL), KE_NONE);
         fence("t");
         struct mirror_history own = part("t", 0).history;
@@ -507,7 +508,7 @@ static void a_cut_from_a_broker_of_0_4_names_the_promotion_that_it_follows(void 
     follow((struct kp_commit_mirror_request_cut){.offset = 43, .followed_epoch = 17});
     assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
     report_fork("t", 0, 2);
-    expect_history("2 peer 17 -1 0 here 2 2 1000000");
+    expect_history("2 peer 17 -1 0 0 here 2 2 2 1000000");
 }
 
 static void a_fence_for_another_source_topic_begins_a_new_history(void **state)
@@ -517,9 +518,9 @@ static void a_fence_for_another_source_topic_begins_a_new_history(void **state)
     struct kp_commit_mirror_request_topic topic = {
         .name = SLICE_LIT("t"), .source_topic_id = uuid_number(10), .partitions = 1, .adopt = true};
     assert_int_equal(commit((struct kp_commit_mirror_request){.topics = &topic, .topics_count = 1}), KE_NONE);
-    expect_history("1 here 0 0 0");
+    expect_history("1 here 0 0 0 0");
     assert_int_equal(go_to(SWITCH_UNDONE), KE_NONE);
-    expect_history("2 peer 0 0 0 here 1 5 1000000");
+    expect_history("2 peer 0 0 0 0 here 1 5 5 1000000");
 }
 
 static void a_row_that_an_earlier_release_writes_outdates_the_history(void **state)
@@ -530,7 +531,7 @@ static void a_row_that_an_earlier_release_writes_outdates_the_history(void **sta
                         SLICE_LIT("0 2 5 1 3 8 "));
     cluster_commit(k);
     assert_int_equal(part("t", 0).fork_offset, 8);
-    expect_history("2 peer 0 0 0 here 3 8 0");
+    expect_history("2 peer 0 0 0 0 here 3 8 8 0");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['hostile', 'imap', 'mirror_history', 'private_state', 'reference', 'replay', 'snapshot']
+groups = ['hostile', 'imap', 'private_state', 'reference', 'replay', 'snapshot']
 sources = ['test_million.c']
 foreach group : groups
   sources += f'test_@group@.c'
@@ -11,7 +11,6 @@ foreach group : groups
   test('metadata_' + group, test_metadata, args: group, suite: 'quick')
 endforeach
 test('metadata_million', test_metadata, args: 'million', suite: 'long', timeout: 300)
-test('metadata_mirror_history_long', test_metadata, args: ['mirror_history', '1000000'], suite: 'long', timeout: 300)
 
 test_metadata_threads = executable('test_metadata_threads', 'test_threads.c', override_options: test_options,
   dependencies: [test_group_dep, metadata_dep])

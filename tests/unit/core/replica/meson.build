@@ -7,6 +7,7 @@ groups = [
   'liveness',
   'log_comparison',
   'lost_ranges',
+  'mirror_history',
   'mirror_rules',
   'partition_state',
   'repair_rules',
@@ -22,3 +23,4 @@ test_replica = executable('test_replica', sources, override_options: test_option
 foreach group : groups
   test('replica_' + group, test_replica, args: group, suite: 'quick')
 endforeach
+test('replica_mirror_history_long', test_replica, args: ['mirror_history', '1000000'], suite: 'long', timeout: 300)

@@ -15,6 +15,7 @@
 // A letter for each offset, which is a batch of its own. Equal letters are equal batches, and a capital one
 // has a delete horizon. '_' is deleted, '.' compacted away, '#' damaged for good and '?' awaits its repair.
 // The batch of a letter begins at a ':' in front of it, and at a '-' whose record compaction has removed.
+// A later letter has a later timestamp. '!' at the end is a batch that is not committed.
 static const char *logs[PARTITIONS_MAX][LOG_SIDES];
 static struct log_search searches[PARTITIONS_MAX];
 static log_offset epoch_end; // of epoch 1 at the old source; -1: it has not come to that
@@ -43,8 +44,9 @@ static void serve(const char *log, const struct kp_fetch_request_fetch_partition
                   struct kp_fetch_response_partition_data *out)
 {
     log_offset end = (log_offset)strlen(log), at = in->fetch_offset;
-    *out = (struct kp_fetch_response_partition_data){
-        .partition_index = in->partition, .high_watermark = end, .diverging_epoch.epoch = -1};
+    *out = (struct kp_fetch_response_partition_data){.partition_index = in->partition,
+                                                     .high_watermark = (log_offset)strcspn(log, "!"),
+                                                     .diverging_epoch.epoch = -1};
     if (in->last_fetched_epoch == 1) {
         out->error_code = epoch_end < 0 ? KE_OFFSET_OUT_OF_RANGE : KE_NONE;
         out->diverging_epoch.epoch = epoch_end < 0 ? -1 : 1;
@@ -61,7 +63,7 @@ static void serve(const char *log, const struct kp_fetch_request_fetch_partition
         out->error_code = KE_CORRUPT_MESSAGE;
     else if (log[at] == '?')
         out->error_code = KE_KAFKA_STORAGE_ERROR;
-    else if (at < end)
+    else if (at < out->high_watermark)
         out->records.bytes = batch_at(log, at);
 }
 
@@ -81,14 +83,14 @@ static void answer(struct log_comparison *c)
 
 static void add(partition_id index, const char *old, const char *new, broker_id new_leader)
 {
+    log_offset end = (log_offset)strlen(old);
     logs[index][OLD_SOURCE] = old;
     logs[index][NEW_SOURCE] = new;
     searches[index] = (struct log_search){.leader = {1, new_leader},
                                           .index = index,
-                                          .bounding_epoch = -1,
-                                          .cut = (log_offset)strlen(old),
-                                          .low = (log_offset)strspn(old, "_"),
-                                          .high = (log_offset)strlen(old)};
+                                          .copied = {.end = end, .limit = end, .epoch = -1},
+                                          .start = (log_offset)strspn(old, "_"),
+                                          .end = end};
 }
 
 // Only broker 1 answers.
@@ -113,7 +115,7 @@ static log_offset cut_of(const char *old, const char *new)
     run(1);
     if (searches->failure)
         return FAILED;
-    return searches->differs ? searches->cut : NO_DIFFERENCE;
+    return searches->cut < searches->end ? searches->cut : NO_DIFFERENCE;
 }
 
 static void equal_logs_take_one_fetch_at_each_site(void **state)
@@ -169,11 +171,13 @@ static void what_lies_beyond_the_end_of_the_new_source_differs(void **state)
 {
     assert_int_equal(cut_of("aaaaaaaa", "aaa"), 3);
     assert_int_equal(cut_of("aaaaaaaa", "aabbb"), 2);
+    assert_int_equal(cut_of("aaaa", "aaa"), 3);
+    assert_int_equal(cut_of("a", ""), 0);
 }
 
 static void a_last_batch_that_is_not_committed_yet_is_waited_for(void **state)
 {
-    assert_int_equal(cut_of("aaaa", "aaa"), FAILED);
+    assert_int_equal(cut_of("aaaa", "aaa!"), FAILED);
 }
 
 static void damage_is_no_difference_and_hides_none(void **state)
@@ -203,7 +207,7 @@ static void gaps_that_exhaust_the_steps_keep_the_records(void **state)
 static log_offset bounded_cut_of(const char *old, const char *new, log_offset end)
 {
     add(0, old, new, 1);
-    searches->bounding_epoch = 1;
+    searches->copied.epoch = 1;
     epoch_end = end;
     run(1);
     assert_null(searches->failure);
@@ -230,7 +234,7 @@ static void equal_batches_beyond_the_bound_stay_out_of_the_tail(void **state)
 static void the_bound_holds_for_what_is_not_found_equal(void **state)
 {
     assert_int_equal(bounded_cut_of("aacccc", "..bbbbx", 2), 2);
-    assert_false(searches->differs);
+    assert_int_equal(searches->cut_by_epoch, 2);
     assert_int_equal(bounded_cut_of("aacbbb", "aabbbbx", 2), 2); // a retry has met its lost self
 }
 
@@ -240,6 +244,43 @@ static void batches_that_compaction_has_thinned_are_told_by_their_time(void **st
     assert_int_equal(cut_of(":a:a:a", "-a-a-Ax"), NO_DIFFERENCE);
     assert_int_equal(cut_of(":a:b:b", "-a-a-ax"), 2);
     assert_int_equal(bounded_cut_of(":a-b-b", ":a:a:ax", 2), 2);
+}
+
+static void a_thinned_batch_with_a_delete_horizon_hides_no_difference(void **state)
+{
+    assert_int_equal(cut_of(":a:b:b", ":a:a-Ax"), 2);
+    assert_int_equal(bounded_cut_of(":a:b", ":a-Ax", 2), 2);
+}
+
+static log_offset cut_with_newest(const char *old, const char *new, char newest)
+{
+    add(0, old, new, 1);
+    searches->copied.newest = (unsigned char)newest;
+    run(1);
+    assert_null(searches->failure);
+    return searches->cut;
+}
+
+static void batches_that_are_newer_than_the_copy_are_kept_whatever_the_new_source_has(void **state)
+{
+    assert_int_equal(cut_with_newest("aabbdddd", "________x", 'c'), 4);
+    assert_int_equal(cut_with_newest("aabbdd..", "a.......x", 'c'), 4);
+    assert_int_equal(cut_with_newest("__dddddd", "########x", 'c'), 2);
+    assert_int_equal(cut_with_newest("aabbdddd", "______ccx", 'c'), 4);
+}
+
+static void timestamps_out_of_order_make_no_tail(void **state)
+{
+    assert_int_equal(cut_with_newest("aazzzzbc", "________x", 'c'), 8);
+    assert_int_equal(cut_with_newest("aazzzz", "aazzzzbcx", 'c'), 6);
+}
+
+static void the_cut_rises_no_higher_than_the_later_fork(void **state)
+{
+    add(0, "aaaaaa", "aaaaaa", 1);
+    searches->copied = (struct copied_range){.end = 2, .limit = 4, .epoch = -1};
+    run(1);
+    assert_int_equal(searches->cut, 4);
 }
 
 static void failing_partitions_hold_up_no_other(void **state)
@@ -272,6 +313,10 @@ TEST_GROUP("log_comparison")
         cmocka_unit_test(equal_batches_beyond_the_bound_stay_out_of_the_tail),
         cmocka_unit_test(the_bound_holds_for_what_is_not_found_equal),
         cmocka_unit_test(batches_that_compaction_has_thinned_are_told_by_their_time),
+        cmocka_unit_test(a_thinned_batch_with_a_delete_horizon_hides_no_difference),
+        cmocka_unit_test(batches_that_are_newer_than_the_copy_are_kept_whatever_the_new_source_has),
+        cmocka_unit_test(timestamps_out_of_order_make_no_tail),
+        cmocka_unit_test(the_cut_rises_no_higher_than_the_later_fork),
         cmocka_unit_test(failing_partitions_hold_up_no_other),
     };
     arena_init(&arena);

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Two sites with real logs take the steps of switches in any order, and their histories must name the cut.
+// Two sites with real logs take the steps of switches in any order, and each cut must be where the logs part.
 //
-// `test_metadata mirror_history COUNT` runs so many seeds, from KRAFT_SEED on.
+// The histories alone must name that offset until a fault has made one of them untrue. The comparison of
+// batches, which starts from them, must always find it.
+//
+// `test_replica mirror_history COUNT` runs so many seeds, from KRAFT_SEED on.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +15,8 @@
 #include "core/base/hash.h"
 #include "core/metadata/mirror_old_rows.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/protocol/gen/errors.h"
+#include "core/replica/log_comparison.h"
 #include "tests/unit/test_group.h"
 
 #define STEPS 60       // of one seed
@@ -21,32 +26,30 @@ struct site {
     struct mirrored_partition stored;   // in its metadata
     struct mirrored_partition unfenced; // what lifting the fence brings back
     leader_epoch epoch;
-    uint16_t records[RECORDS_MAX + STEPS]; // no two writes give the same number
+    uint16_t records[RECORDS_MAX + STEPS]; // each is a batch with this timestamp; no two are alike
     log_offset end;
     bool is_cut_due;
-    log_offset
-        kept_tail;    // where a tail begins that its last promotion of a copy has left in the log; -1 none
-    log_offset fork;  // that its leader has written; -1 none
-    bool follows_cut; // that leader has seen records that were copied after the cut
-    log_offset cut;   // that its round has found, and has yet to commit; -1 none
+    log_offset fork;              // that its leader has written; -1 none
+    bool follows_cut;             // that leader has seen records that were copied after the cut
+    log_offset cut;               // that its round has found, and has yet to commit; -1 none
     struct mirror_history source; // that came with `cut`
 };
 
 struct model {
     uint64_t seed, random;
     struct site sites[2], backups[2];
-    time_ms now;
     uint16_t written;
     bool is_compacted;
-    bool has_faults; // the seed may restore a site, or discard a promotion that the other site follows
-    bool is_exact;   // it has done nothing yet that leaves the histories only an upper bound
-    struct arena *old_reports; // NULL unless the sites report as 0.4.0 does
+    bool has_faults;      // the seed may restore a site, or discard a promotion that the other site follows
+    bool is_exact;        // no fault has made a history untrue yet
+    bool has_old_reports; // the sites report as 0.4.0 does
 };
 
 static uint64_t first_seed, seeds = 5000;
 static struct {
-    uint64_t exact, bounded, lowered, too_low;
+    uint64_t all, lowered, raised;
 } cuts;
+static struct arena arena;
 
 static unsigned below(struct model *m, unsigned limit)
 {
@@ -106,8 +109,6 @@ static void write_fork(struct model *m, struct site *s)
         m->is_compacted && s->stored.cut_kind == CUT_OF_TAIL && s->stored.fork_kind == FORK_OF_COPY;
     if (!keeps_tail)
         make_cut(m, s);
-    if (s->stored.fork_kind != FORK_OF_ORIGINAL)
-        s->kept_tail = s->is_cut_due ? s->stored.cut_offset : -1;
     s->follows_cut = !s->is_cut_due && s->end > s->stored.cut_offset;
     s->is_cut_due = false;
     s->fork = s->end;
@@ -135,7 +136,7 @@ static void report(struct site *s)
         p->cut_done = p->cut_epoch >= 0 && !s->is_cut_due;
     } else if (p->mode == MIRROR_MODE_PROMOTED && s->fork >= 0) {
         p->cut_done |= p->cut_epoch >= 0 && s->follows_cut;
-        mirrored_partition_fork_at(p, s->fork);
+        mirrored_partition_fork_at(p, s->fork, s->fork > 0 ? s->records[s->fork - 1] : 0);
     }
 }
 
@@ -143,36 +144,60 @@ static void report(struct site *s)
 
 static struct mirror_history reported(const struct model *m, const struct site *s)
 {
-    if (!m->old_reports)
+    if (!m->has_old_reports)
         return s->stored.history;
     struct kp_describe_mirrors_response_partition p;
     kp_describe_mirrors_response_partition_init(&p);
-    mirror_history_report(&s->stored, m->old_reports, &p);
+    mirror_history_report(&s->stored, &arena, &p);
     p.history = SLICE_NULL;
     return mirror_history_reported(&p);
 }
 
-static bool is_in_kept_tail(const struct site *s, log_offset offset)
+static struct slice batch_at(const struct site *s, log_offset offset)
 {
-    return s->kept_tail >= 0 && offset >= s->kept_tail;
+    uint8_t *b = arena_zalloc(&arena, BATCH_HEADER_BYTES);
+    batch_set_base_offset(b, offset);
+    batch_set_length(b, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
+    batch_set_magic(b, BATCH_MAGIC);
+    batch_set_max_timestamp(b, s->records[offset]);
+    batch_set_count(b, 1);
+    batch_seal(b);
+    return slice_of(b, BATCH_HEADER_BYTES);
+}
+
+static void answer(struct log_comparison *c, const struct site *s)
+{
+    struct kp_fetch_request q = {0};
+    log_comparison_build(c, &q, &arena);
+    const struct kp_fetch_request_fetch_partition *in = q.topics->partitions;
+    struct kp_fetch_response_partition_data out = {.high_watermark = s->end, .diverging_epoch.epoch = -1};
+    if (in->fetch_offset < s->end)
+        out.records.bytes = batch_at(s, in->fetch_offset);
+    else if (in->fetch_offset > s->end && in->last_fetched_epoch == 0)
+        out.diverging_epoch.epoch = 0;
+    else if (in->fetch_offset > s->end)
+        out.error_code = KE_OFFSET_OUT_OF_RANGE;
+    struct kp_fetch_response_fetchable_topic_response topic = {.partitions = &out, .partitions_count = 1};
+    log_comparison_take(c, &(struct kp_fetch_response){.responses = &topic, .responses_count = 1});
 }
 
 static void find_cut(struct model *m, struct site *s, const struct site *other)
 {
     s->source = reported(m, other);
-    s->cut = mirror_history_cut(&s->stored.history, &s->source);
-    log_offset difference = first_difference(s, other);
-    // A known gap: a kept tail counts as its site's own, even if a restore brings it back at the other site.
-    bool cuts_kept_tail = is_in_kept_tail(s, s->cut) || is_in_kept_tail(other, s->cut);
-    if (m->is_exact ? s->cut != difference : s->cut < difference && !cuts_kept_tail)
-        fail_msg("seed %llu: the cut is %lld, but the logs part at %lld", (unsigned long long)m->seed,
-                 (long long)s->cut, (long long)difference);
-    cuts.exact += m->is_exact;
-    cuts.bounded += !m->is_exact;
-    cuts.lowered += s->cut > difference;
-    cuts.too_low += s->cut < difference;
-    if (difference < s->cut) // as the comparison of batches finds
-        s->cut = difference;
+    struct log_search search = {.copied = copied_range_of(&s->stored.history, &s->source, -1), .end = s->end};
+    struct log_comparison *c = log_comparison_new(&search, 1, &arena);
+    while (log_comparison_next(c))
+        answer(c, c->side == OLD_SOURCE ? s : other);
+    assert_null(search.failure);
+    s->cut = search.cut;
+    log_offset named = search.copied.end, difference = first_difference(s, other);
+    log_offset kept = s->cut < s->end ? s->cut : s->end; // a restored log can end below its cut
+    if (kept != difference || (m->is_exact && named != difference))
+        fail_msg("seed %llu: the histories name %lld and the cut is %lld, but the logs part at %lld",
+                 (unsigned long long)m->seed, (long long)named, (long long)s->cut, (long long)difference);
+    cuts.all++;
+    cuts.lowered += s->cut < named;
+    cuts.raised += s->cut > named;
 }
 
 static void fail_back(struct model *m, struct site *s, const struct site *other)
@@ -203,7 +228,7 @@ static void promote(struct model *m, struct site *s, bool for_drill)
         return;
     if (for_drill && (p->mode == MIRROR_MODE_WAITING || may_have_tail))
         return;
-    mirrored_partition_promote(&s->stored, ++s->epoch, ++m->now, for_drill);
+    mirrored_partition_promote(&s->stored, ++s->epoch, for_drill);
     s->fork = s->cut = -1;
 }
 
@@ -240,12 +265,9 @@ static void restore(struct model *m, struct site *s, struct site *backup)
         return;
     }
     m->is_exact = false;
-    if (kind == 2) {
-        leader_epoch epoch = s->epoch;
+    if (kind == 2)
         *s = *backup;
-        if (m->old_reports) // 0.4.0 names a promotion by its epoch alone
-            s->epoch = epoch;
-    } else if (s->stored.mode == MIRROR_MODE_NONE)
+    else if (s->stored.mode == MIRROR_MODE_NONE)
         s->end = below(m, (unsigned)s->end + 1);
 }
 
@@ -279,7 +301,7 @@ static void step(struct model *m)
         interrupt(m, s, other, &m->backups[at]);
 }
 
-static void run_seeds(uint64_t count, struct arena *old_reports)
+static void run_seeds(uint64_t count, bool has_old_reports)
 {
     memset(&cuts, 0, sizeof cuts);
     for (uint64_t seed = first_seed; seed < first_seed + count; seed++) {
@@ -288,35 +310,30 @@ static void run_seeds(uint64_t count, struct arena *old_reports)
                           .is_compacted = seed % 2 == 0,
                           .has_faults = seed % 3 == 0,
                           .is_exact = true,
-                          .old_reports = old_reports};
+                          .has_old_reports = has_old_reports};
         for (int i = 0; i < 2; i++) {
             enum mirror_mode mode = i == 0 ? MIRROR_MODE_NONE : MIRROR_MODE_COPY;
             m.backups[i] = m.sites[i] =
-                (struct site){.stored = mirrored_partition_new(mode), .kept_tail = -1, .fork = -1, .cut = -1};
+                (struct site){.stored = mirrored_partition_new(mode), .fork = -1, .cut = -1};
         }
         for (int i = 0; i < STEPS; i++)
             step(&m);
-        if (old_reports)
-            arena_reset(old_reports);
+        arena_reset(&arena);
     }
-    print_message("%llu exact cuts; %llu upper bounds, of which the batches lowered %llu; %llu cut a kept "
-                  "tail too low\n",
-                  (unsigned long long)cuts.exact, (unsigned long long)cuts.bounded,
-                  (unsigned long long)cuts.lowered, (unsigned long long)cuts.too_low);
-    assert_true(count < 1000 || (cuts.exact > count && cuts.lowered > 0));
+    print_message("%llu exact cuts, of which the batches lowered %llu and raised %llu\n",
+                  (unsigned long long)cuts.all, (unsigned long long)cuts.lowered,
+                  (unsigned long long)cuts.raised);
+    assert_true(count < 1000 || (cuts.all > count && cuts.lowered > 0));
 }
 
 static void the_cut_is_where_the_logs_part(void **state)
 {
-    run_seeds(seeds, NULL);
+    run_seeds(seeds, false);
 }
 
 static void the_reports_of_0_4_give_the_same_cuts(void **state)
 {
-    struct arena arena;
-    arena_init(&arena);
-    run_seeds(seeds / 5, &arena);
-    arena_fini(&arena);
+    run_seeds(seeds / 5, true);
 }
 
 static struct mirror_history reported_by_0_3(log_offset cut, log_offset fork)
@@ -346,33 +363,31 @@ static void a_full_history_drops_its_oldest_entry_and_survives_its_text(void **s
 {
     struct mirror_history h = mirror_history_created_by(SITE_HERE), read;
     for (int i = 1; i <= MIRROR_HISTORY_MAX; i++)
-        mirror_history_append(&h,
-                              (struct history_entry){(enum mirror_site)(i % 2), i, 10 * (log_offset)i, i});
-    struct arena arena;
-    arena_init(&arena);
+        mirror_history_append(
+            &h, (struct history_entry){(enum mirror_site)(i % 2), i, 10 * (log_offset)i, 100 + i, 200 + i});
     struct slice text = mirror_history_text(&h, &arena);
     assert_true(mirror_history_take(&text, &read));
     assert_int_equal(read.count, MIRROR_HISTORY_MAX);
     for (int i = 1; i <= MIRROR_HISTORY_MAX; i++) {
         struct history_entry e = read.entries[i - 1];
-        assert_true((int)e.site == i % 2 && e.epoch == i && e.promoted == i &&
+        assert_true((int)e.site == i % 2 && e.epoch == i && e.fork == 100 + i && e.newest == 200 + i &&
                     e.offset == 10 * (log_offset)i);
     }
-    arena_fini(&arena);
 }
 
 static void a_text_that_is_no_history_is_refused(void **state)
 {
     static const char *const texts[] = {"",
                                         "0",
-                                        "2 here 0 0 0",
-                                        "1 there 0 0 0",
-                                        "1 here -2 0 0",
-                                        "1 here 0 -2 0",
-                                        "1 here 0 0",
-                                        "1 here 4294967296 0 0",
-                                        "9 here 0 0 0 here 0 0 0 here 0 0 0 here 0 0 0 here 0 0 0 here 0 0 0 "
-                                        "here 0 0 0 here 0 0 0 here 0 0 0"};
+                                        "2 here 0 0 0 0",
+                                        "1 there 0 0 0 0",
+                                        "1 here -2 0 0 0",
+                                        "1 here 0 -2 0 0",
+                                        "1 here 0 0 -2 0",
+                                        "1 here 0 0 0",
+                                        "1 here 4294967296 0 0 0",
+                                        "9 here 0 0 0 0 here 0 0 0 0 here 0 0 0 0 here 0 0 0 0 "
+                                        "here 0 0 0 0 here 0 0 0 0 here 0 0 0 0 here 0 0 0 0 here 0 0 0 0"};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct slice text = slice_str(texts[i]);
         assert_false(mirror_history_take(&text, &(struct mirror_history){0}));
@@ -392,5 +407,8 @@ TEST_GROUP("mirror_history")
         cmocka_unit_test(a_full_history_drops_its_oldest_entry_and_survives_its_text),
         cmocka_unit_test(a_text_that_is_no_history_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    arena_init(&arena);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_fini(&arena);
+    return failed;
 }
