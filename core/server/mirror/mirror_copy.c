@@ -3,8 +3,6 @@
 // diagram.
 #include "core/server/mirror/mirror_priv.h"
 
-#include <stdio.h>
-
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/metadata/copied.h"

@@ -6,15 +6,13 @@
 #include "core/metadata/mirror_old_rows.h"
 #include "core/metadata/mirror_switches.h"
 #include "core/metadata/release.h"
-#include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/replicas/replica_manager.h"
 
-typedef struct kp_describe_mirrors_response_partition partition_answer;
-
-static void add_progress(const struct mirror_status *status, struct arena *arena, partition_answer *out)
+static void add_progress(const struct mirror_status *status, struct arena *arena,
+                         mirror_partition_report *out)
 {
     if (status->reason[0])
         out->reason = arena_dup_slice(arena, slice_str(status->reason));
@@ -26,14 +24,14 @@ static void add_progress(const struct mirror_status *status, struct arena *arena
     out->lag_records = status->lag_records;
     out->lag_ms = status->lag_ms;
     out->copied_bytes = status->copied_bytes;
-    out->transactions = arena_alloc(arena, status->transactions_count * sizeof *out->transactions + 1);
+    out->transactions = arena_alloc(arena, status->transactions_count * sizeof *out->transactions);
     for (unsigned i = 0; i < status->transactions_count; i++)
         out->transactions[out->transactions_count++] = (struct kp_describe_mirrors_response_transaction){
             .producer_id = status->transactions[i].producer_id,
             .first_offset = status->transactions[i].first_offset};
 }
 
-static void name_full_follower(struct partition *p, struct arena *arena, partition_answer *out)
+static void name_full_follower(struct partition *p, struct arena *arena, mirror_partition_report *out)
 {
     struct follower_snapshot *followers;
     int32_t count;
@@ -47,7 +45,7 @@ static void name_full_follower(struct partition *p, struct arena *arena, partiti
 
 static void describe_partition(struct mirror_service *s, struct uuid topic,
                                const struct mirrored_partition *state, struct arena *arena,
-                               partition_answer *out)
+                               mirror_partition_report *out)
 {
     struct mirror_status status = {.phase = MIRROR_PHASE_UNKNOWN};
     struct partition *p = out->leader_id == s->broker->settings.id
@@ -86,16 +84,15 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
 }
 
 static void describe_topic(struct mirror_service *s, const struct image *image, const struct image_topic *t,
-                           const struct mirrored_topic *origin, struct arena *arena,
-                           struct kp_describe_mirrors_response_topic *out)
+                           const struct mirrored_topic *origin, struct arena *arena, mirror_topic_report *out)
 {
-    *out = (struct kp_describe_mirrors_response_topic){
+    *out = (mirror_topic_report){
         .name = topic_name(t),
         .topic_id = topic_id(t),
         .source_cluster_id = origin->source_cluster,
         .source_topic_id = origin->source_id,
         .promotion = slice_str(origin->promotion != PROMOTION_NONE ? promotion_name(origin->promotion) : ""),
-        .partitions = arena_alloc(arena, (size_t)topic_partition_count(t) * sizeof *out->partitions + 1),
+        .partitions = arena_alloc(arena, (size_t)topic_partition_count(t) * sizeof *out->partitions),
         .partitions_count = topic_partition_count(t)};
     for (partition_id i = 0; i < out->partitions_count; i++) {
         struct mirrored_partition state = mirrored_partition_of(image, out->topic_id, origin, i);
@@ -110,8 +107,7 @@ static void describe_topic(struct mirror_service *s, const struct image *image, 
     }
 }
 
-static void add_switch(struct mirror_switch sw, time_ms now, struct arena *arena,
-                       struct kp_describe_mirrors_response_mirror *out)
+static void add_switch(struct mirror_switch sw, time_ms now, struct arena *arena, mirror_report *out)
 {
     if (sw.id < 0)
         return;
@@ -120,20 +116,20 @@ static void add_switch(struct mirror_switch sw, time_ms now, struct arena *arena
     out->switch_phase = slice_str(switch_phase_name(sw.phase));
     out->switch_left_ms = mirror_switch_can_be_undone(&sw) ? mirror_switch_left_ms(&sw, now) : -1;
     out->switch_reason = sw.reason;
-    out->switch_topics = arena_alloc(arena, (size_t)sw.topics_count * sizeof *out->switch_topics + 1);
+    out->switch_topics = arena_alloc(arena, (size_t)sw.topics_count * sizeof *out->switch_topics);
     for (int32_t i = 0; i < sw.topics_count; i++)
         out->switch_topics[out->switch_topics_count++] = sw.topics[i].key;
 }
 
 static void describe_mirror(struct mirror_service *s, const struct image *image, const struct mirror *m,
-                            struct arena *arena, struct kp_describe_mirrors_response_mirror *out)
+                            struct arena *arena, mirror_report *out)
 {
     kp_describe_mirrors_response_mirror_init(out);
     out->name = m->name;
     out->state = slice_str(mirror_state_name(m->state));
     out->version = m->version;
     out->source_cluster_id = m->source_cluster.len > 0 ? m->source_cluster : SLICE_NULL;
-    out->settings = arena_alloc(arena, (size_t)m->settings->entries_count * sizeof *out->settings + 1);
+    out->settings = arena_alloc(arena, (size_t)m->settings->entries_count * sizeof *out->settings);
     for (int32_t i = 0; i < m->settings->entries_count; i++)
         out->settings[out->settings_count++] = (struct kp_describe_mirrors_response_setting){
             .name = m->settings->entries[i].key, .value = m->settings->entries[i].value};
@@ -141,7 +137,7 @@ static void describe_mirror(struct mirror_service *s, const struct image *image,
     size_t count = 0;
     for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin)) != NULL;)
         count++;
-    out->topics = arena_alloc(arena, count * sizeof *out->topics + 1);
+    out->topics = arena_alloc(arena, count * sizeof *out->topics);
     for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin)) != NULL;)
         describe_topic(s, image, t, &origin, arena, &out->topics[out->topics_count++]);
     add_switch(mirror_switch_of(image, m), mirror__now(s), arena, out);
@@ -152,11 +148,11 @@ static void describe_mirror(struct mirror_service *s, const struct image *image,
 }
 
 void mirror_service_describe(struct mirror_service *s, const struct image *image, struct slice name,
-                             struct arena *arena, struct kp_describe_mirrors_response *out)
+                             struct arena *arena, mirrors_report *out)
 {
     kp_describe_mirrors_response_init(out);
     out->stores_switches = release_cluster_can(image, CAPABILITY_MIRROR_SWITCHES, NULL);
-    out->mirrors = arena_alloc(arena, (size_t)mirror_count(image) * sizeof *out->mirrors + 1);
+    out->mirrors = arena_alloc(arena, (size_t)mirror_count(image) * sizeof *out->mirrors);
     for (int32_t i = 0; i < mirror_count(image); i++) {
         struct mirror m = mirror_at(image, i);
         if (slice_is_null(name) || slice_equal(name, m.name))

@@ -13,8 +13,7 @@
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/group/pattern.h"
-#include "core/protocol/gen/describe_mirrors_response.h"
-#include "core/server/mirror/mirror_sync_priv.h"
+#include "core/server/mirror/mirror_sync_groups.h"
 
 #define PAUSE_FACTOR 8 // times the length of a round
 #define PAUSE_US_MIN 1000000
@@ -47,7 +46,7 @@ static struct node_loop *loop_of(const struct sync_task *t)
 
 // ---- problems
 
-char *sync__printable(struct slice text)
+void sync_texts_add(struct sync_texts *texts, struct slice text)
 {
     text.len = text.len < LINE_BYTES_MAX ? text.len : LINE_BYTES_MAX;
     bool utf8 = slice_is_utf8(text);
@@ -56,26 +55,53 @@ char *sync__printable(struct slice text)
         uint8_t c = text.data[i];
         copy[i] = (char)(c < ' ' || c == 0x7f || (c > 0x7f && !utf8) ? '?' : c);
     }
-    return copy;
+    texts->items = (char **)mem_realloc((void *)texts->items, (texts->count + 1) * sizeof *texts->items);
+    texts->items[texts->count++] = copy;
 }
 
-__attribute__((format(printf, 2, 0))) static void add_line(struct sync_problems *p, const char *fmt,
+void sync_texts_clear(struct sync_texts *texts)
+{
+    for (size_t i = 0; i < texts->count; i++)
+        mem_free(texts->items[i]);
+    mem_free((void *)texts->items);
+    *texts = (struct sync_texts){0};
+}
+
+int32_t sync_texts_list(const struct sync_texts *texts, struct arena *arena, struct slice **out)
+{
+    *out = SYNC_ARRAY(arena, *out, texts->count);
+    for (size_t i = 0; i < texts->count; i++)
+        (*out)[i] = arena_dup_slice(arena, slice_str(texts->items[i]));
+    return (int32_t)texts->count;
+}
+
+__attribute__((format(printf, 2, 0))) static void add_line(struct sync_texts *p, const char *fmt,
                                                            va_list args)
 {
     char line[LINE_BYTES_MAX];
     (void)vsnprintf(line, sizeof line, fmt, args);
-    for (size_t i = 0; i < p->count && i < SYNC_LINES_MAX; i++)
-        if (strcmp(p->lines[i], line) == 0)
+    for (size_t i = 0; i < p->count; i++)
+        if (strcmp(p->items[i], line) == 0)
             return;
-    if (p->count++ < SYNC_LINES_MAX)
-        p->lines[p->count - 1] = sync__printable(slice_str(line));
+    if (p->count < SYNC_LINES_MAX)
+        sync_texts_add(p, slice_str(line));
+    else
+        p->unlisted++;
+}
+
+void sync__mark_failed(struct sync_task *t)
+{
+    if (t->own)
+        t->own->failed = true;
+    else
+        t->round.failed = true;
 }
 
 void sync__note(struct sync_task *t, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    if (!t->round.is_quiet)
+    if (!t->own || t->own->kind != SNAPSHOT_OWN) // the search for leftovers gives only advice
         add_line(&t->found, fmt, args);
     va_end(args);
 }
@@ -96,24 +122,17 @@ const char *sync__error(struct sync_task *t, int16_t code, struct slice message)
     return arena_printf(&t->round.arena, "%s: " SLICE_FMT, kafka_error_name(code), SLICE_ARG(message));
 }
 
-static void clear_problems(struct sync_problems *p)
-{
-    for (size_t i = 0; i < SYNC_LINES_MAX; i++)
-        mem_free(p->lines[i]);
-    *p = (struct sync_problems){0};
-}
-
 static void publish_problems(struct sync_task *t)
 {
-    struct sync_problems *old = &t->problems[t->stage];
-    const char *line = t->found.lines[0];
-    if (line && !slice_equal_str(slice_str(old->lines[0]), line) &&
+    struct sync_texts *old = &t->problems[t->stage];
+    const char *line = t->found.count > 0 ? t->found.items[0] : NULL;
+    if (line && (old->count == 0 || strcmp(old->items[0], line) != 0) &&
         log_limit_allow(&t->warnings, node_now(loop_of(t)), WARNING_US, SYNC_LINES_MAX, NULL))
         log_warn(t->home->broker->log, "mirror", "problem in following the source", "mirror=%s problem=%s",
                  t->name, line);
-    clear_problems(old);
+    sync_texts_clear(old);
     *old = t->found;
-    t->found = (struct sync_problems){0};
+    t->found = (struct sync_texts){0};
 }
 
 // The list outlasts the source, so that a forced promotion can show it.
@@ -121,11 +140,11 @@ static void publish_omissions(struct sync_task *t)
 {
     bool has_looked = t->round.knows_copied || stages[t->stage] == sync__list_new_topics;
     if (has_looked && !t->round.local && !t->round.aborted && (t->found.count == 0 || t->omitted.count > 0)) {
-        clear_problems(&t->omissions[t->stage]);
+        sync_texts_clear(&t->omissions[t->stage]);
         t->omissions[t->stage] = t->omitted;
-        t->omitted = (struct sync_problems){0};
+        t->omitted = (struct sync_texts){0};
     }
-    clear_problems(&t->omitted);
+    sync_texts_clear(&t->omitted);
 }
 
 // ---- rounds
@@ -307,10 +326,10 @@ static void stop_task(struct sync_task *t)
     t->users_refused = t->was_local = false;
     t->copied_refused_until = t->group_configs_refused_until = 0;
     sync__free_offsets(t);
-    clear_problems(&t->omitted);
-    clear_problems(&t->found);
+    sync_texts_clear(&t->omitted);
+    sync_texts_clear(&t->found);
     for (unsigned i = 0; i < SYNC_STAGES; i++)
-        clear_problems(&t->problems[i]);
+        sync_texts_clear(&t->problems[i]);
 }
 
 static bool compile(struct sync_task *t, const char *setting, struct slice text, struct pattern **out)
@@ -329,7 +348,7 @@ static void forget_source(struct sync_task *t)
     sync__forget_unstored(t);
     t->offsets_taken = 0;
     for (unsigned i = 0; i < SYNC_STAGES; i++)
-        clear_problems(&t->omissions[i]);
+        sync_texts_clear(&t->omissions[i]);
 }
 
 static bool watches_while_paused(const struct image *image, const struct mirror *m)
@@ -353,7 +372,7 @@ static void restart_task(struct sync_task *t, const struct image *image, const s
     sync__recall_writers(t, image);
     t->only_lists = m->state == MIRROR_PAUSED && !watches_while_paused(image, m);
     if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
-        sync__forget_nowhere(t);
+        sync_texts_clear(&t->nowhere.topics);
         if (t->only_lists)
             t->writers_check = WRITERS_CHECKED; // the report itself shows which topics wait
     }
@@ -380,7 +399,7 @@ static void free_task(struct sync_task *t)
 {
     stop_task(t);
     forget_source(t);
-    sync__free_users(t);
+    sync_texts_clear(&t->missing_users);
     sync__forget_writers(t);
     list_remove(&t->link);
     mem_free(t->name);
@@ -424,24 +443,22 @@ void mirror_sync_apply(struct list *tasks, struct broker_loop *home, const struc
     }
 }
 
-static int32_t list_lines(const struct sync_problems of[SYNC_STAGES], struct arena *arena, struct slice **out)
+static int32_t list_lines(const struct sync_texts of[SYNC_STAGES], struct arena *arena, struct slice **out)
 {
     struct slice *lines = *out = SYNC_ARRAY(arena, lines, SYNC_STAGES * SYNC_LINES_MAX + 1);
     int32_t count = 0;
-    size_t all = 0;
-    for (const struct sync_problems *p = of; p < of + SYNC_STAGES; p++) {
-        all += p->count;
-        for (size_t i = 0; i < p->count && i < SYNC_LINES_MAX; i++)
-            lines[count++] = arena_dup_slice(arena, slice_str(p->lines[i]));
+    size_t more = 0;
+    for (const struct sync_texts *p = of; p < of + SYNC_STAGES; p++) {
+        more += p->unlisted;
+        for (size_t i = 0; i < p->count; i++)
+            lines[count++] = arena_dup_slice(arena, slice_str(p->items[i]));
     }
-    size_t more = all - (size_t)count;
     if (more > 0)
         lines[count++] = slice_str(arena_printf(arena, "and %zu more", more));
     return count;
 }
 
-void mirror_sync_describe(struct list *tasks, struct kp_describe_mirrors_response_mirror *out,
-                          struct arena *arena)
+void mirror_sync_describe(struct list *tasks, mirror_report *out, struct arena *arena)
 {
     const struct sync_task *t = find_task(tasks, out->name);
     if (!t)
@@ -455,8 +472,5 @@ void mirror_sync_describe(struct list *tasks, struct kp_describe_mirrors_respons
             t->offsets_taken ? (int64_t)((node_now(loop_of(t)) - t->offsets_taken) / 1000) : -1;
         out->not_copied_count = list_lines(t->omissions, arena, &out->not_copied);
     }
-    out->missing_users = SYNC_ARRAY(arena, out->missing_users, t->users_count);
-    out->missing_users_count = (int32_t)t->users_count;
-    for (size_t i = 0; i < t->users_count; i++)
-        out->missing_users[i] = arena_dup_slice(arena, slice_str(t->users[i]));
+    out->missing_users_count = sync_texts_list(&t->missing_users, arena, &out->missing_users);
 }

@@ -4,9 +4,8 @@
 #ifndef KRAFT_SERVER_MIRROR_SYNC_H
 #define KRAFT_SERVER_MIRROR_SYNC_H
 
+#include "core/protocol/mirror_report.h"
 #include "core/server/broker/broker.h"
-
-struct kp_describe_mirrors_response_mirror;
 
 // Both run on `home`, the loop of the mirror service, which keeps the list of `tasks`.
 
@@ -14,7 +13,6 @@ struct kp_describe_mirrors_response_mirror;
 // ends all tasks.
 void mirror_sync_apply(struct list *tasks, struct broker_loop *home, const struct image *image);
 // Fills in what only this broker knows of the mirror that out->name names.
-void mirror_sync_describe(struct list *tasks, struct kp_describe_mirrors_response_mirror *out,
-                          struct arena *arena);
+void mirror_sync_describe(struct list *tasks, mirror_report *out, struct arena *arena);
 
 #endif

@@ -5,7 +5,6 @@
 // lacks it has revoked it: it is deleted here if that is the source, and not created again if it is this
 // cluster. During a drill here, ACLs are only revoked, and their rows keep the discard from bringing them
 // back.
-#include "core/base/mem.h"
 #include "core/metadata/acl_index.h"
 #include "core/metadata/acl_text.h"
 #include "core/protocol/gen/create_acls_request.h"
@@ -21,7 +20,6 @@
 
 #define ACLS_BYTES_MAX (128U << 20)
 #define BATCH_ACLS 1000
-#define NO_PART SLICE_LIT("")
 #define COMMON "common"
 #define COPYING "copying" // while older nodes run: it may have been created without an answer
 
@@ -30,11 +28,6 @@ struct known_acl {
     struct slice name; // of its row
     bool listed;       // by the source
     bool present;      // here
-};
-
-struct acl_set {
-    struct known_acl **changes; // those that are present are deleted, the others created
-    size_t changes_count;
 };
 
 // While the source's list is compared.
@@ -117,19 +110,12 @@ static bool concerns_mirror(const struct sync_task *t, const struct image_acl *a
 
 // ---- changes
 
-// An empty row is needed only to outweigh the source's.
-static struct slice row_of_gone(struct sync_task *t, const struct known_acl *k)
-{
-    const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
-    return row && row->theirs.len > 0 ? SLICE_LIT("") : SLICE_NULL;
-}
-
 // What the row becomes when the ACL is created or deleted.
 static struct slice row_after_change(struct sync_task *t, const struct known_acl *k)
 {
     if (!k->present)
         return SLICE_LIT(COMMON);
-    return t->round.only_revokes ? SLICE_LIT(COPIED_REVOKED) : row_of_gone(t, k);
+    return t->round.only_revokes ? SLICE_LIT(COPIED_REVOKED) : sync__blank_row(t, COPIED_ACL, k->name);
 }
 
 static void take_result(struct sync_task *t, const struct known_acl *k, int16_t error, struct slice message)
@@ -158,6 +144,7 @@ static void take_deleted(struct sync_task *t, void *data, const void *response, 
         take_result(t, sent[i], in->filter_results[i].error_code, in->filter_results[i].error_message);
 }
 
+// Deletes the changed ACLs that are present, and creates the others.
 static void change_batch(struct sync_task *t)
 {
     static const struct sync_api create_api = {
@@ -171,8 +158,8 @@ static void change_batch(struct sync_task *t)
     delete.filters = SYNC_ARRAY(&t->batch, delete.filters, BATCH_ACLS);
     struct known_acl **created = arena_zalloc(&t->batch, (BATCH_ACLS + 1) * sizeof(struct known_acl *));
     struct known_acl **deleted = arena_zalloc(&t->batch, (BATCH_ACLS + 1) * sizeof(struct known_acl *));
-    for (size_t i = 0; i < BATCH_ACLS && t->round.cursor < t->round.acls->changes_count; i++) {
-        struct known_acl *k = t->round.acls->changes[t->round.cursor++];
+    for (size_t i = 0; i < BATCH_ACLS && t->round.acl_changes[t->round.cursor]; i++) {
+        struct known_acl *k = t->round.acl_changes[t->round.cursor++];
         const struct image_acl *a = &k->acl;
         struct kp_unknown_tags tags = {0};
         sync__tag_change(t, &tags, COPIED_ACL, k->name, row_after_change(t, k));
@@ -202,7 +189,7 @@ static void change_batch(struct sync_task *t)
         sync__forward(t, &create_api, &create, (void *)created);
     if (delete.filters_count > 0)
         sync__forward(t, &delete_api, &delete, (void *)deleted);
-    if (t->round.cursor < t->round.acls->changes_count)
+    if (t->round.acl_changes[t->round.cursor])
         t->next = change_batch;
 }
 
@@ -271,7 +258,7 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
         if (t->round.only_revokes && follows && !revoked && !k->present)
             sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COPIED_REVOKED));
         if (!t->round.only_revokes && !k->present)
-            sync__remember(t, COPIED_ACL, k->name, NO_PART, row_of_gone(t, k));
+            sync__remember(t, COPIED_ACL, k->name, NO_PART, sync__blank_row(t, COPIED_ACL, k->name));
         return k->present && follows;
     }
     if (t->round.only_revokes || !concerns_mirror(t, &k->acl, sync__follows))
@@ -290,13 +277,12 @@ static void compare_all(struct comparison *c)
     struct sync_round *r = &c->task->round;
     add_remembered(c);
     (void)image_acl_each(r->image, mark_present, c);
-    struct acl_set *set = r->acls = arena_zalloc(&r->arena, sizeof *set);
-    set->changes = arena_alloc(&r->arena, hmap_count(&c->by_name) * sizeof(struct known_acl *));
-    size_t at = 0;
+    r->acl_changes = arena_zalloc(&r->arena, (hmap_count(&c->by_name) + 1) * sizeof(struct known_acl *));
+    size_t at = 0, count = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&c->by_name, &at));)
         if (compare(c->task, slot->value))
-            set->changes[set->changes_count++] = slot->value;
-    if (set->changes_count > 0)
+            r->acl_changes[count++] = slot->value;
+    if (count > 0)
         c->task->next = change_batch;
 }
 
@@ -339,24 +325,18 @@ void sync__copy_acls(struct sync_task *t)
 
 // ---- users
 
-void sync__free_users(struct sync_task *t)
-{
-    while (t->users_count > 0)
-        mem_free(t->users[--t->users_count]);
-}
-
 static void take_users(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_describe_user_scram_credentials_response *in = response;
     t->users_refused = in->error_code == KE_CLUSTER_AUTHORIZATION_FAILED && !t->round.mirror.acls;
-    sync__free_users(t);
-    for (int32_t i = 0; i < in->results_count && t->users_count < SYNC_USERS_MAX; i++) {
+    sync_texts_clear(&t->missing_users);
+    for (int32_t i = 0; i < in->results_count && t->missing_users.count < SYNC_USERS_MAX; i++) {
         bool missing = false;
         for (int32_t j = 0; j < in->results[i].credential_infos_count; j++)
             missing |= !image_scram(t->round.image, in->results[i].credential_infos[j].mechanism,
                                     in->results[i].user);
         if (missing)
-            t->users[t->users_count++] = sync__printable(in->results[i].user);
+            sync_texts_add(&t->missing_users, in->results[i].user);
     }
 }
 

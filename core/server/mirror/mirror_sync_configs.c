@@ -3,12 +3,10 @@
 // (mirror_sync_owners.h).
 #include "core/metadata/protection.h"
 #include "core/metadata/release.h"
-#include "core/protocol/gen/describe_configs_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 #include "core/server/partition/image_configs.h"
 
 #define CONFIG_VALUE_BYTES_MAX 256 // those that follow are numbers and words
-#define NO_PART SLICE_LIT("")
 
 // What was last seen of a topic.
 struct last_look {
@@ -79,8 +77,7 @@ static bool judge(struct sync_task *t, const struct sync_topic *topic, const str
 // A source describes the protection only where it is set. So it follows the described configs, and its
 // absence lifts that of the copy. A null value is skipped.
 static struct sync_config config_at(struct sync_task *t, const struct sync_topic *topic,
-                                    const struct kp_describe_configs_response_describe_configs_result *in,
-                                    int32_t at)
+                                    const described_configs *in, int32_t at)
 {
     const struct slice key = SLICE_LIT(PROTECTED_KEY);
     if (at < in->configs_count)
@@ -98,8 +95,7 @@ static struct sync_config config_at(struct sync_task *t, const struct sync_topic
     return (struct sync_config){key, SLICE_NULL, true};
 }
 
-void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
-                           const struct kp_describe_configs_response_describe_configs_result *in,
+void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const described_configs *in,
                            struct kp_commit_mirror_request_topic *out)
 {
     if (topic->local.ours && !t->round.knows_copied)
@@ -144,10 +140,4 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
     }
     strbuf_fini(&seen);
     arena_fini(&scratch);
-}
-
-void sync__configs_copied(struct sync_task *t, const struct sync_topic *topic)
-{
-    if (!slice_is_null(topic->seen))
-        sync__remember(t, COPIED_TOPIC, topic->name, NO_PART, topic->seen);
 }

@@ -18,14 +18,8 @@
 #define VERSION_MAX (INT64_MAX / 2)
 
 struct unstored_row {
-    struct slice key;
     struct copied_row row;
-    uint8_t texts[];
-};
-
-struct row_batch {
-    struct unstored_row *rows[BATCH_ROWS];
-    int32_t count;
+    uint8_t texts[]; // of the row, and its key in the map
 };
 
 // ---- names
@@ -65,6 +59,12 @@ const struct sync_row *sync__row(struct sync_task *t, enum copied_kind kind, str
 {
     return hmap_get(&t->round.copied,
                     key_of(t, &(struct copied_row){.kind = kind, .name = name, .part = part}));
+}
+
+struct slice sync__blank_row(struct sync_task *t, enum copied_kind kind, struct slice name)
+{
+    const struct sync_row *row = sync__row(t, kind, name, NO_PART);
+    return row && row->theirs.len > 0 ? SLICE_LIT("") : SLICE_NULL;
 }
 
 // The slices must last for the round.
@@ -167,7 +167,7 @@ void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum co
                       struct slice name, struct slice value)
 {
     struct copied_change change = {.mirror = t->round.mirror.name, .mirror_version = t->version};
-    change.version = next_version(t, kind, name, SLICE_LIT(""), value);
+    change.version = next_version(t, kind, name, NO_PART, value);
     if (change.version > 0) {
         change.kind = (int8_t)kind;
         change.name = name;
@@ -197,24 +197,23 @@ void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice nam
     add_copy(t, row, false);
     struct unstored_row *u = mem_alloc(sizeof *u + key.len + name.len + part.len + value.len);
     uint8_t *at = u->texts;
-    u->key = put_text(&at, key);
     u->row = row;
     u->row.name = put_text(&at, name);
     u->row.part = put_text(&at, part);
     u->row.value = put_text(&at, value);
-    mem_free(hmap_put(&t->unstored, u->key, u));
+    mem_free(hmap_put(&t->unstored, put_text(&at, key), u));
 }
 
 static void take_stored(struct sync_task *t, void *data, const void *response, int16_t version)
 {
-    const struct row_batch *batch = data;
+    const struct slice *keys = data; // of the rows that were sent, and then a null one
     const struct kp_commit_copied_response *in = response;
     if (in->error_code != KE_NONE) {
         sync__fail(t, "cannot store what was copied: %s", sync__error(t, in->error_code, in->error_message));
         return;
     }
-    for (int32_t i = 0; i < batch->count; i++)
-        mem_free(hmap_remove(&t->unstored, batch->rows[i]->key));
+    for (int32_t i = 0; !slice_is_null(keys[i]); i++)
+        mem_free(hmap_remove(&t->unstored, keys[i]));
     t->next = sync__store_copied;
 }
 
@@ -225,21 +224,22 @@ void sync__store_copied(struct sync_task *t)
     if (hmap_count(&t->unstored) == 0 || !sync__stores_rows(t))
         return;
     arena_reset(&t->batch);
-    struct row_batch *batch = arena_zalloc(&t->batch, sizeof *batch);
+    struct slice *keys = SYNC_ARRAY(&t->batch, keys, BATCH_ROWS + 1);
     struct kp_commit_copied_request commit = {.cluster_id = t->round.cluster};
     commit.rows = SYNC_ARRAY(&t->batch, commit.rows, BATCH_ROWS);
     size_t at = 0, bytes = 0;
     for (const struct hmap_slot *slot;
-         batch->count < BATCH_ROWS && bytes < BATCH_BYTES && (slot = hmap_next(&t->unstored, &at));) {
-        struct unstored_row *u = batch->rows[batch->count++] = slot->value;
-        bytes += u->key.len + u->row.value.len;
-        commit.rows[commit.rows_count++] = (struct kp_commit_copied_request_row){.kind = (int8_t)u->row.kind,
-                                                                                 .name = u->row.name,
-                                                                                 .part = u->row.part,
-                                                                                 .version = u->row.version,
-                                                                                 .value = u->row.value};
+         commit.rows_count < BATCH_ROWS && bytes < BATCH_BYTES && (slot = hmap_next(&t->unstored, &at));) {
+        const struct copied_row *row = &((const struct unstored_row *)slot->value)->row;
+        keys[commit.rows_count] = slot->key.slice;
+        bytes += slot->key.slice.len + row->value.len;
+        commit.rows[commit.rows_count++] = (struct kp_commit_copied_request_row){.kind = (int8_t)row->kind,
+                                                                                 .name = row->name,
+                                                                                 .part = row->part,
+                                                                                 .version = row->version,
+                                                                                 .value = row->value};
     }
-    sync__forward(t, &api, &commit, batch);
+    sync__forward(t, &api, &commit, keys);
 }
 
 void sync__forget_unstored(struct sync_task *t)

@@ -6,13 +6,11 @@
 #include "core/base/arena.h"
 #include "core/metadata/copied.h"
 
+#define NO_PART SLICE_LIT("") // of a row that is about a whole topic, group or ACL
 #define SYNC_NAMES_BYTES 280
 #define SYNC_REFUSED_US 30000000 // before a source that has denied an optional request is asked again
 
 struct sync_task;
-struct sync_topic;
-struct kp_commit_mirror_request_topic;
-struct kp_describe_configs_response_describe_configs_result;
 struct kp_unknown_tags;
 
 // A row as both clusters have it.
@@ -29,6 +27,8 @@ const struct sync_row *sync__row(struct sync_task *t, enum copied_kind kind, str
 // step that stores.
 void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice name, struct slice part,
                     struct slice value);
+// The value of a row that has nothing to remember. It is kept, empty, only to outweigh the source's.
+struct slice sync__blank_row(struct sync_task *t, enum copied_kind kind, struct slice name);
 // Marks an item of a request as this round's change, so that the controller stores the row with it, or
 // refuses both. While older nodes run, the controller stores no row, so the caller remembers it once the
 // change is made.
@@ -46,12 +46,5 @@ struct sync_names {
 };
 void sync_names_add(struct sync_names *names, struct slice name);
 const char *sync_names_text(const struct sync_names *names, struct arena *arena); // "a, b and 3 more"
-
-// ---- mirror_sync_configs.c
-// Adds the configs that must change to `out`.
-void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
-                           const struct kp_describe_configs_response_describe_configs_result *in,
-                           struct kp_commit_mirror_request_topic *out);
-void sync__configs_copied(struct sync_task *t, const struct sync_topic *topic); // those changes are made
 
 #endif

@@ -6,7 +6,6 @@
 // change is for the other mirror.
 #include "core/config/normalize.h"
 #include "core/protocol/gen/describe_configs_request.h"
-#include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/protocol/gen/list_config_resources_request.h"
@@ -15,11 +14,9 @@
 
 #define BATCH_GROUPS 100
 #define CONFIG_VALUE_BYTES_MAX 512
-#define NO_PART SLICE_LIT("")
 
 enum { OPERATION_SET, OPERATION_DELETE };
 
-typedef struct kp_describe_configs_response_describe_configs_result described_group;
 typedef struct kp_incremental_alter_configs_request_alter_configs_resource altered_group;
 
 struct configured_groups {
@@ -45,7 +42,7 @@ static struct seen_value own_value(const struct config_key *key, struct slice te
     return (struct seen_value){.kind = SEEN_OWN, .text = config_normalize(key, text, arena)};
 }
 
-static struct slice set_at_source(const described_group *in, struct slice name)
+static struct slice set_at_source(const described_configs *in, struct slice name)
 {
     for (int32_t i = 0; i < in->configs_count; i++)
         if (in->configs[i].config_source == CONFIG_SOURCE_GROUP && slice_equal(in->configs[i].name, name))
@@ -53,7 +50,7 @@ static struct slice set_at_source(const described_group *in, struct slice name)
     return SLICE_NULL;
 }
 
-static void omit_unusable(struct sync_task *t, const described_group *in)
+static void omit_unusable(struct sync_task *t, const described_configs *in)
 {
     for (int32_t i = 0; i < in->configs_count; i++)
         if (in->configs[i].config_source == CONFIG_SOURCE_GROUP &&
@@ -64,7 +61,7 @@ static void omit_unusable(struct sync_task *t, const described_group *in)
 }
 
 // Adds the changes to `out`. Returns the group's new row, or null if nothing changes.
-static struct slice compare_group(struct sync_task *t, const described_group *in, altered_group *out)
+static struct slice compare_group(struct sync_task *t, const described_configs *in, altered_group *out)
 {
     static const struct sync_row none;
     const struct sync_row *row = sync__row(t, COPIED_GROUP, out->resource_name, NO_PART);
@@ -102,19 +99,6 @@ static struct slice compare_group(struct sync_task *t, const described_group *in
     return text;
 }
 
-// An empty row is needed only to outweigh the source's.
-static struct slice row_to_store(struct sync_task *t, struct slice group, struct slice seen)
-{
-    const struct sync_row *row = sync__row(t, COPIED_GROUP, group, NO_PART);
-    return seen.len > 0 || (row && row->theirs.len > 0) ? seen : SLICE_NULL;
-}
-
-static void remember(struct sync_task *t, struct slice group, struct slice seen)
-{
-    if (!slice_is_null(seen))
-        sync__remember(t, COPIED_GROUP, group, NO_PART, row_to_store(t, group, seen));
-}
-
 // ---- batches
 
 static void take_altered(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -128,18 +112,17 @@ static void take_altered(struct sync_task *t, void *data, const void *response, 
                 continue;
             int16_t error = in->responses[k].error_code;
             if (error == KE_NONE && !sync__stores_rows(t))
-                remember(t, group, batch->seen[i]);
+                sync__remember(t, COPIED_GROUP, group, NO_PART, batch->seen[i]);
             if (error != KE_NONE && !sync__is_outdated(t, error))
                 sync__refuse(
                     t, "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",
-                    SLICE_ARG(group),
-                    sync__error(t, in->responses[k].error_code, in->responses[k].error_message));
+                    SLICE_ARG(group), sync__error(t, error, in->responses[k].error_message));
         }
     }
 }
 
 static void take_group(struct sync_task *t, struct group_batch *batch, struct slice name,
-                       const described_group *in)
+                       const described_configs *in)
 {
     if (in && in->error_code == KE_GROUP_AUTHORIZATION_FAILED) {
         sync_names_add(&t->round.configured->denied, name);
@@ -155,11 +138,15 @@ static void take_group(struct sync_task *t, struct group_batch *batch, struct sl
     out->configs = SYNC_ARRAY(&t->batch, out->configs, config_key_count(CONFIG_KIND_GROUP));
     omit_unusable(t, in);
     struct slice seen = compare_group(t, in, out);
+    if (slice_is_null(seen))
+        return;
+    if (seen.len == 0)
+        seen = sync__blank_row(t, COPIED_GROUP, name);
     if (out->configs_count == 0) {
-        remember(t, name, seen);
+        sync__remember(t, COPIED_GROUP, name, NO_PART, seen);
         return;
     }
-    sync__tag_change(t, &out->unknown_tags, COPIED_GROUP, name, row_to_store(t, name, seen));
+    sync__tag_change(t, &out->unknown_tags, COPIED_GROUP, name, seen);
     batch->seen[batch->altered_count++] = seen;
 }
 
@@ -172,7 +159,7 @@ static void take_described(struct sync_task *t, void *data, const void *response
     struct group_batch *batch = data;
     const struct kp_describe_configs_response *in = response;
     for (int32_t i = 0; i < batch->count; i++) {
-        const described_group *found = NULL;
+        const described_configs *found = NULL;
         for (int32_t k = 0; !found && k < in->results_count && k < BATCH_GROUPS; k++)
             found = slice_equal(in->results[k].resource_name, batch->names[i]) ? &in->results[k] : NULL;
         take_group(t, batch, batch->names[i], found);
@@ -235,12 +222,13 @@ static void take_list(struct sync_task *t, void *data, const void *response, int
     if (in->error_code == KE_CLUSTER_AUTHORIZATION_FAILED) {
         t->group_configs_refused_until = r->started + SYNC_REFUSED_US;
         omit_all(t);
-    } else if (in->error_code != KE_NONE) {
+        return;
+    }
+    if (in->error_code != KE_NONE) {
         sync__omit(t, "the configs of groups, which the source does not list: %s",
                    kafka_error_name(in->error_code));
-    }
-    if (in->error_code != KE_NONE)
         return;
+    }
     r->configured = arena_zalloc(&r->arena, sizeof *r->configured);
     r->configured->names = SYNC_ARRAY(&r->arena, r->configured->names,
                                       (size_t)in->config_resources_count + hmap_count(&r->copied));

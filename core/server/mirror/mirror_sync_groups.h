@@ -57,14 +57,13 @@ struct offset_snapshot {
     struct sync_names unmatched; // groups
 
     struct leftover_search *search; // of mirror_sync_leftovers.c, while it runs
-    const char **leftovers;         // its findings, as lines of what is not copied
-    int32_t leftovers_count;
+    struct sync_texts leftovers;    // its findings, as lines of what is not copied
 
     struct synced_group *rest;                     // while it is read or written: the groups of later batches
     struct synced_group *batch[SYNC_BATCH_GROUPS]; // of one kind
     int32_t count;
-    sync_step *then;    // runs after the last batch
-    bool failed_before; // the round, before it read this cluster's offsets
+    sync_step *then; // runs after the last batch, or after the search
+    bool failed;     // of one with this cluster's offsets: not all of them were read, or lowered
 };
 
 // Both work on t->round.snapshot.

@@ -34,12 +34,12 @@ struct leftover_search {
     struct leftover asked[ASKED_MAX];
     int32_t asked_count;
     struct sync_names others; // groups
-    sync_step *then;
 };
 
 // ---- the lines
 
-static const char *advice(struct sync_task *t, const struct leftover *l)
+// False: the line is too long.
+static bool add_advice(struct sync_task *t, const struct leftover *l)
 {
     struct strbuf text = {0};
     strbuf_printf(&text,
@@ -49,32 +49,30 @@ static const char *advice(struct sync_task *t, const struct leftover *l)
                   SLICE_ARG(l->group), shell_operand("group", l->group).text, SLICE_ARG(l->topic->name));
     for (int32_t i = 0; !l->whole && i < l->count; i++)
         strbuf_printf(&text, "%c%d", i == 0 ? ':' : ',', l->partitions[i]);
-    struct slice all = strbuf_slice(&text);
-    const char *line =
-        all.len > ADVICE_BYTES_MAX ? NULL : arena_printf(&t->offsets->arena, SLICE_FMT, SLICE_ARG(all));
+    bool fits = text.len <= ADVICE_BYTES_MAX;
+    if (fits)
+        sync_texts_add(&t->offsets->leftovers, strbuf_slice(&text));
     strbuf_fini(&text);
-    return line;
+    return fits;
 }
 
 static void finish(struct sync_task *t)
 {
     struct offset_snapshot *s = t->offsets;
     struct leftover_search *search = s->search;
-    s->leftovers = SYNC_ARRAY(&s->arena, s->leftovers, ASKED_MAX + 1);
     struct slice named = SLICE_NULL;
     for (const struct leftover *l = search->asked; l < search->asked + search->asked_count; l++) {
-        const char *line = l->confirmed ? advice(t, l) : NULL;
-        if (line)
-            s->leftovers[s->leftovers_count++] = line;
-        else if (!slice_equal(named, l->group))
+        bool is_advised = l->confirmed && add_advice(t, l);
+        if (!is_advised && !slice_equal(named, l->group))
             sync_names_add(&search->others, named = l->group);
     }
     if (search->others.count > 0 && !t->round.failed)
-        s->leftovers[s->leftovers_count++] =
-            arena_printf(&s->arena, "groups with copied offsets that the source does not list: %s",
-                         sync_names_text(&search->others, &t->round.arena));
+        sync_texts_add(
+            &s->leftovers,
+            slice_str(arena_printf(&t->batch, "groups with copied offsets that the source does not list: %s",
+                                   sync_names_text(&search->others, &t->batch))));
     s->search = NULL;
-    search->then(t);
+    s->then(t);
 }
 
 // ---- the source
@@ -117,7 +115,7 @@ static struct leftover leftover_in(struct sync_task *t, const struct synced_grou
 {
     const struct snapshot_topic *own = g->offsets[*at].topic;
     struct snapshot_topic *topic = hmap_get(&t->offsets->topics, own->name);
-    struct leftover l = {.group = g->id, .topic = topic, .whole = !t->round.failed};
+    struct leftover l = {.group = g->id, .topic = topic, .whole = !t->own->failed};
     for (; *at < g->count && g->offsets[*at].topic == own; ++*at) {
         const struct group_offset *o = &g->offsets[*at];
         bool is_untouched = !o->read.origin.on_copy && o->read.origin.copied == o->read.offset;
@@ -154,7 +152,7 @@ void leftovers__find(struct sync_task *t, sync_step *then)
 {
     struct offset_snapshot *s = t->offsets;
     s->search = arena_zalloc(&t->round.arena, sizeof *s->search);
-    s->search->then = then;
+    s->then = then;
     struct hmap theirs;
     hmap_init_for_peers(&theirs, HMAP_SLICE);
     for (struct synced_group *g = s->groups; g; g = g->next)

@@ -21,6 +21,7 @@
 #include "core/protocol/gen/find_coordinator_response.h"
 #include "core/protocol/gen/offset_commit_request.h"
 #include "core/protocol/gen/offset_commit_response.h"
+#include "core/security/scan.h"
 
 struct offset_change {
     const struct group_offset *of;
@@ -89,7 +90,7 @@ static void change_committed(struct sync_task *t, int32_t first, int32_t end, st
     const struct synced_group *g = changes->group;
     bool reversed = g->offsets[first].topic->now->local.origin.adopted > 0;
     // An older coordinator drops the origin.
-    bool keeps_origin = release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL);
+    bool keeps_origin = sync__stores_rows(t);
     for (int32_t i = first; i < end; i++) {
         const struct local_offset *local = &g->local[i];
         struct sync_offset here = local->read;
@@ -104,15 +105,15 @@ static void change_committed(struct sync_task *t, int32_t first, int32_t end, st
     }
 }
 
-static struct copied_start *read_starts(struct sync_task *t, struct slice *row, int32_t partitions)
+// A start counts as compared only if the row is of this `era`, or that is 0.
+static struct copied_start *read_starts(struct sync_task *t, struct slice row, int32_t partitions,
+                                        int64_t era)
 {
+    bool is_current = private_state_take_number(&row) == era || era == 0;
     struct copied_start *starts = SYNC_ARRAY(&t->batch, starts, partitions);
     for (int32_t i = 0; i < partitions; i++) {
-        struct slice word = private_state_take_word(row);
-        starts[i].compared = word.len == 0 || word.data[word.len - 1] != '?';
-        if (!starts[i].compared)
-            word.len--;
-        starts[i].offset = private_state_take_number(&word);
+        struct slice word = private_state_take_word(&row), number = scan_until(&word, '?');
+        starts[i] = (struct copied_start){private_state_take_number(&number), is_current && word.len == 0};
     }
     return starts;
 }
@@ -122,14 +123,9 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     const struct synced_group *g = changes->group;
     const struct snapshot_topic *topic = g->offsets[first].topic;
     const struct sync_row *row = sync__row(t, COPIED_TOPIC, topic->name, g->id);
-    struct slice own = row ? row->own : SLICE_NULL, theirs = row ? row->theirs : SLICE_NULL;
-    int64_t era = copied_era(t->round.image, topic->id), own_era = private_state_take_number(&own);
-    (void)private_state_take_number(&theirs);
-    struct copied_start *copied = read_starts(t, &own, topic->partitions);
-    const struct copied_start *sent = read_starts(t, &theirs, topic->partitions);
-    if (era != 0 && era != own_era)
-        for (int32_t i = 0; i < topic->partitions; i++)
-            copied[i].compared = false;
+    int64_t era = copied_era(t->round.image, topic->id);
+    struct copied_start *copied = read_starts(t, row ? row->own : SLICE_NULL, topic->partitions, era);
+    const struct copied_start *sent = read_starts(t, row ? row->theirs : SLICE_NULL, topic->partitions, 0);
     // Nothing tells a start that a drill has moved from an earlier one, so after a discard the source's
     // counts.
     bool reversed = topic->now->local.origin.adopted > 0 &&
@@ -170,9 +166,7 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
     const struct snapshot_topic *topic = g->offsets[first].topic;
     const struct sync_row *row =
         g->share && t->round.local ? sync__row(t, COPIED_TOPIC, topic->name, g->id) : NULL;
-    struct slice own = row ? row->own : SLICE_NULL;
-    (void)private_state_take_number(&own);
-    const struct copied_start *copied = row ? read_starts(t, &own, topic->partitions) : NULL;
+    const struct copied_start *copied = row ? read_starts(t, row->own, topic->partitions, 0) : NULL;
     for (int32_t i = first; i < end; i++) {
         const struct sync_offset *local = &g->local[i].read;
         partition_id index = g->offsets[i].partition;
@@ -384,7 +378,7 @@ static void take_find(struct sync_task *t, void *data, const void *response, int
             s->batch[i]->coordinator = in->coordinators[i].node_id;
         else if (!image_topic_named(t->round.image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS)) &&
                  !t->asked_for_groups)
-            t->round.failed = true; // this request creates that topic
+            sync__mark_failed(t); // this request creates that topic
         else
             groups__fail(t, s->batch[i], "find its coordinator here", error);
     }

@@ -7,6 +7,7 @@
 #include "core/metadata/mirror_switches.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
+#include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/cluster_client.h"
@@ -22,10 +23,16 @@
 struct sync_task;
 typedef void sync_step(struct sync_task *t);
 
-struct sync_problems {
-    char *lines[SYNC_LINES_MAX];
-    size_t count; // may be more than it lists
+// Owned, bounded and printable copies. Zeroed, it is empty.
+struct sync_texts {
+    char **items;
+    size_t count;
+    size_t unlisted; // further lines of a stage, beyond SYNC_LINES_MAX
 };
+void sync_texts_add(struct sync_texts *texts, struct slice text);
+void sync_texts_clear(struct sync_texts *texts);
+// Copies them to the arena, and returns their count.
+int32_t sync_texts_list(const struct sync_texts *texts, struct arena *arena, struct slice **out);
 
 // What the source says of its own mirrors.
 struct sync_peer {
@@ -44,8 +51,7 @@ struct sync_peer {
 
 // Topics that are not writable in exactly one cluster.
 struct sync_alarm {
-    char **topics;
-    size_t count;
+    struct sync_texts topics;
     mono_us since; // every round has found some
     bool sounds;   // that is long enough
 };
@@ -70,7 +76,7 @@ struct sync_round {
     struct sync_names unmatched;          // topics of the source
     struct offset_snapshot *snapshot;     // that is being read or written
     struct configured_groups *configured; // of mirror_sync_group_configs.c
-    struct acl_set *acls;                 // of mirror_sync_access.c
+    struct known_acl **acl_changes;       // of mirror_sync_access.c; ends with NULL
     struct log_comparison *comparison;    // of mirror_sync_switch.c
     bool thorough;                        // also does configs, groups and ACLs
     bool only_revokes;                    // of ACLs, since this cluster is in a drill
@@ -81,7 +87,6 @@ struct sync_round {
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
     bool refused;         // a config or an ACL is not taken here, which holds up a switch but no offsets
-    bool is_quiet;        // it gathers only advice, so failures are not listed
     bool aborted;         // the remaining stages are skipped
     bool lowering_failed; // so no records may be cut off
 };
@@ -112,21 +117,21 @@ struct sync_task {
     bool knows_transactions;
     mono_us peer_seen;      // when the source last had its half of the open switch; 0: never
     mono_us cuts_due_since; // every round has had a cut to make; 0: the last one had none
-    struct sync_alarm twice, nowhere, promoted_later;
+    struct sync_alarm twice, nowhere;
+    struct sync_texts promoted_later;
     enum writers_check writers_check;
     int32_t uncut_topics; // as the source last told,
     int64_t uncut_after;  // after the end of this switch
     int64_t source_ahead;
-    struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
+    struct sync_texts found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
     struct log_limit warnings;
-    struct sync_problems omitted, omissions[SYNC_STAGES]; // what is not copied, in the same way
-    struct hmap unstored;                                 // rows of mirror_sync_copied.c
-    struct offset_snapshot *offsets, *own; // that waits to be written; of this cluster's groups
-    mono_us offsets_taken;                 // of the last one that was written; 0: none
-    int64_t offsets_recopies;              // sum of the cut epochs of new copies at that time
+    struct sync_texts omitted, omissions[SYNC_STAGES]; // what is not copied, in the same way
+    struct hmap unstored;                              // rows of mirror_sync_copied.c
+    struct offset_snapshot *offsets, *own;             // that waits to be written; of this cluster's groups
+    mono_us offsets_taken;                             // of the last one that was written; 0: none
+    int64_t offsets_recopies;                          // sum of the cut epochs of new copies at that time
     mono_us copied_refused_until, group_configs_refused_until;
-    char *users[SYNC_USERS_MAX];
-    size_t users_count;
+    struct sync_texts missing_users;
     bool has_seen_source;  // a round has found out which topics it takes writes to
     bool only_lists;       // it is paused and has promoted nothing, so it needs no answer from its source
     bool was_local;        // the last round
@@ -147,14 +152,15 @@ void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker
                 const void *request, void *data);
 void sync__forward(struct sync_task *t, const struct sync_api *api, const void *request, void *data);
 
+// Fails the round, or only `own` while there is that snapshot.
+void sync__mark_failed(struct sync_task *t);
 // Lists a problem. The two macros also keep the round from counting, and so from promoting.
 void sync__note(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-#define sync__fail(t, ...) ((t)->round.failed = true, sync__note((t), __VA_ARGS__))
+#define sync__fail(t, ...) (sync__mark_failed(t), sync__note((t), __VA_ARGS__))
 #define sync__refuse(t, ...) ((t)->round.refused = true, sync__note((t), __VA_ARGS__))
 // Lists something that the source has and that is not copied, which is no problem.
 void sync__omit(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 const char *sync__error(struct sync_task *t, int16_t code, struct slice message);
-char *sync__printable(struct slice text); // a bounded copy by mem_alloc
 bool sync__matches(struct pattern *p, struct slice name);
 
 // NULL unless the topic is this mirror's and has that partition.
@@ -174,9 +180,14 @@ sync_step sync__compare_logs, sync__lower_groups, sync__cut, sync__copy_groups, 
     sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
+// ---- mirror_sync_configs.c
+typedef struct kp_describe_configs_response_describe_configs_result described_configs;
+
+// Adds the configs that must change to `out`.
+void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const described_configs *in,
+                           struct kp_commit_mirror_request_topic *out);
+
 // ---- switches
-struct kp_describe_mirrors_response_mirror;
-struct kp_describe_mirrors_response_partition;
 
 // mirror_sync_peer.c. False: the rules of a mirror without a switch decide about the topic.
 bool sync__plan_for_switch(struct sync_task *t, const struct sync_topic *topic, enum sync_action *action);
@@ -190,21 +201,18 @@ bool sync__source_may_drill(struct sync_task *t, const char *what);
 // mirror_sync_steps.c
 bool sync__is_promoting(const struct sync_task *t, const struct sync_topic *topic); // it is being drained
 void sync__note_progress(struct sync_task *t, const struct sync_topic *topic,
-                         const struct kp_describe_mirrors_response_partition *in);
+                         const mirror_partition_report *in);
 void sync__mark_discarded(struct sync_task *t); // their partitions then wait, so that groups are lowered
 sync_step sync__step_give, sync__step;
 
 // mirror_sync_writers.c
 sync_step sync__note_unshared;                 // the matching topics that a promotion has left without a copy
 void sync__judge_writers(struct sync_task *t); // at the end of every round
-void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
-                            struct arena *arena);
+void sync__describe_writers(const struct sync_task *t, mirror_report *out, struct arena *arena);
 // Takes up the findings that earlier rounds have stored, on any broker.
 void sync__recall_writers(struct sync_task *t, const struct image *image);
-void sync__forget_nowhere(struct sync_task *t);
 void sync__forget_writers(struct sync_task *t);
 
 void sync__free_offsets(struct sync_task *t);
-void sync__free_users(struct sync_task *t);
 
 #endif

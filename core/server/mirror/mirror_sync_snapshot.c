@@ -14,7 +14,6 @@
 //   A drill holds their offsets back until nothing else is in the way.
 #include "core/server/mirror/mirror_sync_groups.h"
 
-#include <stdio.h>
 #include "core/base/mem.h"
 
 #define PATIENT_US 5000000 // a snapshot that waits for longer is listed
@@ -23,6 +22,7 @@ static void free_snapshot(struct offset_snapshot **s)
 {
     if (!*s)
         return;
+    sync_texts_clear(&(*s)->leftovers);
     hmap_fini(&(*s)->topics);
     arena_fini(&(*s)->arena);
     mem_free(*s);
@@ -198,22 +198,22 @@ static void list_waits(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     const struct offset_snapshot *s = t->offsets;
-    struct sync_names stopped = {0}, groups = {0};
+    struct sync_names groups = {0};
+    const char *stopped = NULL;
     for (size_t i = 0; i < r->topics_count; i++)
         for (int32_t j = 0; r->topics[i]->local.ours && j < r->topics[i]->local.partitions; j++)
-            if (is_stopped(&r->topics[i]->partitions[j]) && stopped.count++ == 0)
-                (void)snprintf(stopped.text, sizeof stopped.text, SLICE_FMT "-%d",
-                               SLICE_ARG(r->topics[i]->name), j);
+            if (!stopped && is_stopped(&r->topics[i]->partitions[j]))
+                stopped = arena_printf(&t->round.arena, SLICE_FMT "-%d", SLICE_ARG(r->topics[i]->name), j);
     for (const struct synced_group *g = s->groups; g; g = g->next)
         if (g->count > 0)
             sync_names_add(&groups, g->id);
     if (groups.count == 0)
         return;
     const char *names = sync_names_text(&groups, &t->round.arena), *awaited = first_awaited(t);
-    if (stopped.count > 0)
+    if (stopped)
         sync__omit(t,
                    "what groups have written to %s since it stopped, although their offsets are copied: %s",
-                   stopped.text, names);
+                   stopped, names);
     const char *refilling = first_refilling(t);
     if (refilling)
         sync__omit(
@@ -233,8 +233,8 @@ static void list_omissions(struct sync_task *t)
     if (s->unmatched.count > 0)
         sync__omit(t, "groups that do not match: %s", sync_names_text(&s->unmatched, &t->round.arena));
     list_waits(t);
-    for (int32_t i = 0; i < s->leftovers_count; i++)
-        sync__omit(t, "%s", s->leftovers[i]);
+    for (size_t i = 0; i < s->leftovers.count; i++)
+        sync__omit(t, "%s", s->leftovers.items[i]);
 }
 
 static void written(struct sync_task *t)
@@ -316,17 +316,12 @@ static bool has_all_leaders(const struct offset_snapshot *s)
 static void read_own(struct sync_task *t, enum snapshot_kind kind, sync_step *then)
 {
     t->own = new_snapshot(t, kind);
-    t->own->failed_before = t->round.failed;
-    t->round.failed = false;
-    t->round.is_quiet = kind == SNAPSHOT_OWN;
     groups__read(t, then);
 }
 
 static void own_read(struct sync_task *t)
 {
     leftovers__find(t, read_ends);
-    t->round.is_quiet = false;
-    t->round.failed = t->own->failed_before;
     t->round.snapshot = t->offsets;
     free_snapshot(&t->own);
 }
@@ -380,8 +375,8 @@ void sync__copy_groups(struct sync_task *t)
 
 static void lowered(struct sync_task *t)
 {
-    t->round.lowering_failed |= t->round.failed;
-    t->round.failed |= t->own->failed_before;
+    t->round.lowering_failed = t->own->failed;
+    t->round.failed |= t->own->failed;
     free_snapshot(&t->own);
 }
 
@@ -402,7 +397,6 @@ static bool has_tail(const struct sync_round *r)
 // This comes before the cut, which then records that it is done.
 void sync__lower_groups(struct sync_task *t)
 {
-    if (!has_tail(&t->round))
-        return;
-    read_own(t, SNAPSHOT_LOWERING, lower);
+    if (has_tail(&t->round))
+        read_own(t, SNAPSHOT_LOWERING, lower);
 }

@@ -5,7 +5,6 @@
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
-#include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
@@ -15,7 +14,6 @@
 #define BATCH_PARTITIONS 4000 // that one commit creates or adopts, unless one topic has more to adopt
 
 typedef struct kp_metadata_response_metadata_response_topic listed_topic;
-typedef struct kp_describe_configs_response_describe_configs_result described_topic;
 
 struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t index)
 {
@@ -208,6 +206,12 @@ void sync__list_new_topics(struct sync_task *t)
 
 // ---- commits
 
+static void remember_configs(struct sync_task *t, const struct sync_topic *topic)
+{
+    if (!slice_is_null(topic->seen))
+        sync__remember(t, COPIED_TOPIC, topic->name, NO_PART, topic->seen);
+}
+
 static void take_commit(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_commit_mirror_request *sent = data;
@@ -224,7 +228,7 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
             asked->partitions == topic->local.partitions && !asked->adopt && asked->cuts_count == 0;
         if (in->results[i].error_code == KE_NONE) {
             t->round.changed |= !only_configs;
-            sync__configs_copied(t, topic);
+            remember_configs(t, topic);
             continue;
         }
         if (sync__is_outdated(t, in->results[i].error_code))
@@ -252,11 +256,11 @@ struct topic_batch {
     int32_t count;
 };
 
-static const described_topic *find_described(const struct kp_describe_configs_response *in, int32_t guess,
-                                             struct slice name)
+static const described_configs *find_described(const struct kp_describe_configs_response *in, int32_t guess,
+                                               struct slice name)
 {
     for (int32_t i = 0; i < in->results_count && i < BATCH_TOPICS; i++) {
-        const described_topic *d = &in->results[(guess + i) % in->results_count];
+        const described_configs *d = &in->results[(guess + i) % in->results_count];
         if (slice_equal(d->resource_name, name))
             return d;
     }
@@ -314,7 +318,7 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
     for (int32_t i = 0; i < batch->count; i++) {
         struct kp_commit_mirror_request_topic change = batch->topics[i];
         struct sync_topic *topic = hmap_get(&t->round.by_name, change.name);
-        const described_topic *d = find_described(response, i, change.name);
+        const described_configs *d = find_described(response, i, change.name);
         if (!d || d->error_code != KE_NONE) {
             sync__fail(t, "topic " SLICE_FMT ": cannot read its configs at the source: %s",
                        SLICE_ARG(change.name),
@@ -328,7 +332,7 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
             lacks_own_config(t, change.name))
             batch->topics[changed++] = change;
         else
-            sync__configs_copied(t, topic);
+            remember_configs(t, topic);
     }
     batch->count = changed;
     struct kp_metadata_request q = {.topics = SYNC_ARRAY(&t->batch, q.topics, changed),

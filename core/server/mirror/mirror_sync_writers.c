@@ -4,36 +4,19 @@
 // After a planned promotion the source counts as writable only once it has taken a write, since its producers
 // were seen to have stopped, and nothing shows whether ACLs keep them away. That does not hold for a source
 // to which an earlier switch has moved the clients.
-#include "core/base/mem.h"
-#include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define TWICE_US 900000    // outlasts one answer from a broker that is behind
 #define NOWHERE_US 5000000 // outlasts the time between the two halves of a switch's end
 #define AHEAD_MAX (INT64_MAX / 2)
 
-static void clear(struct sync_alarm *alarm)
+static void replace(struct sync_task *t, struct sync_alarm *alarm, struct sync_texts found, mono_us patience)
 {
-    for (size_t i = 0; i < alarm->count; i++)
-        mem_free(alarm->topics[i]);
-    mem_free((void *)alarm->topics);
-    *alarm = (struct sync_alarm){0};
-}
-
-static void add(struct sync_alarm *alarm, struct slice topic)
-{
-    alarm->topics = (char **)mem_realloc((void *)alarm->topics, (alarm->count + 1) * sizeof *alarm->topics);
-    alarm->topics[alarm->count++] = slice_dup_str(topic);
-}
-
-static void replace(struct sync_task *t, struct sync_alarm *old, struct sync_alarm found, mono_us patience)
-{
-    if (found.count > 0) {
-        found.since = old->count > 0 ? old->since : t->round.started;
-        found.sounds = old->sounds || t->round.started - found.since >= patience;
-    }
-    clear(old);
-    *old = found;
+    if (alarm->topics.count == 0)
+        *alarm = (struct sync_alarm){.since = t->round.started};
+    alarm->sounds |= t->round.started - alarm->since >= patience;
+    sync_texts_clear(&alarm->topics);
+    alarm->topics = found;
 }
 
 // ---- topics that the sites do not share
@@ -142,23 +125,23 @@ static struct sighting look_at(const struct sync_task *t, const struct sync_topi
 static bool find_twice(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
-    struct sync_alarm found = {0};
+    struct sync_texts found = {0};
     int64_t all = 0;
     bool complete = true;
     for (size_t i = 0; i < r->topics_count; i++) {
         struct sighting seen = look_at(t, r->topics[i]);
         if (seen.twice)
-            add(&found, r->topics[i]->name);
+            sync_texts_add(&found, r->topics[i]->name);
         all = add_ahead(all, seen.ahead);
         complete &= seen.complete;
     }
     if (complete || all > t->source_ahead)
         t->source_ahead = all;
     // What the first look finds may have been known to the broker that ran the rounds before.
-    if (complete || found.count >= t->twice.count)
+    if (complete || found.count >= t->twice.topics.count)
         replace(t, &t->twice, found, t->has_seen_source ? TWICE_US : 0);
     else
-        clear(&found);
+        sync_texts_clear(&found);
     t->has_seen_source |= complete;
     t->round.failed |= !complete; // whoever waits for a complete round must not miss records there
     return complete;
@@ -167,11 +150,10 @@ static bool find_twice(struct sync_task *t)
 // The logs of these topics do not part at the local fork, where a discard would cut.
 static void find_promoted_later(struct sync_task *t)
 {
-    struct sync_alarm found = {0};
+    sync_texts_clear(&t->promoted_later);
     for (size_t i = 0; i < t->round.topics_count; i++)
         if (t->round.topics[i]->source.promoted_later)
-            add(&found, t->round.topics[i]->name);
-    replace(t, &t->promoted_later, found, 0);
+            sync_texts_add(&t->promoted_later, t->round.topics[i]->name);
 }
 
 // ---- the stored findings, which outlast this broker if the source falls silent
@@ -212,7 +194,7 @@ void sync__store_writers(struct sync_task *t)
 void sync__recall_writers(struct sync_task *t, const struct image *image)
 {
     struct mirrored_topic origin;
-    bool is_blank = t->twice.count == 0 && !t->has_seen_source;
+    bool is_blank = t->twice.topics.count == 0 && !t->has_seen_source;
     t->source_ahead = 0;
     for (const struct image_topic *local = NULL;
          (local = mirrored_topic_next(image, slice_str(t->name), local, &origin));) {
@@ -221,7 +203,7 @@ void sync__recall_writers(struct sync_task *t, const struct image *image)
             continue;
         t->source_ahead = add_ahead(t->source_ahead, ahead);
         if (is_blank) {
-            add(&t->twice, topic_name(local));
+            sync_texts_add(&t->twice.topics, topic_name(local));
             t->twice.sounds = true;
         }
     }
@@ -247,16 +229,16 @@ static void find_nowhere(struct sync_task *t)
     bool reverses = s->id >= 0 && s->kind >= SWITCH_TAKE && mirror_switch_is_open(s);
     bool overdue = reverses && mirror_switch_left_ms(s, node_wall(t->home->broker->node)) == 0;
     bool goes_on = reverses && !overdue && !r->aborted;
-    struct sync_alarm found = {0};
+    struct sync_texts found = {0};
     for (size_t i = 0; i < r->topics_count; i++)
         if (!(goes_on && mirror_switch_covers(s, r->topics[i]->name)) && is_writable_nowhere(r, r->topics[i]))
-            add(&found, r->topics[i]->name);
+            sync_texts_add(&found, r->topics[i]->name);
     replace(t, &t->nowhere, found, overdue && s->phase == SWITCH_RELEASED ? 0 : NOWHERE_US);
 }
 
 static bool is_unconfirmed(const struct sync_alarm *alarm)
 {
-    return alarm->count > 0 && !alarm->sounds;
+    return alarm->topics.count > 0 && !alarm->sounds;
 }
 
 // A source that has stopped answering may still take writes, so that finding stays.
@@ -279,35 +261,22 @@ void sync__judge_writers(struct sync_task *t)
         t->writers_check = WRITERS_CHECKED;
 }
 
-static struct slice *list(const struct sync_alarm *alarm, int32_t *count, struct arena *arena)
-{
-    *count = alarm->sounds ? (int32_t)alarm->count : 0;
-    struct slice *names = SYNC_ARRAY(arena, names, *count + 1);
-    for (int32_t i = 0; i < *count; i++)
-        names[i] = arena_dup_slice(arena, slice_str(alarm->topics[i]));
-    return names;
-}
-
-void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
-                            struct arena *arena)
+void sync__describe_writers(const struct sync_task *t, mirror_report *out, struct arena *arena)
 {
     if (t->version == out->version && slice_equal_str(out->state, mirror_state_name(t->state)))
         out->writers_check = (int8_t)t->writers_check;
-    out->writable_twice = list(&t->twice, &out->writable_twice_count, arena);
-    out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
+    if (t->twice.sounds)
+        out->writable_twice_count = sync_texts_list(&t->twice.topics, arena, &out->writable_twice);
+    if (t->nowhere.sounds)
+        out->writable_nowhere_count = sync_texts_list(&t->nowhere.topics, arena, &out->writable_nowhere);
     out->uncut_topics = t->uncut_topics > 0 || t->uncut_after == out->switch_id ? t->uncut_topics : -1;
-    out->promoted_later = list(&t->promoted_later, &out->promoted_later_count, arena);
-}
-
-void sync__forget_nowhere(struct sync_task *t)
-{
-    clear(&t->nowhere);
+    out->promoted_later_count = sync_texts_list(&t->promoted_later, arena, &out->promoted_later);
 }
 
 void sync__forget_writers(struct sync_task *t)
 {
-    clear(&t->twice);
+    sync_texts_clear(&t->twice.topics);
     t->has_seen_source = false;
-    clear(&t->promoted_later);
-    clear(&t->nowhere);
+    sync_texts_clear(&t->promoted_later);
+    sync_texts_clear(&t->nowhere.topics);
 }
