@@ -12,7 +12,6 @@
 
 struct replay {
     struct producer producer;             // sends the records
-    struct codec_cache *codecs;           // for reading batches
     int64_t from, to;                     // the offsets to replay, both included
     bool dry_run, whole, missing_only;    // options
     int64_t selected;                     // records that were to be sent
@@ -57,7 +56,7 @@ static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from,
     struct record r;
     int err = 0, status = ADMIN_OK;
     c->producer.opts.codec = batch_codec(batch);
-    record_iter_init(&it, batch, c->codecs, NULL);
+    record_iter_init(&it, batch, c->tail.codecs, NULL);
     while (status == ADMIN_OK && (err = record_iter_next(&it, &r, &a->err)) == 0) {
         if (r.offset < from || r.offset > to)
             continue;
@@ -103,7 +102,7 @@ static log_offset find_start(const struct replay *c, const struct batch_files *f
                              const struct batch_cursor *at)
 {
     log_offset from = c->whole && batch_files_decided_at(files, at) >= c->from ? 0 : c->from;
-    log_offset missing = replay_tail_first_missing(&c->tail, files, at);
+    log_offset missing = replay_tail_first_missing(&c->tail, at);
     return missing > from ? missing : from;
 }
 
@@ -122,7 +121,7 @@ static void visit_held(struct replay *c, const struct batch_files *files, bool w
         log_offset from = find_start(c, files, &at);
         struct record_iter it;
         struct record r;
-        record_iter_init(&it, at.batch, c->codecs, NULL);
+        record_iter_init(&it, at.batch, c->tail.codecs, NULL);
         while (record_iter_next(&it, &r, NULL) == 0) {
             if (watches && r.offset >= from)
                 replay_held_watch(&c->held, &r);
@@ -183,7 +182,7 @@ static int replay_files(struct replay *c, const struct batch_files *files)
         if (interrupted && c->producer.transaction)
             break;
         log_offset from = find_start(c, files, &at);
-        enum batch_outcome outcome = replay_tail_outcome(&c->tail, files, &at);
+        enum batch_outcome outcome = replay_tail_outcome(&c->tail, &at);
         if (batch_is_control(at.batch) || batch_last_offset(at.batch) < from)
             continue;
         log_offset to =
@@ -282,16 +281,15 @@ static int open_transaction(struct replay *c, const struct batch_files *files)
 
 static int send_files(struct replay *c, const struct batch_files *files)
 {
-    struct admin *a = c->producer.a;
     int status = ADMIN_OK;
-    c->codecs = codec_cache_create();
+    c->tail.files = files;
     replay_held_init(&c->held);
     if (c->tail.fork >= 0 && !c->dry_run && !c->tail.overrides.no_transaction)
         status = open_transaction(c, files);
     if (status == ADMIN_OK && c->missing_only)
         status = find_held(c, files);
     if (status == ADMIN_OK && c->tail.fork >= 0)
-        status = replay_tail_find_newer(&c->tail, a, files);
+        status = replay_tail_find_newer(&c->tail);
     if (c->tail.overrides.placement == PLACEMENT_HASH)
         c->producer.only = -1;
     if (status == ADMIN_OK)
@@ -310,7 +308,6 @@ static int send_files(struct replay *c, const struct batch_files *files)
         hmap_fini(&c->open_at_to);
     }
     replay_held_fini(&c->held);
-    codec_cache_destroy(c->codecs);
     producer_close(&c->producer);
     producer_transaction_close(&c->transaction);
     return status;
@@ -343,7 +340,7 @@ static struct replay replay_to(struct admin *a, const char *topic)
                                         .squeezes = true,
                                         .batch_bytes = BATCH_BYTES,
                                         .position_name = "offset"},
-                           .tail = {.topic = topic, .fork = -1},
+                           .tail = {.a = a, .topic = topic, .fork = -1},
                            .transaction_seconds = seconds,
                            .cut_until = -1};
 }
@@ -365,7 +362,7 @@ int replay_carry_out(struct admin *a, const struct replay_order *order, struct r
         c.tail.fork = order->fork;
         c.tail.overrides.placement = PLACEMENT_UNCHANGED; // only a promotion shows added partitions
     }
-    int status = replay_tail_open(&c.tail, a, order->names, order->files->files_count);
+    int status = replay_tail_open(&c.tail, order->names, order->files->files_count);
     if (status == ADMIN_OK)
         status = send_files(&c, order->files);
     sum->was_interrupted = interrupted;
@@ -441,7 +438,7 @@ static int replay(struct admin *a)
     if (status != ADMIN_OK || (status = read_overrides(a, &c.tail.overrides)) != ADMIN_OK)
         return status;
     c.producer.only = c.tail.partition = (int32_t)partition;
-    status = replay_tail_open(&c.tail, a, a->args.words, a->args.words_count);
+    status = replay_tail_open(&c.tail, a->args.words, a->args.words_count);
     if (status == ADMIN_OK)
         status = open_and_replay(&c);
     replay_tail_close(&c.tail);

@@ -9,8 +9,7 @@
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OPEN_TRANSACTION_MS 10000 // that the search waits for one
-#define DEBUG_CLIENT                                                                                         \
-    (-2) // the replica id to which ListOffsets tells the log end instead of the high watermark
+#define DEBUG_CLIENT (-2) // the replica id to which ListOffsets tells the log end, not the high watermark
 
 static uint64_t add_field(uint64_t digest, struct slice field)
 {

@@ -15,7 +15,7 @@
 #define OPEN_TRANSACTION_MS 3000 // that the search for newer keys waits for one
 
 // The directory of a partition is named after its topic and index.
-static int check_directory(const struct replay_tail *t, struct admin *a, const char *path)
+static int check_directory(const struct replay_tail *t, const char *path)
 {
     const char *end = strrchr(path, '/'), *start = end;
     while (start && start > path && start[-1] != '/')
@@ -23,13 +23,13 @@ static int check_directory(const struct replay_tail *t, struct admin *a, const c
     char topic[250];
     partition_id index;
     enum log_dir_kind kind;
-    if (!end ||
-        !log_dir_parse_name(arena_printf(&a->arena, "%.*s", (int)(end - start), start), topic, &index, &kind))
+    if (!end || !log_dir_parse_name(arena_printf(&t->a->arena, "%.*s", (int)(end - start), start), topic,
+                                    &index, &kind))
         return ADMIN_OK;
     if (strcmp(topic, t->topic) != 0)
-        (void)admin_refused(a, "warning: this is a tail of %s, not of %s", topic, t->topic);
+        (void)admin_refused(t->a, "warning: this is a tail of %s, not of %s", topic, t->topic);
     else if (t->partition >= 0 && t->partition != index)
-        return admin_refused(a,
+        return admin_refused(t->a,
                              "nothing was sent: this is a tail of partition %d. To send it to partition %d, "
                              "copy it to another directory first",
                              index, t->partition);
@@ -42,23 +42,24 @@ bool replay_file_is(const char *path, enum aside_reason reason, struct cutoff_na
     return cutoff_name_parse(slash ? slash + 1 : path, name) && name->reason == reason;
 }
 
-int replay_tail_open(struct replay_tail *t, struct admin *a, char *const *names, int count)
+int replay_tail_open(struct replay_tail *t, char *const *names, int count)
 {
     log_offset named_fork = -1;
     t->promoted_at = -1;
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
     hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
+    t->codecs = codec_cache_create();
     for (int i = 0; i < count; i++) {
         struct cutoff_name name;
         bool is_tail = replay_file_is(names[i], ASIDE_TAIL, &name);
         if (is_tail && t->fork >= 0)
-            return admin_usage(a, "%s is a tail, which names its own fork", names[i]);
-        if (i == 0 && is_tail && check_directory(t, a, names[i]) != ADMIN_OK)
+            return admin_usage(t->a, "%s is a tail, which names its own fork", names[i]);
+        if (i == 0 && is_tail && check_directory(t, names[i]) != ADMIN_OK)
             return ADMIN_REFUSED;
         if (i > 0 && named_fork != (is_tail ? name.fork : -1))
             return admin_usage(
-                a, "%s and %s are not of the same failback; replay one at a time, as in '*-fork-N.cutoff'",
+                t->a, "%s and %s are not of the same failback; replay one at a time, as in '*-fork-N.cutoff'",
                 names[0], names[i]);
         if (i == 0 && is_tail) {
             named_fork = name.fork;
@@ -78,14 +79,14 @@ void replay_tail_close(struct replay_tail *t)
     hmap_fini(&t->keys);
     hmap_fini(&t->begun);
     arena_fini(&t->arena);
+    codec_cache_destroy(t->codecs);
 }
 
-log_offset replay_tail_first_missing(const struct replay_tail *t, const struct batch_files *files,
-                                     const struct batch_cursor *at)
+log_offset replay_tail_first_missing(const struct replay_tail *t, const struct batch_cursor *at)
 {
     if (t->start > 0)
         return t->start;
-    log_offset decided = batch_files_decided_at(files, at);
+    log_offset decided = batch_files_decided_at(t->files, at);
     bool was_open = batch_is_transactional(at->batch) && (decided < 0 || decided >= t->fork);
     // The copy ended between two batches, so one that spans the fork has taken the offsets of lost records.
     bool spans = batch_base_offset(at->batch) > t->doubtful && batch_last_offset(at->batch) >= t->fork;
@@ -93,10 +94,9 @@ log_offset replay_tail_first_missing(const struct replay_tail *t, const struct b
 }
 
 // Behind a gap, a producer's transactions are whole from its next marker or its next sequence 0 on.
-enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch_files *files,
-                                       const struct batch_cursor *at)
+enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch_cursor *at)
 {
-    enum batch_outcome outcome = batch_files_outcome(files, at);
+    enum batch_outcome outcome = batch_files_outcome(t->files, at);
     int64_t gaps = at->breaks + t->lacks_head;
     if (t->fork < 0 || gaps == 0 || !batch_is_transactional(at->batch))
         return outcome;
@@ -126,8 +126,7 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 
 // All but `settled` is about the partition that is being searched.
 struct tail_key {
-    bool rewritten;      // the partition has it beyond the fork
-    bool is_early;       // its last record there lies in front of the first marker
+    bool is_early;       // its last record beyond the fork lies in front of the first marker
     uint64_t newest;     // the sum of that record
     time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
@@ -159,13 +158,12 @@ static struct tail_key *key_of(const struct replay_tail *t, const struct record 
     return slice_is_null(r->key) ? NULL : hmap_get(&t->keys, r->key);
 }
 
-static void visit_records(struct replay_tail *t, const struct batch_files *files, struct codec_cache *codecs,
-                          void (*visit)(struct replay_tail *t, const struct record *r))
+static void visit_records(struct replay_tail *t, void (*visit)(struct replay_tail *t, const struct record *r))
 {
-    for (struct batch_cursor at = {0}; batch_files_next(files, &at);) {
+    for (struct batch_cursor at = {0}; batch_files_next(t->files, &at);) {
         struct record_iter it;
         struct record r;
-        record_iter_init(&it, at.batch, codecs, NULL);
+        record_iter_init(&it, at.batch, t->codecs, NULL);
         while (!batch_is_control(at.batch) && record_iter_next(&it, &r, NULL) == 0)
             visit(t, &r);
         record_iter_fini(&it);
@@ -181,18 +179,17 @@ static void add_key(struct replay_tail *t, const struct record *r)
 
 // A transaction that was open at the fork can be older than records which the topic has below the fork. The
 // files have those too. Returns false if they may lack some.
-static bool settle_below_fork(struct replay_tail *t, const struct batch_files *files,
-                              struct codec_cache *codecs)
+static bool settle_below_fork(struct replay_tail *t)
 {
     struct batch_cursor at = {0};
     log_offset next = 0;
-    for (; next < t->fork && batch_files_next(files, &at); next = batch_next_offset(at.batch)) {
-        if (batch_is_control(at.batch) || batch_files_outcome(files, &at) != BATCH_VISIBLE)
+    for (; next < t->fork && batch_files_next(t->files, &at); next = batch_next_offset(at.batch)) {
+        if (batch_is_control(at.batch) || batch_files_outcome(t->files, &at) != BATCH_VISIBLE)
             continue;
-        log_offset missing = replay_tail_first_missing(t, files, &at);
+        log_offset missing = replay_tail_first_missing(t, &at);
         struct record_iter it;
         struct record r;
-        record_iter_init(&it, at.batch, codecs, NULL);
+        record_iter_init(&it, at.batch, t->codecs, NULL);
         while (record_iter_next(&it, &r, NULL) == 0 && r.offset < missing) {
             struct tail_key *key = key_of(t, &r);
             if (key)
@@ -207,7 +204,7 @@ static bool settle_below_fork(struct replay_tail *t, const struct batch_files *f
 static void find_replayed(struct replay_tail *t, const struct record *r)
 {
     struct tail_key *key = key_of(t, r);
-    if (key && key->rewritten && key->newest == sum_of(r))
+    if (key && key->replaced >= 0 && key->newest == sum_of(r))
         key->replaced = r->offset;
 }
 
@@ -231,10 +228,9 @@ static void weigh_older(struct replay_tail *t, const struct record *r)
 static void settle_key(struct replay_tail *t, const struct record *r)
 {
     struct tail_key *key = key_of(t, r);
-    if (!key)
-        return;
-    *key = (struct tail_key){.replaced = -1,
-                             .settled = key->replaced > key->settled ? key->replaced : key->settled};
+    if (key)
+        *key = (struct tail_key){.replaced = -1,
+                                 .settled = key->replaced > key->settled ? key->replaced : key->settled};
 }
 
 static void note_key(struct consumer *c, const struct source_partition *s, const struct record *r)
@@ -242,8 +238,7 @@ static void note_key(struct consumer *c, const struct source_partition *s, const
     const struct search *search = c->data;
     struct tail_key *key = search->only_markers ? NULL : key_of(search->tail, r);
     if (key)
-        *key = (struct tail_key){.rewritten = true,
-                                 .is_early = search->markers_count == 0,
+        *key = (struct tail_key){.is_early = search->markers_count == 0,
                                  .newest = sum_of(r),
                                  .time = r->timestamp,
                                  .replaced = INT64_MAX,
@@ -266,17 +261,6 @@ static void note_batch(struct consumer *c, const uint8_t *batch)
         s->forked_at = batch_max_timestamp(batch);
     if (s->tail->promoted_at < 0)
         s->tail->promoted_at = batch_max_timestamp(batch);
-}
-
-static int read_partition(struct search *s, struct consumer *c)
-{
-    int status = consumer_seek_from(c, s->partition, s->fork, &s->start);
-    if (status != ADMIN_OK)
-        return status;
-    s->end = c->sources[0].stop;
-    s->tail->partitions = c->topics->partitions;
-    c->committed = !s->only_markers;
-    return consumer_run(c);
 }
 
 static const char *find_doubt(const struct search *s, const struct consumer *c)
@@ -305,20 +289,26 @@ static bool lies_below_promotion(const struct search *s, const struct consumer *
     return s->markers[0] > s->fork && s->fork > 0 && c->purged_below <= s->fork;
 }
 
-static int run_search(struct search *s, struct admin *a, struct codec_cache *codecs)
+static int run_search(struct search *s)
 {
     struct source_topic source = {.name = s->tail->topic};
-    struct consumer c = {.a = a,
+    struct consumer c = {.a = s->tail->a,
                          .topics = &source,
                          .topics_count = 1,
                          .left = INT64_MAX,
                          .asks_purges = true,
                          .idle_ms = OPEN_TRANSACTION_MS,
-                         .cache = codecs,
+                         .cache = s->tail->codecs,
                          .deliver = note_key,
                          .note_batch = note_batch,
                          .data = s};
-    int status = read_partition(s, &c);
+    int status = consumer_seek_from(&c, s->partition, s->fork, &s->start);
+    if (status == ADMIN_OK) {
+        s->end = c.sources[0].stop;
+        s->tail->partitions = source.partitions;
+        c.committed = !s->only_markers;
+        status = consumer_run(&c);
+    }
     if (status == ADMIN_OK && !s->only_markers) {
         s->tail->lost_copied = lies_below_promotion(s, &c);
         if (s->tail->lost_copied)
@@ -338,75 +328,71 @@ static int count_promotions(const struct search *own)
 }
 
 // *fork is -1 if the partition does not show that it existed at the tail's promotion.
-static int find_fork(const struct search *own, struct admin *a, struct codec_cache *codecs, int32_t partition,
-                     log_offset *fork)
+static int find_fork(const struct search *own, int32_t partition, log_offset *fork)
 {
     struct search s = {.tail = own->tail, .partition = partition, .only_markers = true};
-    int status = run_search(&s, a, codecs), promotions = count_promotions(own);
+    int status = run_search(&s), promotions = count_promotions(own);
     *fork = s.markers_count >= promotions ? s.markers[s.markers_count - promotions] : -1;
     mem_free(s.markers);
     return status;
 }
 
-static int refuse(const struct replay_tail *t, struct admin *a, int32_t partition, const char *why)
+static int refuse(const struct replay_tail *t, int32_t partition, const char *why)
 {
     return admin_refused(
-        a,
+        t->a,
         "this tail was not sent, because old values could come back to %s-%d: %s. 'kraft-admin "
         "replay --topic NEW FILE...' sends the records to a topic of their own",
         t->topic, partition, why);
 }
 
 // Takes over what a search has found, or refuses.
-static int settle(const struct search *s, struct admin *a, const struct batch_files *files,
-                  struct codec_cache *codecs)
+static int settle(const struct search *s)
 {
     struct replay_tail *t = s->tail;
-    visit_records(t, files, codecs, find_replayed);
-    visit_records(t, files, codecs, weigh_older);
-    visit_records(t, files, codecs, settle_key);
+    visit_records(t, find_replayed);
+    visit_records(t, weigh_older);
+    visit_records(t, settle_key);
     if (t->overrides.force)
         return ADMIN_OK;
     if (s->is_hidden)
-        return admin_refused(a,
+        return admin_refused(t->a,
                              "nothing was sent: an open transaction hides the newest records of %s-%d; try "
                              "again when it has ended",
                              t->topic, s->partition);
     if (s->doubt)
-        return refuse(t, a, s->partition, s->doubt);
+        return refuse(t, s->partition, s->doubt);
     if (t->meets_older)
-        return refuse(t, a, s->partition,
+        return refuse(t, s->partition,
                       "it has got values since the fork whose timestamps are older than the tail's, so "
                       "either may be the newer one");
     return ADMIN_OK;
 }
 
-static int search_other(const struct search *own, struct admin *a, const struct batch_files *files,
-                        struct codec_cache *codecs, int32_t partition)
+static int search_other(const struct search *own, int32_t partition)
 {
     struct search s = {.tail = own->tail, .partition = partition, .forked_at = own->forked_at};
-    int status = find_fork(own, a, codecs, partition, &s.fork);
+    int status = find_fork(own, partition, &s.fork);
     s.fork = s.fork < 0 ? 0 : s.fork;
     if (status == ADMIN_OK)
-        status = run_search(&s, a, codecs);
+        status = run_search(&s);
     mem_free(s.markers);
-    return status == ADMIN_OK ? settle(&s, a, files, codecs) : status;
+    return status == ADMIN_OK ? settle(&s) : status;
 }
 
-static int search_topic(struct search *own, struct admin *a, const struct batch_files *files,
-                        struct codec_cache *codecs)
+static int search_topic(struct search *own)
 {
     struct replay_tail *t = own->tail;
     log_offset last_fork = 0;
-    int status = run_search(own, a, codecs);
+    int status = run_search(own);
     if (status == ADMIN_OK && t->partitions > 1 && t->overrides.placement != PLACEMENT_UNCHANGED)
-        status = find_fork(own, a, codecs, t->partitions - 1, &last_fork);
+        status = find_fork(own, t->partitions - 1, &last_fork);
     t->has_grown = last_fork < 0;
     if (status == ADMIN_OK)
-        status = settle(own, a, files, codecs);
+        status = settle(own);
     for (int32_t i = 0; status == ADMIN_OK && t->has_grown && i < t->partitions; i++)
         if (i != own->partition)
-            status = search_other(own, a, files, codecs, i);
+            status = search_other(own, i);
     return status;
 }
 
@@ -416,38 +402,37 @@ static void find_moved(struct replay_tail *t, const struct record *r)
                          hash_murmur2_partition(r->key, t->partitions) != t->partition;
 }
 
-int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files)
+int replay_tail_find_newer(struct replay_tail *t)
 {
     struct batch_cursor first = {0};
-    bool begins_below = batch_files_next(files, &first) && batch_base_offset(first.batch) < t->fork;
+    bool begins_below = batch_files_next(t->files, &first) && batch_base_offset(first.batch) < t->fork;
     bool overwrites = t->overrides.overwrite;
     if (overwrites && !begins_below)
         return ADMIN_OK;
     struct slice policy;
-    int status = configs_value(a, CONFIG_RESOURCE_TOPIC, t->topic, "cleanup.policy", &policy);
+    int status = configs_value(t->a, CONFIG_RESOURCE_TOPIC, t->topic, "cleanup.policy", &policy);
     if (status != ADMIN_OK || policy.len == 0 ||
         !memmem(policy.data, policy.len, "compact", strlen("compact")))
         return status;
     if (t->partition < 0 && !overwrites)
-        return admin_usage(
-            a, "%s is compacted; give the tail's --partition, in which to look for newer values", t->topic);
+        return admin_usage(t->a,
+                           "%s is compacted; give the tail's --partition, in which to look for newer values",
+                           t->topic);
     struct search own = {.tail = t, .partition = t->partition, .fork = t->fork, .forked_at = -1};
-    struct codec_cache *codecs = codec_cache_create();
-    visit_records(t, files, codecs, add_key);
-    bool has_gap = begins_below && !settle_below_fork(t, files, codecs);
+    visit_records(t, add_key);
+    bool has_gap = begins_below && !settle_below_fork(t);
     // A transaction with records in front of a gap is undecided.
     if (has_gap && t->overrides.undecided && !t->overrides.force)
         status =
-            refuse(t, a, t->partition,
+            refuse(t, t->partition,
                    "the files lack records below the fork, which may be newer than an undecided transaction");
     else if (!overwrites)
-        status = search_topic(&own, a, files, codecs);
+        status = search_topic(&own);
     if (t->has_grown)
-        visit_records(t, files, codecs, find_moved);
-    codec_cache_destroy(codecs);
+        visit_records(t, find_moved);
     mem_free(own.markers);
     if (status == ADMIN_OK && t->has_moved_keys && t->overrides.placement == PLACEMENT_UNKNOWN)
-        return refuse(t, a, t->partition,
+        return refuse(t, t->partition,
                       "the topic may have got more partitions since the fork, and only its producers know "
                       "where a key belongs now");
     return status;
