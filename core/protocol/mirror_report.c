@@ -29,6 +29,11 @@ bool mirror_report_is_promoted(const mirror_report *m, const mirror_topic_report
     return true;
 }
 
+bool mirror_report_is_drill(const mirror_topic_report *t)
+{
+    return slice_equal_str(t->promotion, "drill");
+}
+
 bool mirror_report_is_switching(const mirror_report *m)
 {
     return m->switch_id >= 0 && !slice_equal_str(m->switch_phase, "done") &&
@@ -38,7 +43,7 @@ bool mirror_report_is_switching(const mirror_report *m)
 enum writers_check mirror_report_writers_check(const mirror_report *m)
 {
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (t->waits || (mirror_report_is_promoted(m, t) && !slice_equal_str(t->promotion, "drill")))
+        if (t->waits || (mirror_report_is_promoted(m, t) && !mirror_report_is_drill(t)))
             return (enum writers_check)m->writers_check;
     return WRITERS_CHECKED;
 }
@@ -121,7 +126,7 @@ void mirror_sum_add(struct mirror_sum *sum, const mirror_partition_report *p)
 
 static void add_topic(struct mirror_sum *sum, const mirror_topic_report *t)
 {
-    sum->unmeasured += slice_equal_str(t->promotion, "drill"); // the source goes on meanwhile
+    sum->unmeasured += mirror_report_is_drill(t); // the source goes on meanwhile
     for (int32_t i = 0; i < t->partitions_count; i++)
         mirror_sum_add(sum, &t->partitions[i]);
 }

@@ -26,7 +26,8 @@ enum writers_check {
 mirror_report *mirror_report_find(const mirrors_report *r, struct slice name);        // NULL: none
 struct slice mirror_report_setting(const mirror_report *m, const char *name);         // null if it is not set
 bool mirror_report_is_promoted(const mirror_report *m, const mirror_topic_report *t); // also for a drill
-bool mirror_report_is_switching(const mirror_report *m);                              // its switch is open
+bool mirror_report_is_drill(const mirror_topic_report *t);
+bool mirror_report_is_switching(const mirror_report *m); // its switch is open
 // A mirror that has only copies and drills needs no such check, and counts as checked.
 enum writers_check mirror_report_writers_check(const mirror_report *m);
 // Takes from the response of `broker` what only it knows. `into` then borrows from `from`.

@@ -224,10 +224,8 @@ static enum waiting_outcome check_look(struct admin *a, void *data, int *status)
 static int await_look(struct admin *a)
 {
     struct look look = {.began_ms = kclient_now_ms()};
-    int status = waiting_poll(a, LOOK_MS, check_look, &look);
-    struct errmsg why = a->said;
-    if (status != ADMIN_OK)
-        return admin_refused(a, "nothing was deleted: %s. Try again, or add --force", why.text);
+    if (waiting_poll(a, LOOK_MS, check_look, &look) != ADMIN_OK)
+        return admin_refused(a, "nothing was deleted: %s. Try again, or add --force", a->said.text);
     if (look.lacks.text[0])
         (void)admin_refused(a, "warning: the old source may have records that this cluster lacks: %s",
                             look.lacks.text);

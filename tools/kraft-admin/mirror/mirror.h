@@ -92,7 +92,7 @@ struct mirror_selection {
     int32_t count;       // 0: all of the mirror's
 };
 int mirror_select(struct admin *a, const mirror_report *m, struct mirror_selection *out); // by --topics
-// The report without the other topics. It is in the arena, and has its topics sorted by name.
+// The report with only these topics, or all for NULL. It is in the arena, and has them sorted by name.
 mirror_report *mirror_narrow(struct admin *a, const mirror_report *m, const struct mirror_selection *s);
 const mirror_topic_report *mirror_find_topic(const mirror_report *narrowed, struct slice name); // NULL: none
 bool mirror_matches(struct slice pattern, struct slice name);       // an empty or bad pattern matches nothing
@@ -115,10 +115,7 @@ struct mirror_ending {
     bool undone;
     struct errmsg obstacle; // the last one, which the report of an undone switch no longer has
 };
-// Waits until the switch is done. On failure, a->said has the reason, which is not printed.
-int mirror_wait_for_switch(struct admin *a, const char *name, int64_t limit_ms, struct mirror_ending *e);
-json_t *mirror_switch_json(const mirror_report *m); // null if it has had none
-void mirror_print_switch(const json_t *shown);      // a line, unless it is null or done
+mirror_obstacle mirror_until_switched; // its data is a mirror_ending
 
 // ---- mirror_promote.c
 

@@ -6,11 +6,6 @@
 
 #define REWIND_MS_MIN 15000 // that a discard waits for the groups, which need no source
 
-static bool is_in_drill(const mirror_topic_report *t)
-{
-    return slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL));
-}
-
 // Reads what both commands take. The report is narrowed.
 static int open_mirror(struct admin *a, const mirror_report **m, struct mirror_selection *selection,
                        int32_t *limit_ms)
@@ -39,10 +34,10 @@ static int drill(struct admin *a)
     int status = open_mirror(a, &m, &selection, &limit_ms);
     if (status != ADMIN_OK)
         return status;
-    struct mirror_selection copies = {
-        arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *copies.names + 1), 0};
+    struct mirror_selection copies = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *copies.names),
+                                      0};
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        if (is_in_drill(t) || !mirror_report_is_promoted(m, t))
+        if (mirror_report_is_drill(t) || !mirror_report_is_promoted(m, t))
             copies.names[copies.count++] = t->name;
         else if (selection.count > 0)
             return admin_refused(a, "nothing was changed: topic " SLICE_FMT " is promoted for good",
@@ -77,11 +72,11 @@ static bool is_among(struct slice topic, const struct slice *names, int32_t coun
 static int choose(struct admin *a, const mirror_report *m, bool is_named, struct mirror_selection *out)
 {
     bool forced = args_flag(&a->args, "force");
-    *out = (struct mirror_selection){arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *out->names + 1),
-                                     0};
+    *out = (struct mirror_selection){arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *out->names), 0};
     const mirror_topic_report *real = NULL;
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        if (is_in_drill(t) || (forced && is_among(t->name, m->writable_twice, m->writable_twice_count)))
+        if (mirror_report_is_drill(t) ||
+            (forced && is_among(t->name, m->writable_twice, m->writable_twice_count)))
             out->names[out->count++] = t->name;
         else if (mirror_report_is_promoted(m, t))
             real = t;
@@ -100,7 +95,7 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
 // Whether a cut at its forks makes the topic a copy again.
 static int check_forks(struct admin *a, const mirror_report *m, const mirror_topic_report *t)
 {
-    if (!is_in_drill(t) && is_among(t->name, m->promoted_later, m->promoted_later_count))
+    if (!mirror_report_is_drill(t) && is_among(t->name, m->promoted_later, m->promoted_later_count))
         return admin_refused(
             a,
             "nothing was changed: the source has followed topic " SLICE_FMT
@@ -165,7 +160,7 @@ static json_t *losses_json(const mirror_report *m)
                     rows, json_pack("{s:o, s:i, s:o, s:o, s:b}", "topic", admin_text(t->name), "partition",
                                     p->partition_index, "from_offset", mirror_number(p->shared_offset),
                                     "offsets", mirror_number(known ? p->log_end - p->shared_offset : -1),
-                                    "kept", !is_in_drill(t)));
+                                    "kept", !mirror_report_is_drill(t)));
         }
     return rows;
 }
@@ -179,9 +174,8 @@ static const char *until_copying(struct admin *a, const mirror_report *m, void *
 
 static int await_groups(struct admin *a, int64_t id, int64_t limit_ms)
 {
-    if (mirror_wait_for_switch(a, args_value(&a->args, "mirror"),
-                               limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
-                               &(struct mirror_ending){.id = id}) == ADMIN_OK)
+    if (mirror_wait(a, args_value(&a->args, "mirror"), limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
+                    mirror_until_switched, &(struct mirror_ending){.id = id}) == ADMIN_OK)
         return ADMIN_OK;
     return admin_refused(
         a,
@@ -195,13 +189,10 @@ static int carry_out(struct admin *a, const mirror_report *m, struct mirror_sele
     const char *name = args_value(&a->args, "mirror");
     bool takes_all_drills =
         chosen->count > SWITCH_TOPICS_MAX && !args_flag(&a->args, "topics") && !args_flag(&a->args, "force");
+    struct kp_alter_mirror_request q = {.action = MIRROR_DISCARD, .shown_version = m->version};
     int64_t id;
-    int status = mirror_begin(
-        a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen,
-        &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .shown_version = m->version}, &id);
-    if (status != ADMIN_OK)
-        return status;
-    return await_groups(a, id, limit_ms);
+    int status = mirror_begin(a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen, &q, &id);
+    return status == ADMIN_OK ? await_groups(a, id, limit_ms) : status;
 }
 
 static int await_source(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
@@ -238,8 +229,7 @@ static int report(struct admin *a, const mirror_report *m, const struct mirror_s
 // With nothing to discard, the command waits for the end of the last discard, which a run may have missed.
 static int finish_last(struct admin *a, const mirror_report *m, int64_t limit_ms)
 {
-    struct mirror_selection cut = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *cut.names + 1),
-                                   0};
+    struct mirror_selection cut = {arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *cut.names), 0};
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
         if (!mirror_report_is_promoted(m, t) &&
             (m->switch_topics_count == 0 || is_among(t->name, m->switch_topics, m->switch_topics_count)))
@@ -265,7 +255,6 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     if (chosen.count == 0)
         return finish_last(a, m, limit_ms);
     m = mirror_narrow(a, m, &chosen);
-    bool dry_run = args_flag(&a->args, "dry-run");
     for (int32_t i = 0; status == ADMIN_OK && i < m->topics_count; i++)
         status = check_forks(a, m, &m->topics[i]);
     for (void *it = json_object_iter(active_groups); it; it = json_object_iter_next(active_groups, it))
@@ -273,19 +262,21 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
             status = ADMIN_REFUSED;
     if (status != ADMIN_OK)
         return status;
-    if (!dry_run && !admin_confirm(a, "%d topic%s lose what was written here since the promotion.",
-                                   chosen.count, chosen.count == 1 ? " is to" : "s are to"))
+    if (args_flag(&a->args, "dry-run"))
+        return report(a, m, &chosen, losses_json(m), json_array());
+    if (!admin_confirm(a, "%d topic%s lose what was written here since the promotion.", chosen.count,
+                       chosen.count == 1 ? " is to" : "s are to"))
         return admin_refused(a, "nothing was changed");
     struct acl_list before = {0}, after = {0};
-    bool compares = !dry_run && slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true") &&
-                    mirror_read_acls(a, &before);
-    if (!dry_run && (status = carry_out(a, m, &chosen, limit_ms)) != ADMIN_OK)
+    bool compares =
+        slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true") && mirror_read_acls(a, &before);
+    if ((status = carry_out(a, m, &chosen, limit_ms)) != ADMIN_OK)
         return status;
     json_t *acls =
         compares && mirror_read_acls(a, &after) ? mirror_acl_changes(&before, &after) : json_array();
     if (!a->json)
         mirror_print_acl_changes(acls, "These ACLs are as before the drill again:", stdout);
-    if (dry_run || (status = await_source(a, &chosen, limit_ms)) == ADMIN_OK)
+    if ((status = await_source(a, &chosen, limit_ms)) == ADMIN_OK)
         status = report(a, m, &chosen, losses_json(m), json_incref(acls));
     json_decref(acls);
     return status;

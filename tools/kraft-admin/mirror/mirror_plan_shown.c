@@ -69,13 +69,21 @@ void mirror_print_plan(json_t *plan, FILE *out)
                                                    {"RECORDS", "{records}"}}};
     static const struct view configs = {
         .columns = {{"TOPIC", "{topic}"}, {"CONFIG", "{config}"}, {"VALUE", "{now}"}, {"BECOMES", "{then}"}}};
+    static const struct view topics = {
+        .line = "It copies these topics, which only this cluster has: {new_topics}"};
     view_print(&head, plan, out);
     print_part(plan, "cuts", "It cuts nothing off.",
                "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
     print_part(plan, "starts", "It deletes no old records.",
                "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
     print_part(plan, "configs", "No config changes.", "It takes over these configs:", &configs, out);
-    mirror_print_takeover(plan, out);
+    if (field_at(plan, "new_topics", 0))
+        view_print(&topics, plan, out);
+    mirror_print_acl_changes(json_object_get(plan, "acls"), "It takes over these changes of ACLs:", out);
+    mirror_print_lines(json_object_get(plan, "groups"),
+                       "This is not copied so far. A group without members here still gets an offset that "
+                       "has passed its own:",
+                       out);
     const json_t *note;
     for (size_t i = 0; (note = field_at(plan, "notes", i)); i++)
         (void)fprintf(out, "%s\n", json_string_value(note));

@@ -100,8 +100,7 @@ static void print_losses(const json_t *outcome, bool knows_lag)
     }
     if (json_array_size(transactions) > 0) {
         puts("\nThese transactions were aborted here, though they may have committed at the source or in "
-             "other "
-             "partitions:");
+             "other partitions:");
         view_print(&aborted, transactions, stdout);
     } else {
         puts("No transaction was aborted.");
@@ -164,9 +163,9 @@ static int await(struct admin *a, const mirror_report *before, struct mirror_sel
     const char *name = args_value(&a->args, "mirror");
     const mirror_report *after;
     bool forced = args_flag(&a->args, "force");
-    int ended = mirror_is(before, MIRROR_PROMOTED)
-                    ? ADMIN_OK
-                    : mirror_wait_for_switch(a, name, limit_ms, &(struct mirror_ending){.id = id});
+    int ended = mirror_is(before, MIRROR_PROMOTED) ? ADMIN_OK
+                                                   : mirror_wait(a, name, limit_ms, mirror_until_switched,
+                                                                 &(struct mirror_ending){.id = id});
     int waited = ended == ADMIN_OK ? mirror_wait(a, name, limit_ms, mirror_until_writable, selection) : ended;
     struct errmsg obstacle = a->said;
     int status = mirror_survey_one(a, name, &after);
@@ -237,8 +236,9 @@ static int promote(struct admin *a)
                                  (long long)sum.lag_records, units_duration(sum.lag_ms).text, risk))
         return admin_refused(a, "nothing was promoted");
     bool rewinds = slice_equal_str(before->switch_phase, switch_phase_name(SWITCH_REWINDING));
-    if (rewinds && mirror_wait_for_switch(a, name, mirror_is(before, MIRROR_PAUSED) ? 0 : limit_ms,
-                                          &(struct mirror_ending){.id = before->switch_id}) != ADMIN_OK)
+    if (rewinds &&
+        mirror_wait(a, name, mirror_is(before, MIRROR_PAUSED) ? 0 : limit_ms, mirror_until_switched,
+                    &(struct mirror_ending){.id = before->switch_id}) != ADMIN_OK)
         (void)admin_refused(a, "warning: the discard is not finished, so groups may be beyond its cut: %s",
                             a->said.text);
     if (selection.count > 0)

@@ -21,7 +21,7 @@ static int choose(struct admin *a, const mirror_topic_report *t, struct kp_recop
             return admin_refused(a, "topic " SLICE_FMT " has no partition %s", SLICE_ARG(t->name), text);
         named[index] = true;
     }
-    out->partitions = arena_alloc(&a->arena, (size_t)t->partitions_count * sizeof *out->partitions + 1);
+    out->partitions = arena_alloc(&a->arena, (size_t)t->partitions_count * sizeof *out->partitions);
     for (int32_t i = 0; i < t->partitions_count; i++)
         if (args_flag(&a->args, "partition") ? named[i] : slice_equal_str(t->partitions[i].state, "stopped"))
             out->partitions[out->partitions_count++] = i;
@@ -63,13 +63,12 @@ struct recopy {
 static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     const struct recopy *r = data;
-    const mirror_topic_report *t =
-        mirror_find_topic(mirror_narrow(a, m, &(struct mirror_selection){0}), r->before->name);
+    const mirror_topic_report *t = mirror_find_topic(mirror_narrow(a, m, NULL), r->before->name);
     *hopeless = !t || t->partitions_count < r->before->partitions_count;
     for (int32_t i = 0; !*hopeless && i < r->request->partitions_count; i++) {
         const mirror_partition_report *p = &t->partitions[r->request->partitions[i]];
         bool is_new = p->cut_epoch > r->before->partitions[p->partition_index].cut_epoch;
-        if (is_new && slice_equal_str(p->state, "copying"))
+        if (is_new && mirror_partition_is_copying(p))
             continue;
         *hopeless = is_new && slice_equal_str(p->state, "stopped");
         return arena_printf(&a->arena, SLICE_FMT "-%d is " SLICE_FMT "%s" SLICE_FMT, SLICE_ARG(t->name),
@@ -91,8 +90,7 @@ static int recopy(struct admin *a)
     int status = mirror_survey_one(a, name, &m);
     if (status != ADMIN_OK)
         return status;
-    const mirror_topic_report *t =
-        mirror_find_topic(mirror_narrow(a, m, &(struct mirror_selection){0}), slice_str(topic));
+    const mirror_topic_report *t = mirror_find_topic(mirror_narrow(a, m, NULL), slice_str(topic));
     if (!t)
         return admin_refused(a, "mirror %s has no topic %s", name, topic);
     struct kp_recopy_mirror_request q = {.name = m->name, .topic_id = t->topic_id};

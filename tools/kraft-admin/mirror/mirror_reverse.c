@@ -38,7 +38,7 @@ struct reversal {
 static bool is_close_behind(const mirror_partition_report *p)
 {
     return slice_equal_str(p->state, "promoted") ||
-           (slice_equal_str(p->state, "copying") && p->lag_ms >= 0 && p->lag_ms <= CLOSE_BEHIND_MS);
+           (mirror_partition_is_copying(p) && p->lag_ms >= 0 && p->lag_ms <= CLOSE_BEHIND_MS);
 }
 
 static const char *until_close_behind(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
@@ -71,13 +71,12 @@ static int check_source(struct admin *source, struct reversal *r)
     if ((status = mirror_survey(source, r->name, &all)) != ADMIN_OK)
         return status;
     if (!all.stores_switches)
-        return admin_refused(source,
-                             "nothing was changed: the source has nodes of Kraft 0.3, which neither undo a "
-                             "switch nor keep what "
-                             "a failback cuts off. Upgrade it and run this again. Or stop its producers, run "
-                             "'mirror promote %s' "
-                             "here, and then 'mirror create %s --failback' there",
-                             r->name, r->name);
+        return admin_refused(
+            source,
+            "nothing was changed: the source has nodes of Kraft 0.3, which neither undo a switch nor keep "
+            "what a failback cuts off. Upgrade it and run this again. Or stop its producers, run 'mirror "
+            "promote %s' here, and then 'mirror create %s --failback' there",
+            r->name, r->name);
     const mirror_report *m = mirror_report_find(&all, slice_str(r->name));
     bool fits = m && (m->source_cluster_id.len == 0 || slice_equal(m->source_cluster_id, r->cluster_id));
     if (m && !fits && !mirror_is(m, MIRROR_PROMOTED))
@@ -95,11 +94,11 @@ static int check_topics(struct reversal *r)
 {
     const mirror_report *m = r->mirror;
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+        if (mirror_report_is_drill(t))
             return admin_refused(r->here,
                                  "nothing was changed: topic " SLICE_FMT
-                                 " is in a drill, and the source would "
-                                 "lose its records for the drill's. Run 'kraft-admin mirror discard %s'",
+                                 " is in a drill, and the source would lose its records for the drill's. Run "
+                                 "'kraft-admin mirror discard %s'",
                                  SLICE_ARG(t->name), r->name);
         if (!mirror_report_is_promoted(m, t) && !mirror_takes_topic(m, t->name))
             return admin_refused(r->here,
@@ -207,13 +206,12 @@ static int await_switch(struct admin *source, struct reversal *r)
     struct admin *here = r->here;
     struct mirror_ending e = {.id = r->id};
     int64_t first_ms = r->deadline_ms * 2 / 3;
-    int status = mirror_wait_for_switch(here, r->name, first_ms, &e);
+    int status = mirror_wait(here, r->name, first_ms, mirror_until_switched, &e);
     const char *theirs = status == ADMIN_OK ? "" : source_problem(source, r);
+    if (status != ADMIN_OK && !e.undone)
+        status =
+            mirror_wait(here, r->name, r->deadline_ms - first_ms + OUTCOME_MS, mirror_until_switched, &e);
     struct errmsg why = here->said;
-    if (status != ADMIN_OK && !e.undone) {
-        status = mirror_wait_for_switch(here, r->name, r->deadline_ms - first_ms + OUTCOME_MS, &e);
-        why = here->said;
-    }
     if (status == ADMIN_OK)
         return status;
     if (!e.undone)
@@ -260,15 +258,13 @@ static const char *until_following(struct admin *a, const mirror_report *all, vo
 {
     struct reversal *r = data;
     const mirror_report *m = mirror_narrow(a, all, &r->selection);
-    mirror_report planned = {.topics =
-                                 arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *m->topics + 1)};
+    mirror_report planned = {.topics = arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *m->topics)};
     const json_t *name;
     for (size_t i = 0; (name = field_at(r->plan, "topics", i)); i++)
         if (!mirror_find_topic(m, slice_str(json_string_value(name))))
             return arena_printf(&a->arena, "it has not made %s read-only", json_string_value(name));
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (mirror_find_topic(r->mirror, t->name) &&
-            !slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+        if (mirror_find_topic(r->mirror, t->name) && !mirror_report_is_drill(t))
             planned.topics[planned.topics_count++] = *t;
     struct mirror_sum sum = mirror_sum_of(&planned);
     *hopeless = sum.stopped > 0 && sum.stopped + sum.copying == sum.partitions;
@@ -299,22 +295,21 @@ static int report(struct reversal *r, const char *outcome)
 static int await_following(struct admin *source, struct reversal *r)
 {
     const char *lead = "this cluster takes writes, but the old source does not follow";
-    int status = mirror_wait(source, r->name, r->limit_ms, until_following, r);
-    struct errmsg why = source->said;
-    if (status != ADMIN_OK && !r->has_stopped)
-        return admin_refused(r->here, "%s yet: %s. Run this command again to finish", lead, why.text);
-    if (status != ADMIN_OK)
-        return admin_refused(r->here,
-                             "%s: %s. Waiting does not help; do what 'kraft-admin mirror status %s' says "
-                             "there. After that, this command finishes the reversal",
-                             lead, why.text, r->name);
-    return ADMIN_OK;
+    if (mirror_wait(source, r->name, r->limit_ms, until_following, r) == ADMIN_OK)
+        return ADMIN_OK;
+    if (!r->has_stopped)
+        return admin_refused(r->here, "%s yet: %s. Run this command again to finish", lead,
+                             source->said.text);
+    return admin_refused(r->here,
+                         "%s: %s. Waiting does not help; do what 'kraft-admin mirror status %s' says "
+                         "there. After that, this command finishes the reversal",
+                         lead, source->said.text, r->name);
 }
 
 // A topic gets its ACLs only in a round that finds its copy.
 static const char *until_new_topics(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
-    const mirror_report *m = mirror_narrow(a, all, &(struct mirror_selection){0});
+    const mirror_report *m = mirror_narrow(a, all, NULL);
     const json_t *name;
     for (size_t i = 0; (name = field_at(data, "new_topics", i)); i++)
         if (!mirror_find_topic(m, slice_str(json_string_value(name))))
@@ -473,11 +468,9 @@ const struct admin_verb mirror_reverse_verbs[] = {
       .options = options,
       .details =
           "Run it on the cluster that has the mirror; the source must be Kraft. It shows a plan, makes the "
-          "source "
-          "read-only, promotes the mirror and moves it to the source, which keeps its data. If the mirror "
-          "was promoted before, the source sets aside what this cluster lacks, for 'undo'. If the command "
-          "is "
-          "interrupted, the clusters finish the switch or undo it by themselves.",
+          "source read-only, promotes the mirror and moves it to the source, which keeps its data. If the "
+          "mirror was promoted before, the source sets aside what this cluster lacks, for 'undo'. If the "
+          "command is interrupted, the clusters finish the switch or undo it by themselves.",
       .example = "kraft-admin -P west mirror reverse dr --source-profile east --dry-run\n"
                  "kraft-admin -P west mirror reverse dr --source-profile east --topics 'payments.*'"},
      reverse},

@@ -83,7 +83,7 @@ static struct slice topic_state(const mirror_topic_report *t)
         for (int32_t i = 0; i < t->partitions_count; i++)
             if (slice_equal_str(t->partitions[i].state, order[k]))
                 return t->partitions[i].state;
-    if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+    if (mirror_report_is_drill(t))
         return t->promotion;
     return t->partitions_count > 0 ? t->partitions[0].state : SLICE_NULL;
 }
@@ -131,6 +131,33 @@ void mirror_print_lines(const json_t *lines, const char *heading, FILE *out)
     }
 }
 
+static json_t *switch_json(const mirror_report *m)
+{
+    if (m->switch_id < 0)
+        return json_null();
+    json_t *topics = mirror_texts(m->switch_topics, m->switch_topics_count);
+    return json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "id", (json_int_t)m->switch_id, "kind",
+                     admin_text(m->switch_kind), "phase", admin_text(m->switch_phase), "topics", topics,
+                     "left_ms", mirror_number(m->switch_left_ms), "reason",
+                     m->switch_reason.len > 0 ? admin_text(m->switch_reason) : json_null());
+}
+
+static void print_switch(const json_t *shown)
+{
+    static const struct view view = {.line = "\nswitch {id} ({kind} {topics|all topics}): {phase}{more}"};
+    if (json_is_null(shown) || strcmp(field_text(shown, "phase"), "done") == 0)
+        return;
+    json_t *line = json_deep_copy(shown);
+    if (field_number(shown, "left_ms") >= 0)
+        json_object_set_new(
+            line, "more",
+            json_sprintf(", is undone in %s", units_duration(field_number(shown, "left_ms")).text));
+    else if (field_text(shown, "reason")[0])
+        json_object_set_new(line, "more", json_sprintf(", because %s", field_text(shown, "reason")));
+    view_print(&view, line, stdout);
+    json_decref(line);
+}
+
 static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *only_topic)
 {
     json_t *out = summary_json(m), *settings = json_object(), *problems = problems_json(a, m);
@@ -143,17 +170,17 @@ static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *
         if (only_topic && !slice_equal_str(t->name, only_topic))
             continue;
         struct mirror_sum sum = mirror_sum_of_topic(t);
-        json_array_append_new(topics, with_sum(json_pack("{s:o, s:o}", "topic", admin_text(t->name), "state",
-                                                         admin_text(topic_state(t))),
-                                               &sum));
-        if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)) || sum.waiting > 0)
-            json_object_set_new(json_array_get(topics, json_array_size(topics) - 1), "lag_ms", json_null());
+        json_t *row =
+            json_pack("{s:o, s:o}", "topic", admin_text(t->name), "state", admin_text(topic_state(t)));
+        json_array_append_new(topics, with_sum(row, &sum));
+        if (mirror_report_is_drill(t) || sum.waiting > 0)
+            json_object_set_new(row, "lag_ms", json_null());
         for (int32_t i = 0; i < t->partitions_count; i++)
             json_array_append_new(partitions, partition_json(t->name, &t->partitions[i]));
     }
     json_object_set_new(out, "offsets_age_ms", mirror_number(m->offsets_age_ms));
     json_object_set_new(out, "not_copied", mirror_not_copied(m));
-    json_object_set_new(out, "switch", mirror_switch_json(m));
+    json_object_set_new(out, "switch", switch_json(m));
     admin_sort(topics, "topic");
     admin_sort(partitions, "topic");
     json_object_update_new(out, json_pack("{s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "source_cluster_id",
@@ -200,7 +227,7 @@ static void print_mirror(json_t *mirror, bool of_topic)
                                                        {"FORK", "{fork_offset|-}"},
                                                        {"REASON", "{reason|-}"}}};
     view_print(&head, mirror, stdout);
-    mirror_print_switch(json_object_get(mirror, "switch"));
+    print_switch(json_object_get(mirror, "switch"));
     putchar('\n');
     print_rows(of_topic ? &partitions : &topics, json_object_get(mirror, of_topic ? "partitions" : "topics"));
     if (field_at(mirror, "missing_users", 0))

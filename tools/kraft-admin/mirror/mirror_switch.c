@@ -5,8 +5,6 @@
 
 #include "core/group/pattern.h"
 #include "tools/kraft-admin/mirror/mirror.h"
-#include "tools/kraft-admin/session/group_client.h"
-#include "tools/kraft-admin/text/units.h"
 
 // ---- topics
 
@@ -55,8 +53,7 @@ static int mark_matches(struct admin *a, const mirror_report *m, const char *tex
 int mirror_select(struct admin *a, const mirror_report *m, struct mirror_selection *out)
 {
     bool *marks = arena_zalloc(&a->arena, (size_t)m->topics_count + 1);
-    *out = (struct mirror_selection){arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *out->names + 1),
-                                     0};
+    *out = (struct mirror_selection){arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *out->names), 0};
     int next = 0, status = ADMIN_OK;
     for (const char *text; status == ADMIN_OK && (text = args_each(&a->args, "topics", &next));)
         status = mark_matches(a, m, text, marks);
@@ -70,10 +67,11 @@ int mirror_select(struct admin *a, const mirror_report *m, struct mirror_selecti
 mirror_report *mirror_narrow(struct admin *a, const mirror_report *m, const struct mirror_selection *s)
 {
     mirror_report *out = arena_dup(&a->arena, m, sizeof *m);
-    out->topics = arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *m->topics + 1);
+    out->topics = arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *m->topics);
     out->topics_count = 0;
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (s->count == 0 || bsearch(&t->name, s->names, (size_t)s->count, sizeof *s->names, compare_names))
+        if (!s || s->count == 0 ||
+            bsearch(&t->name, s->names, (size_t)s->count, sizeof *s->names, compare_names))
             out->topics[out->topics_count++] = *t;
     qsort(out->topics, (size_t)out->topics_count, sizeof *out->topics, compare_topics);
     return out;
@@ -116,7 +114,7 @@ const char *mirror_find_drill(struct admin *a, const mirrors_report *site)
 {
     for (const mirror_report *m = site->mirrors; m < site->mirrors + site->mirrors_count; m++)
         for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-            if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+            if (mirror_report_is_drill(t))
                 return arena_printf(&a->arena,
                                     "no ACL is copied while " SLICE_FMT
                                     " is in a drill. Run 'kraft-admin mirror discard " SLICE_FMT "'",
@@ -134,7 +132,7 @@ int mirror_begin(struct admin *a, const char *name, const struct mirror_selectio
     return status == ADMIN_OK ? mirror_send(a, q, switch_id) : status;
 }
 
-static const char *until_ended(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+const char *mirror_until_switched(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
     struct mirror_ending *e = data;
     if (e->id >= 0 && m->version < e->id)
@@ -158,36 +156,4 @@ static const char *until_ended(struct admin *a, const mirror_report *m, void *da
     return arena_printf(&a->arena, "the switch was undone, because " SLICE_FMT "%s%s",
                         SLICE_ARG(e->id < 0 ? SLICE_LIT("an operator has canceled it") : m->switch_reason),
                         e->obstacle.text[0] ? ". Its last obstacle: " : "", e->obstacle.text);
-}
-
-int mirror_wait_for_switch(struct admin *a, const char *name, int64_t limit_ms, struct mirror_ending *e)
-{
-    return mirror_wait(a, name, limit_ms, until_ended, e);
-}
-
-json_t *mirror_switch_json(const mirror_report *m)
-{
-    if (m->switch_id < 0)
-        return json_null();
-    json_t *topics = mirror_texts(m->switch_topics, m->switch_topics_count);
-    return json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "id", (json_int_t)m->switch_id, "kind",
-                     admin_text(m->switch_kind), "phase", admin_text(m->switch_phase), "topics", topics,
-                     "left_ms", mirror_number(m->switch_left_ms), "reason",
-                     m->switch_reason.len > 0 ? admin_text(m->switch_reason) : json_null());
-}
-
-void mirror_print_switch(const json_t *shown)
-{
-    static const struct view view = {.line = "\nswitch {id} ({kind} {topics|all topics}): {phase}{more}"};
-    if (json_is_null(shown) || strcmp(field_text(shown, "phase"), "done") == 0)
-        return;
-    json_t *line = json_deep_copy(shown);
-    if (field_number(shown, "left_ms") >= 0)
-        json_object_set_new(
-            line, "more",
-            json_sprintf(", is undone in %s", units_duration(field_number(shown, "left_ms")).text));
-    else if (field_text(shown, "reason")[0])
-        json_object_set_new(line, "more", json_sprintf(", because %s", field_text(shown, "reason")));
-    view_print(&view, line, stdout);
-    json_decref(line);
 }

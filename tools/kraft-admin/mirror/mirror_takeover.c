@@ -169,17 +169,3 @@ void mirror_plan_takeover(struct planner *p)
     check_drill(p, &p->mirrors_here, "here");
     check_drill(p, &p->mirrors_there, "at the source");
 }
-
-void mirror_print_takeover(json_t *plan, FILE *out)
-{
-    static const struct view topics = {
-        .line = "It copies these topics, which only this cluster has: {new_topics}"};
-    if (field_at(plan, "new_topics", 0))
-        view_print(&topics, plan, out);
-    mirror_print_acl_changes(json_object_get(plan, "acls"), "It takes over these changes of ACLs:", out);
-    mirror_print_lines(
-        json_object_get(plan, "groups"),
-        "This is not copied so far. A group without members here still gets an offset that has "
-        "passed its own:",
-        out);
-}

@@ -46,7 +46,6 @@ const mirror_report *plan_find_maker(const mirrors_report *site, const listed_to
 // ---- mirror_takeover.c
 
 void mirror_plan_takeover(struct planner *p); // fills in `new_topics`, `acls` and `groups`
-void mirror_print_takeover(json_t *plan, FILE *out);
 
 bool mirror_read_acls(struct admin *a, struct acl_list *out); // all of them, sorted; prints nothing
 // The rows of acls_row for those that only one list has, with the "change" added or removed.
