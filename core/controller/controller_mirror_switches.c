@@ -215,11 +215,12 @@ struct refusal mirrors__advance(struct controller *c, struct mirror m, int to, s
         mirrors__undo(c, m, s, "the other cluster has given it up", records);
         return NO_REFUSAL;
     }
-    struct refusal no = to == SWITCH_APPLYING ? mirrors__check_topics(c, &m, &s) : NO_REFUSAL;
-    if (to == SWITCH_APPLYING && no.code == KE_NONE)
-        apply(c, m, s, records);
-    if (to == SWITCH_APPLYING)
+    if (to == SWITCH_APPLYING) {
+        struct refusal no = mirrors__check_topics(c, &m, &s);
+        if (no.code == KE_NONE)
+            apply(c, m, s, records);
         return no;
+    }
     if (to == SWITCH_DRAINING && m.state != MIRROR_PROMOTED)
         m.state = MIRROR_DRAINING;
     s.phase = (enum switch_phase)to;

@@ -6,8 +6,7 @@
 //              promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
 //              twice: FORK-EPOCH SOURCE-AHEAD
 //   partition  history: STAMP ROUND SOURCE-TOPIC-ID MODE HISTORY COPIED CUT-KIND CUT-EPOCH CUT-OFFSET
-//   CUT-DONE
-//                       FORK-KIND FORK-EPOCH FORK-OFFSET STOP
+//                       CUT-DONE FORK-KIND FORK-EPOCH FORK-OFFSET STOP
 //
 // A partition also has the rows of earlier releases (mirror_old_rows.h). STAMP is theirs, so a row that one
 // of those releases has outdated does not count.
@@ -54,7 +53,7 @@ struct private_section mirrored_section(struct uuid topic, partition_id index)
 
 static struct mirror parse_mirror(struct slice name, struct slice row)
 {
-    struct mirror m = {.name = name, .state = MIRROR_PAUSED, .replication_factor = -1};
+    struct mirror m = {.name = name, .state = MIRROR_PAUSED};
     struct slice state = private_state_take_word(&row);
     for (enum mirror_state s = 0; s <= MIRROR_PROMOTED; s++)
         if (slice_equal_str(state, state_names[s]))
@@ -85,8 +84,7 @@ static struct mirror with_settings(const struct image *image, struct mirror m)
 #undef SETTING
     if (throttle.len > 0)
         m.throttle = private_state_take_number(&throttle);
-    if (factor.len > 0)
-        m.replication_factor = (int16_t)private_state_take_number(&factor);
+    m.replication_factor = (int16_t)private_state_take_number(&factor);
     m.settings = mirror_settings_of(image, m.name);
     for (int32_t i = 0; i < m.settings->entries_count; i++)
         m.keep |= mirror_config_cleans_up(mirror_foreign_key(m.settings->entries[i].key));
