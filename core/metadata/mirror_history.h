@@ -20,7 +20,7 @@ struct history_entry {
     leader_epoch epoch; // of that site, at its promotion; 0 if it created the partition
     log_offset offset;  // of the first record that it wrote
     log_offset fork;    // of its promotion; above `offset` if that has left its older tail in the log
-    time_ms newest;     // the highest timestamp among the last records that it had copied; 0 unknown
+    time_ms newest;     // the highest timestamp in its copy then; 0 unknown
 };
 
 struct mirror_history {

@@ -92,23 +92,21 @@ static enum verdict compare(const uint8_t *a, const uint8_t *b)
     if (batch_max_timestamp(a) == batch_max_timestamp(b))
         return EQUAL;
     bool is_whole = batch_count(a) > batch_last_offset_delta(a) && batch_count(b) == batch_count(a);
-    return is_whole ? DIFFERENT : UNKNOWN;
-}
-
-static enum verdict judge(const struct log_search *s)
-{
-    if (s->pass == PASS_NEWER)
-        return batch_max_timestamp(s->header[OLD_SOURCE]) > s->copied.newest ? DIFFERENT : EQUAL;
-    return compare(s->header[OLD_SOURCE], s->header[NEW_SOURCE]);
+    if (is_whole)
+        return DIFFERENT;
+    return batch_has_producer(a) ? EQUAL : UNKNOWN;
 }
 
 static void step(struct log_search *s)
 {
     const uint8_t *old = s->header[OLD_SOURCE], *new = s->pass == PASS_NEWER ? old : s->header[NEW_SOURCE];
     log_offset shared = end_of_gap(new, end_of_gap(old, s->probe));
-    enum verdict verdict = judge(s);
+    enum verdict verdict = compare(old, new);
     if (shared >= s->high || shared > batch_last_offset(old) || shared > batch_last_offset(new)) {
         skip_to(s, shared);
+    } else if (s->pass == PASS_NEWER) {
+        s->differs = batch_max_timestamp(old) > s->copied.newest;
+        narrow(s, batch_next_offset(old), s->high);
     } else if (verdict == UNKNOWN) {
         skip_to(s, batch_next_offset(old));
     } else if (verdict == EQUAL) {
@@ -127,7 +125,6 @@ static void begin_pass(struct log_search *s, enum search_pass pass)
     bool is_skipped = pass == PASS_DONE || s->cut < 0 || (pass == PASS_EPOCH && s->copied.epoch < 0) ||
                       (pass == PASS_NEWER && s->copied.newest == 0);
     s->pass = pass;
-    s->differs = false;
     s->steps = 0;
     if (pass == PASS_BEYOND) {
         s->low = s->equal_end = s->middle = s->cut;
@@ -142,13 +139,15 @@ static void begin_pass(struct log_search *s, enum search_pass pass)
     probe_at(s, s->middle);
 }
 
-// Takes the result of each pass that has ended, and begins the next one.
+// Takes the result of each pass that has ended, and begins the next one. Once the logs are known to differ
+// below the cut, only what was found equal stays: an old timestamp does not prove that a batch was copied.
 static void advance(struct log_search *s)
 {
     while (!is_open(s) && !s->failure && s->pass != PASS_DONE) {
-        if (s->differs || s->pass == PASS_BEYOND)
+        bool lowers = s->pass == PASS_BELOW && s->differs && s->equal_end < lower(s->cut, s->end);
+        if (lowers || s->pass == PASS_BEYOND)
             s->cut = s->equal_end;
-        begin_pass(s, s->pass == PASS_BELOW && s->differs ? PASS_DONE : s->pass + 1);
+        begin_pass(s, lowers ? PASS_DONE : s->pass + 1);
     }
 }
 

@@ -29,9 +29,9 @@ struct copied_range copied_range_of(const struct mirror_history *old, const stru
 // The passes of a search, in their order. The first two read only the old source.
 enum search_pass {
     PASS_EPOCH,  // lowers the cut to the end of the last epoch that was copied
-    PASS_NEWER,  // lowers it to the first batch that is newer than all that were copied
-    PASS_BELOW,  // lowers it to the first batch that differs
-    PASS_BEYOND, // raises it behind the batches that are equal
+    PASS_NEWER,  // finds a difference if the last batch below the cut is newer than the copied ones
+    PASS_BELOW,  // compares below the cut; after a difference, lowers it behind the last equal batch
+    PASS_BEYOND, // otherwise raises the cut behind the batches that are equal
     PASS_DONE,
 };
 enum probe_question {
@@ -55,7 +55,7 @@ struct log_search {
     enum search_pass pass;
     log_offset low, high;     // the offsets that the pass has yet to decide
     log_offset equal_end;     // behind the last batch that it has found equal, or else where it began
-    bool differs;             // it has found a batch that differs
+    bool differs;             // it or an earlier pass has found a difference
     log_offset middle, probe; // the offsets from `middle` up to `probe` cannot be compared
     enum probe_question question;
     unsigned steps;

@@ -190,10 +190,15 @@ int plog_search_time(struct partition_log *log, const struct plog_time_search *s
     return find_first(log, &w, out, msg);
 }
 
-time_ms plog_recent_timestamp(struct partition_log *log, struct mutex *lock)
+time_ms plog_known_max_timestamp(struct partition_log *log, struct mutex *lock)
 {
-    unsigned count = log->loaded->count;
-    time_ms active = count > 0 ? plog__segment_time(log, count - 1) : -1;
-    time_ms closed = count > 1 ? plog__segment_time_unlocking(log, count - 2, lock) : -1;
-    return active > closed ? active : closed;
+    const struct log_loaded *l = log->loaded;
+    time_ms most = -1;
+    for (unsigned i = 0; i < l->count; i++) {
+        bool is_recent = i + 2 >= l->count;
+        time_ms t = is_recent ? plog__segment_time_unlocking(log, i, lock) : l->segments[i]->max_timestamp;
+        if (t != SEGMENT_TIME_UNKNOWN && t > most)
+            most = t;
+    }
+    return most;
 }

@@ -31,10 +31,10 @@ def tiering(store):
     return {'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': store, 'remote.log.manager.task.interval.ms': 50}
 
 
-def keyed(key, value):
+def keyed(key, value, age_ms=0):
     """A batch of one record; a value of None is a tombstone."""
     body = bytes(3) + wire.varint(len(key)) + key + (wire.varint(-1) if value is None else wire.varint(len(value)) + value) + b'\0'
-    return wire.batch(records=wire.varint(len(body)) + body, time=int(time.time() * 1000))
+    return wire.batch(records=wire.varint(len(body)) + body, time=int(time.time() * 1000) - age_ms)
 
 
 def last_offset(batch):

@@ -99,7 +99,7 @@ static void take_topic(struct sync_task *t, const mirror_report *m, const mirror
     bool is_of_here = is_of_this_cluster(t, in->source_cluster_id);
     topic->source.from_here =
         is_of_here && topic->local.partitions > 0 && uuid_equal(in->source_topic_id, topic->local.id);
-    topic->source.drill = slice_equal_str(in->promotion, promotion_name(PROMOTION_DRILL));
+    topic->source.drill = mirror_report_is_drill(in);
     topic->source.mirrors = topic->source.drill || !mirror_report_is_promoted(m, in);
     topic->source.relays = topic->source.mirrors && !topic->source.drill && !is_of_here;
     topic->source.copies_us = is_of_here && topic->source.mirrors && !in->waits && r->peer.tells_waits;
@@ -174,10 +174,9 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
             r->peer.in_switch = has_other_half(t, m);
             r->peer.phase = phase_of(m);
             r->peer.forced = slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_FORCE));
-            r->peer.busy = r->peer.phase == SWITCH_APPLYING;
         }
         for (int32_t i = 0; i < m->topics_count; i++) {
-            r->peer.drills |= slice_equal_str(m->topics[i].promotion, promotion_name(PROMOTION_DRILL));
+            r->peer.drills |= mirror_report_is_drill(&m->topics[i]);
             take_topic(t, m, &m->topics[i]);
         }
     }

@@ -40,9 +40,8 @@ struct sync_peer {
     bool silent;             // the call has failed, unlike with a source that refuses it or is not Kraft
     bool tells_waits;        // 0.3.0 does not
     int64_t version;         // of its mirror of this cluster that has this one's name; -1 none
-    bool in_switch;          // that one has the other half of this one's switch,
-    enum switch_phase phase; // in this phase
-    bool busy;               // or it is writing the records of another switch
+    bool in_switch;          // that one has the other half of this one's switch
+    enum switch_phase phase; // of its last switch
     bool forced;             // its last switch is a forced promotion
     int32_t uncut_topics;    // that are promoted here, and wait there for their cut
     bool drills;             // one of its mirrors is in a drill

@@ -49,7 +49,7 @@ void sync__step_give(struct sync_task *t)
         go_to(t, peer->phase);
     else if (peer->in_switch && peer->phase == SWITCH_READY && r->sw.phase == SWITCH_FENCING)
         go_to(t, SWITCH_RELEASED);
-    else if (!peer->in_switch && peer->version > r->sw.id && !peer->busy)
+    else if (!peer->in_switch && peer->version > r->sw.id && peer->phase != SWITCH_APPLYING)
         go_to(t, has_promoted_any(r) ? SWITCH_DONE : SWITCH_UNDONE);
 }
 

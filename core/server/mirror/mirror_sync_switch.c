@@ -12,18 +12,15 @@
 #define MARKERS_US 10000000 // for a transaction that has timed out to get its markers
 #define LATEST (-1)         // the timestamp that asks for the high watermark
 
-typedef struct kp_describe_mirrors_response_topic described_topic;
-typedef struct kp_describe_mirrors_response_partition described_partition;
-
 // ---- the leaders here
 
-static void take_led_partitions(struct sync_task *t, broker_id broker, const described_topic *in)
+static void take_led_partitions(struct sync_task *t, broker_id broker, const mirror_topic_report *in)
 {
     const struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
     if (!topic || !uuid_equal(in->topic_id, topic->local.id))
         return;
     for (int32_t i = 0; i < in->partitions_count; i++) {
-        const described_partition *from = &in->partitions[i];
+        const mirror_partition_report *from = &in->partitions[i];
         struct sync_partition *p = sync__partition(topic, from->partition_index);
         if (!p || from->leader_id != broker ||
             image_partition(t->round.image, in->topic_id, from->partition_index)->leader != broker)

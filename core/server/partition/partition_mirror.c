@@ -258,16 +258,18 @@ static struct written_fork find_fork(const struct partition *p)
     log_offset fork = fork_offset_of(p);
     leader_epoch last = fork > p->state.log_start ? plog_epoch_of(p->log, fork - 1) : -1;
     return (struct written_fork){.offset = fork,
+                                 .newest = p->mirror->newest,
                                  .keeps_tail = fork > role->cut_offset && last >= 0 && last < role->cut_epoch,
                                  .follows_cut = role->cut_epoch >= 0 && last >= role->cut_epoch};
 }
 
-// A log that retention has emptied had only records that are older than now. Releases the lock meanwhile.
-static int find_newest_locked(struct mirror_op *op, time_ms *out, struct errmsg *why)
+// The present time stands in for a log without a timestamp, such as an empty one. Releases the lock
+// meanwhile.
+static int note_newest_locked(struct mirror_op *op, struct errmsg *why)
 {
     MUST_HOLD(&op->p->lock);
-    time_ms newest = plog_recent_timestamp(op->p->log, &op->p->lock);
-    *out = newest > 0 ? newest : op->now;
+    time_ms newest = plog_known_max_timestamp(op->p->log, &op->p->lock);
+    op->p->mirror->newest = newest > 0 ? newest : op->now;
     return partition_mirror__recheck(op, why);
 }
 
@@ -286,10 +288,10 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
     if (err == 0 && epoch < p->mirror->role.fork_epoch)
         err = err_set(why, ERR_NOTLEADER, "the epoch of the promotion has not begun");
     err = err ? err : cut_before_fork_locked(&op, why);
+    if (err == 0 && !p->mirror->forked && p->mirror->role.fork_offset < 0)
+        err = note_newest_locked(&op, why);
     if (err == 0)
         *fork = find_fork(p);
-    if (err == 0 && p->mirror->role.fork_offset < 0)
-        err = find_newest_locked(&op, &fork->newest, why);
     if (err == 0 && !has_fork(p))
         err = fork_locked(&op, fork->offset, why);
     if (err == 0)

@@ -63,7 +63,7 @@ int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset 
 bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start);
 struct written_fork {
     log_offset offset;
-    time_ms newest;   // as in struct history_entry; 0 if the fork is stored already
+    time_ms newest;   // as in struct history_entry
     bool keeps_tail;  // the records from the cut up to there are not mirrored
     bool follows_cut; // the last record below it was copied after the cut
 };

@@ -9,6 +9,7 @@
 struct partition_mirror {
     struct mirrored_partition role; // without its stop
     bool forked;                    // the log has had the whole fork since this replica began to lead
+    time_ms newest;                 // the log's highest timestamp before this leader wrote the fork
     struct mirror_progress progress;
     int64_t copied_bytes;
     unsigned aborted_count;

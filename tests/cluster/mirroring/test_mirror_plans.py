@@ -73,7 +73,7 @@ def test_a_batch_of_a_restored_source_that_spans_the_fork_is_a_tail(east, west, 
     assert east.values('across').count('new') == 7
 
 
-def test_the_tail_of_a_compacted_log_begins_where_the_logs_part_although_that_is_compacted_away(east, west, tmp_path):
+def test_the_tail_of_a_compacted_log_has_all_that_differs_and_what_cannot_be_compared_in_front_of_it(east, west, tmp_path):
     restored(east, west, 'gaps', tmp_path, {'cleanup.policy': 'compact'})
     for key in b'both-1', b'lost-0', b'lost-4', b'new-1':
         west.produce('gaps', keyed(key, b'later'))
@@ -81,8 +81,8 @@ def test_the_tail_of_a_compacted_log_begins_where_the_logs_part_although_that_is
     until('the compaction', lambda: west.values('gaps').count('lost') == 3)
     assert cuts(west, 'gaps', '--dry-run') == []
     write(east, 'gaps', b'new', 6)
-    assert cuts(west, 'gaps') == [(3, 6)]
-    west.admin('replay', '--topic', 'gaps', '--partition', '0', *Path(east[1].data, 'gaps-0').glob('*-fork-3.cutoff'))
+    assert cuts(west, 'gaps') == [(2, 7)]
+    west.admin('replay', '--topic', 'gaps', '--partition', '0', *Path(east[1].data, 'gaps-0').glob('*-fork-2.cutoff'))
     values = west.values('gaps')
     assert (values.count('new'), values.count('later'), values.count('both')) == (5, 4, 2)
 
@@ -94,9 +94,9 @@ def test_a_restored_source_keeps_its_records_at_offsets_that_the_new_source_has_
     west.admin('topics', 'trim', name, '-p', '0', '--before', '8', '--yes')
     assert cuts(west, name, '--dry-run') == []
     write(east, name, b'new', count)
-    assert cuts(west, name) == [(3, count)]
+    assert cuts(west, name) == [(0, 3 + count)]
     undo(east, name)
-    assert west.values(name) == ['new'] * count
+    assert west.values(name) == ['both'] * 3 + ['new'] * count
 
 
 def test_a_restored_source_keeps_its_records_at_offsets_that_the_new_source_has_compacted(east, west, tmp_path):
@@ -109,6 +109,22 @@ def test_a_restored_source_keeps_its_records_at_offsets_that_the_new_source_has_
     assert cuts(west, 'hidden') == [(3, 4)]
     undo(east, 'hidden')
     assert west.values('hidden') == ['both'] * 3 + ['later'] * 5 + ['new'] * 4
+
+
+def test_a_backfill_that_both_sites_have_compacted_is_not_taken_for_a_restore(east, west):
+    mirrored(east, west, 'backfill', {'cleanup.policy': 'compact', 'internal.segment.bytes': 1024})
+    west.admin('topics', 'alter', 'backfill', '-c', 'internal.segment.bytes=1024')
+    write(east, 'backfill', b'current', 1)
+    for i in range(4):
+        east.produce('backfill', keyed(b'old-%d' % i, b'x' * 600, age_ms=60000))
+    wait_equal(east, west, 'backfill')
+    west.promote('backfill', '--force')
+    write(east, 'backfill', b'old', 4)
+    west.produce('backfill', keyed(b'current-0', b'later'))
+    for site in east, west:
+        site.admin('topics', 'alter', 'backfill', '-c', 'max.compaction.lag.ms=50')
+    until('the compaction', lambda: 'current' not in west.values('backfill') and 'x' * 600 not in east.values('backfill'))
+    assert cuts(west, 'backfill') == [(6, 4)]
 
 
 def test_what_a_restored_site_lacks_is_a_tail_if_that_site_wins(east, west, tmp_path):

@@ -473,8 +473,7 @@ static void plan_unshared(struct planner *p)
         const listed_topic *own = plan_find_listed(&p->own, t->name);
         const mirror_topic_report *back = NULL;
         const mirror_report *maker = plan_find_maker(&p->mirrors_there, t, &back);
-        bool is_copy = maker && (!mirror_report_is_promoted(maker, back) ||
-                                 slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL)));
+        bool is_copy = maker && (!mirror_report_is_promoted(maker, back) || mirror_report_is_drill(back));
         bool is_chosen = !args_flag(&p->here->args, "topics") || mirror_find_topic(p->ours, t->name);
         if (t->is_internal || !is_chosen || is_copy || has_copy(&p->mirrors_here, t) ||
             !mirror_takes_topic(p->ours, t->name))
@@ -530,7 +529,7 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
         if (!copy || !uuid_equal(copy->source_topic_id, p.all.topics[i].topic_id) || follows(&p, copy))
             continue;
         const mirror_topic_report *back = mirror_find_topic(theirs, copy->name);
-        if (back && slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL))) {
+        if (back && mirror_report_is_drill(back)) {
             plan_say(&p, "obstacles",
                      SLICE_FMT
                      " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "

@@ -36,6 +36,7 @@ static struct slice batch_at(const char *log, log_offset offset)
     batch_set_max_timestamp(b, letter | ('a' - 'A'));
     batch_set_base_timestamp(b, letter);
     batch_set_count(b, log[base] == ':' ? 2 : 1);
+    batch_set_producer_id(b, -1);
     batch_seal(b);
     return slice_of(b, BATCH_HEADER_BYTES);
 }
@@ -263,15 +264,21 @@ static log_offset cut_with_newest(const char *old, const char *new, char newest)
 
 static void batches_that_are_newer_than_the_copy_are_kept_whatever_the_new_source_has(void **state)
 {
-    assert_int_equal(cut_with_newest("aabbdddd", "________x", 'c'), 4);
-    assert_int_equal(cut_with_newest("aabbdd..", "a.......x", 'c'), 4);
+    assert_int_equal(cut_with_newest("aabbdddd", "________x", 'c'), 0);
+    assert_int_equal(cut_with_newest("aabbdd..", "aabb....x", 'c'), 4);
     assert_int_equal(cut_with_newest("__dddddd", "########x", 'c'), 2);
-    assert_int_equal(cut_with_newest("aabbdddd", "______ccx", 'c'), 4);
+}
+
+static void an_old_timestamp_does_not_prove_that_a_batch_was_copied(void **state)
+{
+    assert_int_equal(cut_with_newest("bbaadddd", "bb....ccx", 'c'), 2);
+    assert_int_equal(cut_with_newest("bbaadddd", "bb......x", 'c'), 2);
 }
 
 static void timestamps_out_of_order_make_no_tail(void **state)
 {
     assert_int_equal(cut_with_newest("aazzzzbc", "________x", 'c'), 8);
+    assert_int_equal(cut_with_newest("aazzzzb.", "________x", 'c'), 8);
     assert_int_equal(cut_with_newest("aazzzz", "aazzzzbcx", 'c'), 6);
 }
 
@@ -315,6 +322,7 @@ TEST_GROUP("log_comparison")
         cmocka_unit_test(batches_that_compaction_has_thinned_are_told_by_their_time),
         cmocka_unit_test(a_thinned_batch_with_a_delete_horizon_hides_no_difference),
         cmocka_unit_test(batches_that_are_newer_than_the_copy_are_kept_whatever_the_new_source_has),
+        cmocka_unit_test(an_old_timestamp_does_not_prove_that_a_batch_was_copied),
         cmocka_unit_test(timestamps_out_of_order_make_no_tail),
         cmocka_unit_test(the_cut_rises_no_higher_than_the_later_fork),
         cmocka_unit_test(failing_partitions_hold_up_no_other),
