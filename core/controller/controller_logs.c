@@ -13,7 +13,7 @@
 
 // ---- losses ---------------------------------------------------------------------------------------------
 broker_id controller__retire_log(struct controller *c, const struct image_topic *t, partition_id index,
-                                 broker_id id, struct record_list *records)
+                                 broker_id id, log_offset former_end, struct record_list *records)
 {
     const struct image_partition *p = topic_partition(t, index);
     struct log_survey *survey = log_survey_find(&c->sessions->surveys, topic_id(t), index, p->epoch);
@@ -28,7 +28,10 @@ broker_id controller__retire_log(struct controller *c, const struct image_topic 
     broker_id elected = records->items[records->count - 1].body.partition_change.leader;
     broker_id leader = elected == LEADER_NO_CHANGE ? p->leader : elected;
     if (leader == LEADER_NONE) {
-        log_mark_set(records, t, index, id, LOG_MARK_LOST, p->epoch + (elected != LEADER_NO_CHANGE));
+        leader_epoch epoch = p->epoch + (elected != LEADER_NO_CHANGE);
+        log_mark_set(records, t, index, id, LOG_MARK_LOST, epoch);
+        if (former_end != lost_log_former_end(c->image, t, index, id))
+            lost_log_set_former_end(records, t, index, id, former_end, epoch);
         c->sessions->repair = true; // the mark may start a survey
     }
     return leader;
@@ -49,7 +52,9 @@ static enum kafka_error take_loss(struct controller *c, broker_id id,
         controller__note_loss(c, controller__loss(t, loss->partition_index, LOSS_LOG_LOST, id), records);
         return KE_NONE;
     }
-    (void)controller__retire_log(c, t, loss->partition_index, id, records);
+    log_offset known_end = lost_log_former_end(c->image, t, loss->partition_index, id);
+    (void)controller__retire_log(c, t, loss->partition_index, id,
+                                 loss->former_end > known_end ? loss->former_end : known_end, records);
     return KE_NONE;
 }
 
@@ -96,6 +101,18 @@ static void apply_mirror_cut(const struct controller *c, const struct log_survey
         a->high_watermark = p.cut_offset;
 }
 
+// A broker knows only of the last loss that its current process has found.
+static void apply_earlier_losses(const struct controller *c, const struct log_survey *survey,
+                                 struct log_answer *a)
+{
+    const struct image_topic *t = image_topic(c->image, survey->topic_id);
+    log_offset former_end = lost_log_former_end(c->image, t, survey->index, a->broker);
+    if (former_end > a->former_end) {
+        a->former_end = former_end;
+        a->exact_former_end = false;
+    }
+}
+
 static void take_answer(struct controller *c, const struct image_broker *broker,
                         const struct kp_report_logs_request_log *in, struct record_list *records)
 {
@@ -118,6 +135,7 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .exact_former_end = in->exact_former_end,
                                 .damaged = in->damaged_offsets};
     read_epochs(in, &answer);
+    apply_earlier_losses(c, survey, &answer);
     apply_mirror_cut(c, survey, &answer);
     log_survey_put(survey, &answer);
     struct partition_change b;

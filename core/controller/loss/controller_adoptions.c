@@ -12,7 +12,7 @@
 #include "core/protocol/gen/report_logs_request.h"
 
 #define EPOCH_JUMP 1000       // an absent replica may have somewhat higher epochs of the same origin
-#define RECORDS_PER_REPLICA 4 // the most that one report needs for each
+#define RECORDS_PER_REPLICA 5 // the most that one report needs for each
 
 typedef struct kp_report_logs_request_adoption adoption;
 
@@ -25,6 +25,9 @@ static void raise_epoch(struct controller *c, const struct image_topic *t, parti
         enum log_mark mark = log_mark_of(c->image, t, index, partition_replicas(p)[i]);
         if (mark != LOG_MARK_NONE)
             log_mark_set(records, t, index, partition_replicas(p)[i], mark, epoch);
+        log_offset former_end = lost_log_former_end(c->image, t, index, partition_replicas(p)[i]);
+        if (former_end > 0)
+            lost_log_set_former_end(records, t, index, partition_replicas(p)[i], former_end, epoch);
     }
     if (logs_are_restored(c->image, t, index))
         log_mark_restored(records, t, index, epoch);
@@ -116,7 +119,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
 static void take_copy(struct controller *c, const struct restore *r, struct record_list *records)
 {
     const struct image_topic *t = image_topic(c->image, r->topic_id);
-    broker_id leader = controller__retire_log(c, t, r->partition, r->broker, records);
+    broker_id leader = controller__retire_log(c, t, r->partition, r->broker, 0, records);
     // A new leader epoch ends what an idle follower's fetch session says of it. That would bring it back into
     // the ISR with the copy.
     if (leader != LEADER_NONE)

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads and writes the marks of lost logs. Older controllers take an unclean mark for obsolete and delete it.
+// Reads and writes the marks of lost logs. Older controllers take an unclean mark and a former end for
+// obsolete and delete them.
 #include "core/controller/loss/lost_logs.h"
 
 #include <stdio.h>
 
 #define NUMBER_BYTES 12
 #define VALUE_BYTES (NUMBER_BYTES + sizeof " unclean")
+#define END_PREFIX "end-" // of the key of a former end
+#define END_KEY_BYTES (sizeof END_PREFIX + NUMBER_BYTES)
 // In the place of a broker id.
 #define RESTORED (-1)
 #define UNCOMPARED (-2)
@@ -75,6 +78,36 @@ void log_mark_set(struct record_list *records, const struct image_topic *t, part
                         value_of(mark, epoch, value));
 }
 
+static struct slice end_key(broker_id id, char out[END_KEY_BYTES])
+{
+    (void)snprintf(out, END_KEY_BYTES, END_PREFIX "%d", id);
+    return slice_str(out);
+}
+
+static log_offset former_end_in(struct slice value, const struct image_partition *p)
+{
+    if (!p || slice_is_null(value) || private_state_take_number(&value) != p->epoch)
+        return 0;
+    log_offset end = private_state_take_number(&value);
+    return end > 0 ? end : 0;
+}
+
+log_offset lost_log_former_end(const struct image *img, const struct image_topic *t, partition_id index,
+                               broker_id id)
+{
+    char key[END_KEY_BYTES];
+    struct private_section s = partition_section(PRIVATE_LOST_LOG, topic_id(t), index);
+    return former_end_in(private_section_get(img, s, end_key(id, key)), topic_partition(t, index));
+}
+
+void lost_log_set_former_end(struct record_list *records, const struct image_topic *t, partition_id index,
+                             broker_id id, log_offset former_end, leader_epoch epoch)
+{
+    char key[END_KEY_BYTES];
+    private_section_set(records, partition_section(PRIVATE_LOST_LOG, topic_id(t), index), end_key(id, key),
+                        slice_str(arena_printf(records->arena, "%d %lld", epoch, (long long)former_end)));
+}
+
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
                        leader_epoch epoch)
 {
@@ -110,5 +143,6 @@ bool lost_log_is_marked_by(const struct image *img, const struct kp_config_recor
 
 bool log_mark_has_lapsed(const struct image *img, struct private_section s, struct image_config_entry e)
 {
-    return mark_in(e.value, image_partition(img, s.topic, s.index)) == LOG_MARK_NONE;
+    const struct image_partition *p = image_partition(img, s.topic, s.index);
+    return mark_in(e.value, p) == LOG_MARK_NONE && former_end_in(e.value, p) == 0;
 }

@@ -24,6 +24,12 @@ bool log_marks_exist(const struct image *img, const struct image_topic *t, parti
 // `epoch` is the partition's leader epoch after `records`.
 void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
                   enum log_mark mark, leader_epoch epoch);
+// Where a marked log is known to have ended before its losses; 0 unknown. Its broker forgets that offset
+// with the next restart or loss.
+log_offset lost_log_former_end(const struct image *img, const struct image_topic *t, partition_id index,
+                               broker_id id);
+void lost_log_set_former_end(struct record_list *records, const struct image_topic *t, partition_id index,
+                             broker_id id, log_offset former_end, leader_epoch epoch);
 // A restore of the metadata leaves a partition without an in-sync replica, although no log is in doubt.
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
                        leader_epoch epoch);
@@ -36,7 +42,7 @@ bool logs_are_uncompared(const struct image *img, const struct image_topic *t, p
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index);
 
-// Whether a stored mark is obsolete.
+// Whether a stored mark or former end is obsolete.
 bool log_mark_has_lapsed(const struct image *img, struct private_section s, struct image_config_entry e);
 
 #endif

@@ -121,7 +121,8 @@ static void add_to_request(struct kp_report_logs_request *out, const struct log_
         out->losses[out->losses_count++] =
             (struct kp_report_logs_request_loss){.topic_id = f->topic_id,
                                                  .partition_index = f->partition_index,
-                                                 .partition_epoch = f->partition_epoch};
+                                                 .partition_epoch = f->partition_epoch,
+                                                 .former_end = f->former_end};
     else if (report_array_of(report->cause) == IN_ADOPTIONS)
         out->adoptions[out->adoptions_count++] = *f;
     else

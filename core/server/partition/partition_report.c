@@ -178,6 +178,8 @@ static struct log_report describe(const struct partition *p, enum report_cause c
                            .was_last = s->isr_count == 1 && partition_state_in_isr(s, s->self)};
     if (causes[cause].array == IN_ADOPTIONS)
         partition_describe_adoption_locked(p, &r);
+    else if (cause == REPORT_LOSS)
+        r.facts.former_end = p->loss.former_end;
     return r;
 }
 

@@ -152,18 +152,24 @@ static inline void answer(broker_id id, struct log log)
     answer_at(id, partition()->epoch, log);
 }
 
-static inline int report_loss_at(broker_id id, int32_t partition_epoch)
+static inline int report_loss_at(broker_id id, int32_t partition_epoch, log_offset former_end)
 {
-    struct kp_report_logs_request_loss loss = {.topic_id = topic(), .partition_epoch = partition_epoch};
+    struct kp_report_logs_request_loss loss = {
+        .topic_id = topic(), .partition_epoch = partition_epoch, .former_end = former_end};
     int error =
         report(id, (struct kp_report_logs_request){.losses = &loss, .losses_count = 1}).loss_errors[0];
     pass_ms(1);
     return error;
 }
 
+static inline void report_short_log(broker_id id, log_offset former_end)
+{
+    assert_int_equal(report_loss_at(id, partition()->partition_epoch, former_end), KE_NONE);
+}
+
 static inline void report_loss(broker_id id)
 {
-    assert_int_equal(report_loss_at(id, partition()->partition_epoch), KE_NONE);
+    report_short_log(id, 0);
 }
 
 #endif

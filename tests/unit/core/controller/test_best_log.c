@@ -309,6 +309,23 @@ static void a_log_that_makes_up_for_a_loss_leads_after_the_wait(void **state)
     assert_int_equal(leader(), 3);
 }
 
+static void a_second_loss_does_not_lower_the_end_that_a_leader_must_reach(void **state)
+{
+    cluster_gone(k, 1);
+    assert_int_equal(set_isr(k, "t", ON(2)), KE_NONE);
+    report_short_log(2, 100);
+    report_short_log(2, 50);
+    answer(2, (struct log){.end = 10, .former_end = 50});
+    answer(3, (struct log){.end = 60});
+    pass_ms(WAIT_MS);
+    assert_int_equal(leader(), LEADER_NONE);
+    restart(2, 3);
+    answer(2, (struct log){.end = 10});
+    answer(3, (struct log){.end = 100});
+    assert_int_equal(leader(), 3);
+    assert_int_equal(lost_log_former_end(k->img, image_topic(k->img, topic()), 0, 2), 0);
+}
+
 static void a_repeated_report_does_not_hit_a_replica_that_has_rejoined(void **state)
 {
     int32_t epoch = partition()->partition_epoch;
@@ -316,7 +333,7 @@ static void a_repeated_report_does_not_hit_a_replica_that_has_rejoined(void **st
     assert_int_equal(leader(), 2);
     assert_false(partition_in_isr(partition(), 1));
     assert_int_equal(cluster_alter(k, cluster_proposal(k, "t", (int32_t[]){1, 2, 3}, 3)).error_code, KE_NONE);
-    assert_int_equal(report_loss_at(1, epoch), KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(report_loss_at(1, epoch, 0), KE_INVALID_UPDATE_VERSION);
     assert_true(partition_in_isr(partition(), 1));
 }
 
@@ -404,6 +421,7 @@ TEST_GROUP("best_log")
         T(an_old_copy_of_a_disk_leads_only_after_all_have_answered),
         T(an_old_copy_of_one_directory_concerns_only_its_own_logs),
         T(a_log_that_makes_up_for_a_loss_leads_after_the_wait),
+        T(a_second_loss_does_not_lower_the_end_that_a_leader_must_reach),
         T(a_repeated_report_does_not_hit_a_replica_that_has_rejoined),
         T(a_report_voids_an_earlier_proposal_to_admit_the_replica),
         T(reverting_a_move_keeps_the_logs_that_are_being_compared),

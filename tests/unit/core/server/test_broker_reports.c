@@ -176,6 +176,7 @@ static void the_answer_to_a_truncation_leaves_a_loss_stored(void **state)
     assert_sends(REPORT_TAKEN, REPORT_LOSS, 0, 0);
     fixture_restart(&f, true);
     assert_sends(REPORT_NONE, REPORT_LOSS, 0, 0);
+    assert_int_equal(report.facts.former_end, BATCHES);
     assert_false(advance(REPORT_TAKEN));
 }
 
