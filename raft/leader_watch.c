@@ -16,19 +16,22 @@
 // nothing more. The owner learns that the log has stopped coming, and can fetch it in another way.
 #include "raft/quorum_impl.h"
 
-static mono_us after_ms(const struct quorum *q, uint64_t ms)
-{
-    return node_clock(q->opts.node) + ms * 1000;
-}
-
 // ---- a silent leader ----
-// The head start of a rank covers a round trip, and the pause before a second try a whole election.
 static void postpone_candidacy(struct quorum *q, unsigned round)
 {
-    struct leader_watch *w = &q->watch;
+    q->watch.postponed_at = node_clock(q->opts.node);
+    q->watch.postponed_round = round;
+}
+
+// The head start of a rank covers a round trip, and the pause before a second try a whole election. The rank
+// is the current one, because two members have the same rank until they are connected.
+static bool is_candidacy_due(struct quorum *q)
+{
+    const struct leader_watch *w = &q->watch;
     uint64_t rank = quorum__own_rank(q, w->leader), silence = q->opts.silence_ms;
-    w->stand_at =
-        after_ms(q, silence / RAFT_SILENCE_POLLS + rank * silence / 2 + round * (rank + 1) * silence);
+    uint64_t wait_ms =
+        silence / RAFT_SILENCE_POLLS + rank * silence / 2 + w->postponed_round * (rank + 1) * silence;
+    return node_clock(q->opts.node) >= w->postponed_at + wait_ms * 1000;
 }
 
 static bool has_voted_for_another(const struct quorum *q)
@@ -65,8 +68,7 @@ static void poll_cb(struct node_timer *t)
         w->missing = true;
         postpone_candidacy(q, 0);
     }
-    if (!w->missing || w->rounds >= RAFT_SILENCE_ROUNDS || node_clock(q->opts.node) < w->stand_at ||
-        has_voted_for_another(q))
+    if (!w->missing || w->rounds >= RAFT_SILENCE_ROUNDS || !is_candidacy_due(q) || has_voted_for_another(q))
         return;
     // The library does not stand while it is storing entries.
     if (q->raft.state == RAFT_FOLLOWER && q->raft.last_stored < raft_last_index(&q->raft))

@@ -147,7 +147,8 @@ struct leader_watch {
     struct node_timer poll_timer; // fires once it has been quiet for `silence_ms`
     unsigned polls;               // since it was heard
     bool missing;                 // the owner has missed it since
-    mono_us stand_at;             // next early candidacy, if `missing`
+    mono_us postponed_at;         // start of the wait for the next early candidacy, if `missing`
+    unsigned postponed_round;     // decides the length of that wait
     unsigned rounds;              // early candidacies so far
     struct node_timer feed_timer; // sets `cut_off`
     bool cut_off, told_cut_off;   // for on_cut_off

@@ -96,6 +96,31 @@ static void the_first_in_rank_gives_way_if_its_log_is_shorter(void **state)
     }
 }
 
+// Both followers are first in rank while they cannot reach each other, and their first requests are lost.
+static void members_that_connect_between_two_rounds_stand_in_order_of_rank(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, 3);
+        struct server *second = &s.c->servers[3 - s.leader->number - s.first->number];
+        for (unsigned a = 0; a < 3; a++)
+            for (unsigned b = 0; b < 3; b++)
+                world_set_link_us(s.c->w, s.c->servers[a].host, s.c->servers[b].host, 5000, 5000);
+        assert_true(cluster_commit(s.c, 1, 2000));
+        world_pause(s.leader->host);
+        cluster_run(s.c, SILENCE_MS);
+        world_reset_links(s.c->w, s.first->host, second->host);
+        cluster_run(s.c, 10);
+        all_miss_the_leader(&s);
+        for (unsigned ms = 0; ms < SILENCE_MS / 3; ms++) {
+            world_reset_links(s.c->w, s.first->host, second->host);
+            cluster_run(s.c, 1);
+        }
+        cluster_run(s.c, EARLY_MS - SILENCE_MS * 4 / 3);
+        assert_true(s.first->active);
+        finish(&s, 1);
+    }
+}
+
 static void slow_links_do_not_split_the_vote(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -175,6 +200,7 @@ TEST_GROUP("leader_watch")
         cmocka_unit_test(a_leader_that_all_miss_is_replaced_in_one_early_election),
         cmocka_unit_test(a_leader_that_hears_nobody_is_replaced_early_only_if_its_node_is_missed),
         cmocka_unit_test(the_first_in_rank_gives_way_if_its_log_is_shorter),
+        cmocka_unit_test(members_that_connect_between_two_rounds_stand_in_order_of_rank),
         cmocka_unit_test(slow_links_do_not_split_the_vote),
         cmocka_unit_test(a_quiet_leader_whose_node_answers_keeps_the_election_timeout),
         cmocka_unit_test(one_member_cannot_depose_the_leader),
