@@ -29,6 +29,8 @@ void server_failover_served(void *server, mono_us since)
     mono_us now = node_now(s->broker_loop), patience = (mono_us)s->config->broker_session_ms * 1250;
     if (now - since >= patience)
         reach_blame_silent_links(s->reach, now - patience);
+    if (s->isolation)
+        server_isolation_answered(s->isolation);
 }
 
 static void peers_changed(void *data, broker_id id, enum peer_state state)

@@ -99,6 +99,12 @@ static bool controller_is_local(const struct server *s)
     return s->controller_loop && controller_channel_active(s->heartbeats) == s->config->id;
 }
 
+void server_isolation_answered(struct server_isolation *w)
+{
+    if (!controller_is_local(w->server))
+        heard(w);
+}
+
 static int encode_question(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     return 0; // ApiVersions has no body in version 0
@@ -109,8 +115,8 @@ static enum channel_verdict answer_cb(struct channel_request *r, int err, const 
 {
     struct server_isolation *w = LIST_ENTRY(r, struct server_isolation, question);
     w->asking = false;
-    if (err == 0 && !controller_is_local(w->server))
-        heard(w);
+    if (err == 0)
+        server_isolation_answered(w);
     return CHANNEL_DONE;
 }
 

@@ -214,7 +214,9 @@ int server_copies_accept(struct server_copies *c, const struct server_listener *
 // server_isolation.c; on the broker loop
 struct server_isolation *server_isolation_start(struct server *s);
 void server_isolation_note(struct server_isolation *w,
-                           enum peer_state state);      // a peer has entered this state
+                           enum peer_state state); // a peer has entered this state
+// The active controller has answered a request on the heartbeats' channel.
+void server_isolation_answered(struct server_isolation *w);
 void server_isolation_stop(struct server_isolation *w); // before the controller channels are closed
 void server_isolation_free(struct server_isolation *w); // after the loops have ended; NULL is allowed
 
