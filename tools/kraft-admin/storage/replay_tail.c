@@ -126,7 +126,7 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 
 // All but `settled` is about the partition that is being searched.
 struct tail_key {
-    bool is_early;       // its last record beyond the fork lies in front of the first marker
+    int markers;         // of promotions, between the fork and its last record
     uint64_t newest;     // the sum of that record
     time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
@@ -208,17 +208,18 @@ static void find_replayed(struct replay_tail *t, const struct record *r)
         key->replaced = r->offset;
 }
 
-// A value beyond the fork with an older timestamp than the tail's gives way if it was copied. Otherwise it
-// may be a later write, or the replay of an earlier tail. After partitions were added, the tail of another
-// partition can have left such a value at any time.
+// A value beyond the fork with an older timestamp than the tail's stays if it was written after the last
+// promotion or a plain loss, and gives way if it was copied. Any other may be a later write, or the replay of
+// an earlier tail. After partitions were added, another partition's tail can have left one at any time.
 static void weigh_older(struct replay_tail *t, const struct record *r)
 {
     struct tail_key *key = key_of(t, r);
     if (!key || key->replaced != INT64_MAX || key->time >= r->timestamp)
         return;
-    if (key->time >= t->promoted_at && !t->has_grown)
+    bool follows_promotions = !t->is_named || (t->markers > 0 && key->markers == t->markers);
+    if (follows_promotions && key->time >= t->promoted_at && !t->has_grown)
         return;
-    bool was_copied = key->is_early && t->lost_copied;
+    bool was_copied = key->markers == 0 && t->lost_copied;
     if (t->overrides.overwrite_older || (was_copied && !t->overrides.force))
         key->replaced = r->offset - 1;
     else
@@ -238,7 +239,7 @@ static void note_key(struct consumer *c, const struct source_partition *s, const
     const struct search *search = c->data;
     struct tail_key *key = search->only_markers ? NULL : key_of(search->tail, r);
     if (key)
-        *key = (struct tail_key){.is_early = search->markers_count == 0,
+        *key = (struct tail_key){.markers = search->markers_count,
                                  .newest = sum_of(r),
                                  .time = r->timestamp,
                                  .replaced = INT64_MAX,
@@ -310,6 +311,7 @@ static int run_search(struct search *s)
         status = consumer_run(&c);
     }
     if (status == ADMIN_OK && !s->only_markers) {
+        s->tail->markers = s->markers_count;
         s->tail->lost_copied = lies_below_promotion(s, &c);
         if (s->tail->lost_copied)
             s->forked_at = s->tail->promoted_at;

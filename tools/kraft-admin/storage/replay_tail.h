@@ -37,6 +37,7 @@ struct replay_tail {
     bool is_named;              // by its files, so a failback has cut it
     bool lacks_head;            // they begin later than the tail does
     time_ms promoted_at;        // by the topic's first marker from the fork on; -1 unknown
+    int markers;                // of promotions, that the searched partition has from the fork on
     bool lost_copied;    // the searched partition has copied records beyond the fork, which the source lost
     bool meets_older;    // the topic has one of its keys beyond the fork, but with an older timestamp
     bool has_grown;      // the topic has a partition that may have been added since the fork
