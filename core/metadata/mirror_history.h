@@ -20,7 +20,7 @@ struct history_entry {
     leader_epoch epoch; // of that site, at its promotion; 0 if it created the partition
     log_offset offset;  // of the first record that it wrote
     log_offset fork;    // of its promotion; above `offset` if that has left its older tail in the log
-    time_ms newest;     // the highest timestamp in its copy then; 0 unknown
+    time_ms newest;     // a later timestamp just below the fork is a sign of a restore; 0 unknown
 };
 
 struct mirror_history {

@@ -72,6 +72,12 @@ static void skip_to(struct log_search *s, log_offset offset)
         narrow(s, s->low, s->middle);
 }
 
+// The strides double, since a run of offsets that cannot be compared may be long.
+static void stride_past(struct log_search *s, log_offset offset)
+{
+    skip_to(s, higher(offset, s->probe + (s->probe - s->middle)) + 1);
+}
+
 // A broker may make up an empty batch for a gap.
 static log_offset end_of_gap(const uint8_t *batch, log_offset probe)
 {
@@ -108,7 +114,7 @@ static void step(struct log_search *s)
         s->differs = batch_max_timestamp(old) > s->copied.newest;
         narrow(s, batch_next_offset(old), s->high);
     } else if (verdict == UNKNOWN) {
-        skip_to(s, batch_next_offset(old));
+        stride_past(s, batch_last_offset(old));
     } else if (verdict == EQUAL) {
         s->equal_end = batch_next_offset(old);
         narrow(s, s->equal_end, s->high);
@@ -284,7 +290,7 @@ static bool take_answer(struct log_comparison *c, struct log_search *s,
     struct batch_iter it = batch_iter_of(p->records.bytes);
     bool is_outside = p->error_code == KE_OFFSET_OUT_OF_RANGE;
     if (p->error_code == KE_CORRUPT_MESSAGE && s->pass != PASS_EPOCH) { // no repair is expected
-        skip_to(s, s->probe + (s->probe - s->middle) + 1);              // the strides double
+        stride_past(s, s->probe);
     } else if (p->error_code != KE_NONE && !is_outside) {
         fail(c, s, kafka_error_name(p->error_code));
     } else if (s->pass == PASS_EPOCH) {

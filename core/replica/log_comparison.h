@@ -20,7 +20,7 @@ struct copied_range {
     log_offset end;     // unless a site has lost records; -1 not known yet
     log_offset limit;   // of that end even then: the higher of the two forks
     leader_epoch epoch; // the old source's last one among them; -1 unknown
-    time_ms newest;     // their highest timestamp; 0 unknown
+    time_ms newest;     // as in struct history_entry; 0 unknown
 };
 // `copied` is the old source's last epoch that the new source has copied.
 struct copied_range copied_range_of(const struct mirror_history *old, const struct mirror_history *new,

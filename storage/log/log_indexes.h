@@ -42,8 +42,7 @@ struct plog_time_search {
 // Releases `lock`, the owner's, for every use of the disk. The caller holds the I/O lock too. Slow.
 int plog_search_time(struct partition_log *log, const struct plog_time_search *search, struct mutex *lock,
                      struct plog_timestamp *out, struct errmsg *msg);
-// The largest timestamp of a loaded log; -1 none. It reads at most one index, with the locks as above, so the
-// segments before the last two count only if their time is in memory.
-time_ms plog_known_max_timestamp(struct partition_log *log, struct mutex *lock);
+// The largest timestamp of a loaded log; -1 if it has none, or if an index would have to be read for it.
+time_ms plog_cached_max_timestamp(struct partition_log *log);
 
 #endif

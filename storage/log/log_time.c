@@ -190,14 +190,15 @@ int plog_search_time(struct partition_log *log, const struct plog_time_search *s
     return find_first(log, &w, out, msg);
 }
 
-time_ms plog_known_max_timestamp(struct partition_log *log, struct mutex *lock)
+time_ms plog_cached_max_timestamp(struct partition_log *log)
 {
     const struct log_loaded *l = log->loaded;
     time_ms most = -1;
     for (unsigned i = 0; i < l->count; i++) {
-        bool is_recent = i + 2 >= l->count;
-        time_ms t = is_recent ? plog__segment_time_unlocking(log, i, lock) : l->segments[i]->max_timestamp;
-        if (t != SEGMENT_TIME_UNKNOWN && t > most)
+        time_ms t = i + 1 == l->count ? plog__segment_time(log, i) : l->segments[i]->max_timestamp;
+        if (t == SEGMENT_TIME_UNKNOWN)
+            return -1;
+        if (t > most)
             most = t;
     }
     return most;

@@ -263,13 +263,21 @@ static struct written_fork find_fork(const struct partition *p)
                                  .follows_cut = role->cut_epoch >= 0 && last >= role->cut_epoch};
 }
 
-// The present time stands in for a log without a timestamp, such as an empty one. Releases the lock
-// meanwhile.
+// The present time stands in for a highest timestamp that is unknown or lies ahead, since one record from a
+// fast clock would hide a restore. The last copied batch always counts. Releases the lock meanwhile.
 static int note_newest_locked(struct mirror_op *op, struct errmsg *why)
 {
     MUST_HOLD(&op->p->lock);
-    time_ms newest = plog_known_max_timestamp(op->p->log, &op->p->lock);
-    op->p->mirror->newest = newest > 0 ? newest : op->now;
+    struct partition *p = op->p;
+    struct slice last;
+    time_ms newest = plog_cached_max_timestamp(p->log);
+    if (newest <= 0 || newest > op->now)
+        newest = op->now;
+    (void)partition_mirror__read_before_locked(p, fork_offset_of(p), &last, why);
+    if (last.len > 0 && batch_max_timestamp(last.data) > newest)
+        newest = batch_max_timestamp(last.data);
+    mem_free((void *)(uintptr_t)last.data);
+    p->mirror->newest = newest;
     return partition_mirror__recheck(op, why);
 }
 

@@ -60,9 +60,8 @@ static int find_half_emptied(struct partition *p, struct errmsg *why)
                : err_set(why, ERR_IO, "the local log's directory cannot be listed");
 }
 
-// *batch is by mem_alloc, and empty if the local log has nothing below `end`. Releases the lock meanwhile.
-static int read_batch_before_locked(struct partition *p, log_offset end, struct slice *batch,
-                                    struct errmsg *why)
+int partition_mirror__read_before_locked(struct partition *p, log_offset end, struct slice *batch,
+                                         struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
     *batch = SLICE_NULL;
@@ -89,7 +88,7 @@ static int await_repair_locked(struct mirror_op *op, const struct mirrored_parti
     MUST_HOLD(&op->p->lock);
     struct partition *p = op->p;
     struct slice last;
-    bool is_readable = read_batch_before_locked(p, role->cut_offset, &last, why) == 0;
+    bool is_readable = partition_mirror__read_before_locked(p, role->cut_offset, &last, why) == 0;
     mem_free((void *)(uintptr_t)last.data);
     int err = partition_mirror__recheck(op, why);
     if (err != 0 || is_readable)
@@ -148,7 +147,7 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     at->fresh = at->log_end == 0;
     at->cut = p->mirror->role.cut_offset;
     struct slice last;
-    int err = read_batch_before_locked(p, at->log_end, &last, why);
+    int err = partition_mirror__read_before_locked(p, at->log_end, &last, why);
     mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
     mem_free((void *)(uintptr_t)last.data);
     return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");

@@ -9,7 +9,7 @@
 struct partition_mirror {
     struct mirrored_partition role; // without its stop
     bool forked;                    // the log has had the whole fork since this replica began to lead
-    time_ms newest;                 // the log's highest timestamp before this leader wrote the fork
+    time_ms newest;                 // for the history, as it was before `forked` was set
     struct mirror_progress progress;
     int64_t copied_bytes;
     unsigned aborted_count;
@@ -41,6 +41,9 @@ int partition_mirror__end(struct mirror_op *op, int err);
 
 bool partition_mirror__is_cut_due(const struct partition *p);
 bool partition_mirror__may_be_repaired_locked(const struct partition *p);
+// *batch is by mem_alloc, and empty if the local log has nothing below `end`. Releases the lock meanwhile.
+int partition_mirror__read_before_locked(struct partition *p, log_offset end, struct slice *batch,
+                                         struct errmsg *why);
 // Does nothing if no cut is due. Releases the lock meanwhile.
 int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why);
 

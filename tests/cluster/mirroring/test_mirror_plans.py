@@ -31,20 +31,29 @@ def write(site, name, value, count):
         site.produce(name, keyed(b'%s-%d' % (value, i), value))
 
 
-def restored(east, west, name, folder, configs=None, west_does=('promote', '--force')):
+def take_image(site, folder):
+    site[1].stop()
+    shutil.copytree(site[1].data, folder / 'image')
+    site[1].start()
+
+
+def start_on_image(site, folder):
+    shutil.rmtree(site[1].data)
+    shutil.move(folder / 'image', site[1].data)
+    site[1].start()
+
+
+def restored(east, west, name, folder, configs=None, west_does=('promote', '--force'), first_age_ms=0):
     """Leaves west promoted at offset 8, and east on an image of its disk that ends at 3."""
     mirrored(east, west, name, configs)
     write(east, name, b'both', 2)
-    east[1].stop()
-    shutil.copytree(east[1].data, folder / 'image')
-    east[1].start()
-    write(east, name, b'lost', 5)
+    take_image(east, folder)
+    for i in range(5):
+        east.produce(name, keyed(b'lost-%d' % i, b'lost', first_age_ms if i == 0 else 0))
     wait_equal(east, west, name)
     east[1].stop()
     west.admin('mirror', *west_does, name)
-    shutil.rmtree(east[1].data)
-    shutil.move(folder / 'image', east[1].data)
-    east[1].start()
+    start_on_image(east, folder)
 
 
 def replay_tail(east, west, name):
@@ -90,7 +99,7 @@ def test_the_tail_of_a_compacted_log_has_all_that_differs_and_what_cannot_be_com
 @pytest.mark.parametrize('count', [2, 7])
 def test_a_restored_source_keeps_its_records_at_offsets_that_the_new_source_has_deleted(east, west, tmp_path, count):
     name = f'deleted-{count}'
-    restored(east, west, name, tmp_path)
+    restored(east, west, name, tmp_path, first_age_ms=-600000)
     west.admin('topics', 'trim', name, '-p', '0', '--before', '8', '--yes')
     assert cuts(west, name, '--dry-run') == []
     write(east, name, b'new', count)
@@ -118,6 +127,8 @@ def test_a_backfill_that_both_sites_have_compacted_is_not_taken_for_a_restore(ea
     for i in range(4):
         east.produce('backfill', keyed(b'old-%d' % i, b'x' * 600, age_ms=60000))
     wait_equal(east, west, 'backfill')
+    west[1].stop()
+    west[1].start()
     west.promote('backfill', '--force')
     write(east, 'backfill', b'old', 4)
     west.produce('backfill', keyed(b'current-0', b'later'))
@@ -164,6 +175,47 @@ def test_the_tail_of_a_restored_source_replaces_the_values_that_it_had_lost_and_
     for sent in 1, 0:
         assert f'Brought back {sent}' in undo(east, 'wins').stdout
     assert west.values('wins')[-2:] == ['newest', 'tail-lost-0']
+
+
+def test_the_tail_of_a_restored_source_replaces_a_lost_value_from_a_fast_clock(east, west, tmp_path):
+    restored(east, west, 'fast', tmp_path, {'cleanup.policy': 'compact'}, first_age_ms=-600000)
+    east.produce('fast', keyed(b'lost-0', b'tail', -600000))
+    assert cuts(west, 'fast') == [(3, 1)]
+    undo(east, 'fast')
+    assert west.values('fast')[-1] == 'tail'
+
+
+def test_the_tail_of_a_discarded_promotion_does_not_give_way_to_an_older_value_in_silence(east, west):
+    mirrored(east, west, 'moved', {'cleanup.policy': 'compact'})
+    west.promote('moved', '--force')
+    east.produce('moved', keyed(b'key', b'old'))
+    west.produce('moved', keyed(b'key', b'new', -1000))
+    until('the discard', lambda: west.admin('mirror', 'discard', 'moved', '--force', check=False).returncode == 0)
+    done = undo(west, 'moved', check=False)
+    assert done.returncode == 1 and 'either may be the newer one' in done.stderr
+
+
+def test_the_marker_of_an_earlier_switch_does_not_make_a_lost_value_the_newer_one(east, west, tmp_path):
+    mirrored(east, west, 'trip', {'cleanup.policy': 'compact'})
+    take_image(east, tmp_path)
+    for site in west, east:
+        site.admin('mirror', 'reverse', 'trip')
+    east.produce('trip', keyed(b'key', b'old'))
+    wait_equal(east, west, 'trip')
+    east[1].stop()
+    west.promote('trip', '--force')
+    start_on_image(east, tmp_path)
+    east.produce('trip', keyed(b'key', b'new'))
+    assert cuts(west, 'trip') == [(1, 1)]
+    done = undo(east, 'trip', check=False)
+    assert done.returncode == 1 and 'either may be the newer one' in done.stderr
+
+
+def test_the_plan_says_that_a_shorter_retention_deletes_records(east, west):
+    mirrored(east, west, 'briefer', {'retention.ms': -1})
+    west.promote('briefer', '--force')
+    west.admin('topics', 'alter', 'briefer', '-c', 'retention.ms=3600000')
+    assert 'briefer then retains less' in str(plan_of(west, 'briefer', '--dry-run')['notes'])
 
 
 def test_a_partition_that_cannot_be_compared_is_not_cut_and_holds_up_no_other(east, west):

@@ -172,7 +172,16 @@ static int plan_configs(struct planner *p, const struct original *o, bool promot
         if (slice_is_null(next))
             continue;
         struct seen_config seen = row ? find_seen(row, here->name) : (struct seen_config){0};
-        if (is_taken_over(p, row, here, there, promoted))
+        bool is_taken = is_taken_over(p, row, here, there, promoted);
+        if (is_taken && has_config(&own, "cleanup.policy", "delete") &&
+            mirror_config_is_retention(here->name) &&
+            !mirror_config_retains_as_much(here->name, next, there->value))
+            plan_say(p, "notes",
+                     SLICE_FMT
+                     " then retains less at the source, which deletes what exceeds the new " SLICE_FMT
+                     ". To prevent that, raise it here first.",
+                     SLICE_ARG(o->copy->name), SLICE_ARG(here->name));
+        if (is_taken)
             (void)add_row(p, "configs", o->copy->name,
                           json_pack("{s:o, s:o, s:o}", "config", admin_text(here->name), "now",
                                     admin_text(there->value), "then", admin_text(next)));

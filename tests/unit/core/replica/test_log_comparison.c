@@ -253,6 +253,16 @@ static void a_thinned_batch_with_a_delete_horizon_hides_no_difference(void **sta
     assert_int_equal(bounded_cut_of(":a:b", ":a-Ax", 2), 2);
 }
 
+static void a_long_run_of_thinned_batches_makes_no_tail(void **state)
+{
+    char old[4001] = "", new[4001] = "";
+    for (size_t i = 0; i < 4000; i++) {
+        old[i] = i % 2 ? 'b' : ':';
+        new[i] = i % 2 ? 'A' : '-';
+    }
+    assert_int_equal(cut_of(old, new), NO_DIFFERENCE);
+}
+
 static log_offset cut_with_newest(const char *old, const char *new, char newest)
 {
     add(0, old, new, 1);
@@ -323,6 +333,7 @@ TEST_GROUP("log_comparison")
         cmocka_unit_test(a_thinned_batch_with_a_delete_horizon_hides_no_difference),
         cmocka_unit_test(batches_that_are_newer_than_the_copy_are_kept_whatever_the_new_source_has),
         cmocka_unit_test(an_old_timestamp_does_not_prove_that_a_batch_was_copied),
+        cmocka_unit_test(a_long_run_of_thinned_batches_makes_no_tail),
         cmocka_unit_test(timestamps_out_of_order_make_no_tail),
         cmocka_unit_test(the_cut_rises_no_higher_than_the_later_fork),
         cmocka_unit_test(failing_partitions_hold_up_no_other),
