@@ -34,7 +34,8 @@ enum release_level {
     RELEASE_HAND_OVER = 4, // version 0.3.0: nodes that cannot do their job give it up
     RELEASE_0_4 = 5,       // version 0.4.0
     RELEASE_0_5 = 6,       // version 0.5.0
-    RELEASE_CURRENT = RELEASE_0_5,
+    RELEASE_0_6 = 7,       // version 0.6.0
+    RELEASE_CURRENT = RELEASE_0_6,
     RELEASE_STOCK = INT16_MAX, // not Kraft
 };
 
