@@ -12,9 +12,9 @@
 #ifndef KRAFT_CONTROLLER_AUTOPILOT_H
 #define KRAFT_CONTROLLER_AUTOPILOT_H
 
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/broker_load.h"
-#include "core/controller/plan_store.h"
+#include "core/controller/moves/plan_store.h"
 #include "core/protocol/gen/describe_autopilot_response.h"
 
 // Times, as multiples of the interval. The comments are for its default of 10 seconds.

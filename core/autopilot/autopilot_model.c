@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "core/controller/drain.h"
-#include "core/controller/reassignment.h"
+#include "core/controller/moves/drain.h"
+#include "core/controller/moves/reassignment.h"
 #include "core/metadata/release.h"
 
 #define GROWTH_INTERVALS 6   // sizes are taken as they will be after this long at the present write rate

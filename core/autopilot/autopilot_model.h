@@ -4,8 +4,8 @@
 #define KRAFT_CONTROLLER_AUTOPILOT_MODEL_H
 
 #include "core/autopilot/autopilot.h"
-#include "core/controller/autopilot_notes.h"
-#include "core/controller/intent.h"
+#include "core/controller/autopilot/autopilot_notes.h"
+#include "core/controller/moves/intent.h"
 #include "core/planner/planner.h"
 
 // ---- absence (autopilot_absence.c) ----

@@ -4,7 +4,7 @@
 // A lost replica goes, in this order: where an operator's pending move would take it; to another disk of its
 // broker; to another broker. Only if nothing else has room, it fills a disk up to the urgent mark.
 #include "core/autopilot/autopilot_goals.h"
-#include "core/controller/plan_runner.h"
+#include "core/controller/moves/plan_runner.h"
 #include "core/metadata/release.h"
 
 #define SETBACKS_TO_PAUSE 3 // before that, a broker that has not been tried may be at once

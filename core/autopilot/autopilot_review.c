@@ -12,7 +12,7 @@
 #include "core/base/unit_text.h"
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
-#include "core/controller/plan_throttle.h"
+#include "core/controller/moves/plan_throttle.h"
 
 // Whatever the interval, a slow start of a copy is no stall.
 #define STALL_MS_MIN 5000

@@ -8,7 +8,7 @@
 #include "core/autopilot/autopilot_goals.h"
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
-#include "core/controller/plan_runner.h"
+#include "core/controller/moves/plan_runner.h"
 
 #define ROOM_PLENTY (INT64_MAX / 2)
 #define NAMED_BYTES 200 // a line of the history names no further move once its names are this long

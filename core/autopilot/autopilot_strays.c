@@ -2,7 +2,7 @@
 // Judges each stray of a load report by leader epochs.
 #include "core/autopilot/autopilot_strays.h"
 
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/broker_load.h"
 #include "core/controller/deleted_topics.h"
 #include "core/controller/loss/losses.h"

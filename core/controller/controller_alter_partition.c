@@ -2,7 +2,7 @@
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
-#include "core/controller/reassignment.h"
+#include "core/controller/moves/reassignment.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
 #include "core/protocol/kraft_tags.h"

@@ -7,10 +7,10 @@
 // back only if the operator reclaims it.
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 #include "core/controller/former_dirs.h"
-#include "core/controller/intent.h"
-#include "core/controller/node_logins.h"
+#include "core/controller/moves/intent.h"
+#include "core/controller/security/node_logins.h"
 #include "core/controller/predecessor.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/node_features.h"

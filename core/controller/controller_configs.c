@@ -8,7 +8,7 @@
 #include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/history/records_removed.h"
-#include "core/controller/lockout.h"
+#include "core/controller/security/lockout.h"
 #include "core/controller/protected_topics.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/topic_name.h"

@@ -5,7 +5,7 @@
 
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/copied.h"
 #include "core/protocol/copied_change.h"

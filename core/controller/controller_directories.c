@@ -2,7 +2,7 @@
 // AssignReplicasToDirs: a broker tells in which of its directories a replica lies.
 #include "core/controller/controller_priv.h"
 #include "core/controller/loss/lost_logs.h"
-#include "core/controller/reassignment.h"
+#include "core/controller/moves/reassignment.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
 

@@ -4,7 +4,7 @@
 // A level changes only when every registered node supports the new one and the features that it needs are
 // there. metadata.version goes down only across levels that lose nothing. All updates of a request hold
 // together, or none.
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
 #include "core/metadata/mirrors.h"

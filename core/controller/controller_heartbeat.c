@@ -11,7 +11,7 @@
 //     SHUTDOWN_NOW  <--------------------------------------  CONTROLLED_SHUTDOWN
 //       (fenced)      leads nothing, and every active broker has
 //                     replayed what moved its leaders
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/leader_fitness.h"

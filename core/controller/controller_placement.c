@@ -8,7 +8,7 @@
 // begins with the racks and brokers that lead the fewest of its partitions. Last, followers are exchanged
 // within each rack until its brokers have equal shares of the new replicas.
 #include "core/controller/controller_priv.h"
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 
 struct ring {
     broker_id *ids; // brokers, in order

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreateTopics and DeleteTopics.
 #include "core/config/normalize.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/deleted_topics.h"
 #include "core/controller/history/topic_deleted.h"
-#include "core/controller/intent.h"
+#include "core/controller/moves/intent.h"
 #include "core/controller/protected_topics.h"
-#include "core/controller/topic_growth.h"
+#include "core/controller/moves/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/delete_topics_request.h"

@@ -3,7 +3,7 @@
 //
 // With equal disks that have room, and even traffic, it changes nothing. It never refuses a topic.
 #include "core/controller/broker_load.h"
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 #include "core/planner/planner.h"
 
 #define UNEQUAL_PERCENT 80 // of the largest broker's capacity

@@ -13,7 +13,7 @@
 #include <limits.h>
 
 #include "core/base/broker_list.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/best_log.h"
 #include "core/controller/loss/controller_adoptions.h"
 #include "core/controller/loss/controller_losses.h"

@@ -6,7 +6,7 @@
 
 #include "core/base/broker_list.h"
 #include "core/config/check.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/health/layout_problems.h"

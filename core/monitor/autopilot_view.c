@@ -4,7 +4,7 @@
 #include "core/monitor/autopilot_view.h"
 
 #include "core/base/mem.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/monitor/reply.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_autopilot_request.h"

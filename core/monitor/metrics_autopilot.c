@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Metrics of the autopilot. Only the active controller has its gauges.
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/monitor/exposition.h"
 
 void metrics_autopilot(struct exposition *e)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // /api/v1/overview: problems, totals, the move plan and recent traffic.
 #include "core/base/version.h"
-#include "core/controller/plan_store.h"
+#include "core/controller/moves/plan_store.h"
 #include "core/monitor/view_tier.h"
 
 #define HISTORY_MS 600000

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tables of brokers, quorum members and disks.
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 #include "core/metadata/release.h"
 #include "core/monitor/restart_check.h"
 #include "core/monitor/table.h"

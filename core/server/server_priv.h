@@ -12,7 +12,7 @@
 #include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
-#include "core/controller/node_logins.h"
+#include "core/controller/security/node_logins.h"
 #include "core/replica/liveness.h"
 #include "core/security/authorizer.h"
 #include "core/security/oauth_source.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/base/uuid.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "tools/cli/terminal.h"
 #include "tools/kraft-format/command.h"
 

@@ -64,7 +64,7 @@ ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
 ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'impact', 'decode'), ['jansson.h'])
 # The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
 ADMIN = 'tools/kraft-admin/'
-ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'access', 'brokers', 'storage', 'mirror', 'controllers'],
+ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'security', 'brokers', 'moves', 'storage', 'mirror', 'controllers'],
                 ['apply', 'backup', 'bench', 'history']]
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')

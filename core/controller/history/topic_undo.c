@@ -2,7 +2,7 @@
 // Creates the topic of an undo, and follows the reports of its keepers.
 #include "core/controller/history/topic_undo.h"
 
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 #include "core/controller/history/positions.h"
 #include "core/controller/history/removal.h"
 #include "core/controller/loss/controller_losses.h"

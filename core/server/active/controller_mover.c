@@ -2,7 +2,7 @@
 // Queues the steps of the move plan, of growing internal topics and of the switches of mirrors.
 #include "core/base/mem.h"
 #include "core/controller/controller_mirrors.h"
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/server/active/controller_node_priv.h"
 
 struct step {

@@ -13,7 +13,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
-#include "core/controller/controller_tokens.h"
+#include "core/controller/security/controller_tokens.h"
 #include "core/controller/history/controller_history.h"
 #include "core/controller/partition_invariant.h"
 #include "core/metadata/replay.h"

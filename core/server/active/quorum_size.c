@@ -2,7 +2,7 @@
 // Compares the voters with the autopilot's notes about those that it replaces.
 #include "core/server/active/quorum_size.h"
 
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 
 bool quorum_has_voter(const struct quorum_description *q, node_id id)
 {

@@ -3,7 +3,7 @@
 #include "core/server/controller_client/login_reports.h"
 
 #include "core/base/mem.h"
-#include "core/controller/node_logins.h"
+#include "core/controller/security/node_logins.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_login_request.h"
 #include "core/protocol/gen/describe_login_response.h"

@@ -2,7 +2,7 @@
 // Looks for problems in the quorum, the links between nodes, the autopilot and the metadata.
 #include "core/server/health/node_problems.h"
 
-#include "core/controller/lockout.h"
+#include "core/controller/security/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
 #include "core/recovery/founding.h"

@@ -6,7 +6,7 @@
 #include "core/base/broker_list.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/producer_range.h"
 #include "core/metadata/tier_heads.h"

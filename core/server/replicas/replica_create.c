@@ -4,7 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/partition/partition_adoption.h"

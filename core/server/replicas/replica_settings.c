@@ -2,7 +2,7 @@
 // The replica manager's dynamic broker settings: throttle rates and cordoned directories.
 #include "core/config/check.h"
 #include "core/config/server_config.h"
-#include "core/controller/plan_throttle.h"
+#include "core/controller/moves/plan_throttle.h"
 #include "core/metadata/metadata_version.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/image_configs.h"

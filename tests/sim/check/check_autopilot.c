@@ -2,8 +2,8 @@
 // autopilot-does-no-harm: judges every round that the autopilot starts by the committed metadata before it.
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "core/controller/autopilot_state.h"
-#include "core/controller/controller_moves.h"
+#include "core/controller/autopilot/autopilot_state.h"
+#include "core/controller/moves/controller_moves.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/pending_moves.h"
 #include "tests/sim/check/reference.h"

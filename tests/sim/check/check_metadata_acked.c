@@ -10,7 +10,7 @@
 #include "core/config/tier_config.h"
 #include "core/base/arena.h"
 #include "core/base/assert.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirrors.h"
 #include "core/metadata/private_state.h"

@@ -3,7 +3,7 @@
 // meanwhile.
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "core/controller/drain.h"
+#include "core/controller/moves/drain.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/reference.h"
 

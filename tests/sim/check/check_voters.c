@@ -8,7 +8,7 @@
 // that was deposed and does not know it yet answers with what was right in its epoch.
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/record/batch.h"
 #include "core/record/builder.h"
 #include "raft/voter_set.h"

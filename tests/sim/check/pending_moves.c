@@ -2,7 +2,7 @@
 // Reads the pending moves from an image.
 #include "tests/sim/check/pending_moves.h"
 
-#include "core/controller/plan_store.h"
+#include "core/controller/moves/plan_store.h"
 
 struct pending_move *pending_moves(const struct image *img, struct arena *arena, int32_t *count)
 {

@@ -4,7 +4,7 @@
 #define KRAFT_SIM_PENDING_MOVES_H
 
 #include "core/base/broker_list.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 
 struct pending_move {
     struct uuid topic;

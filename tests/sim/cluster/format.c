@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 #include "core/base/assert.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/metadata/image.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/metadata_record.h"

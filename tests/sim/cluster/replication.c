@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the partitions of a replicated cluster have recovered, and which brokers a move involves.
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/metadata/image.h"
 #include "core/metadata/private_state.h"
 #include "tests/sim/cluster/cluster_priv.h"

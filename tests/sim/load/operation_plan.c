@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Drains and rebalances. Like kraft-admin, the operator runs the planner and hands the moves to the
 // controller.
-#include "core/controller/controller_moves.h"
-#include "core/controller/drain.h"
+#include "core/controller/moves/controller_moves.h"
+#include "core/controller/moves/drain.h"
 #include "core/planner/planner.h"
-#include "core/controller/reassignment.h"
+#include "core/controller/moves/reassignment.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "tests/sim/load/operator.h"

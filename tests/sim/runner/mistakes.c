@@ -4,7 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/config/tier_config.h"
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/server/active/quorum_size.h"
 #include "tests/sim/runner/runner.h"
 

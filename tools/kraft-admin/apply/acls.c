@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The section `acls` of kraft-admin apply. An entry stands for all combinations of its values.
-#include "tools/kraft-admin/access/acls.h"
+#include "tools/kraft-admin/security/acls.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "core/controller/controller.h"
-#include "core/controller/controller_acls.h"
+#include "core/controller/security/controller_acls.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/apply/scalars.h"
 #include "tools/kraft-admin/controllers/features.h"

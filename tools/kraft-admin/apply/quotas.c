@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The section `quotas` of kraft-admin apply: the limits of users, client ids and IP addresses.
-#include "tools/kraft-admin/access/quotas.h"
+#include "tools/kraft-admin/security/quotas.h"
 
 #include "core/security/quota.h"
 #include "tools/kraft-admin/apply/apply.h"

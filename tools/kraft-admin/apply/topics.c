@@ -10,7 +10,7 @@
 #include "tools/kraft-admin/apply/scalars.h"
 #include "tools/kraft-admin/apply/topics.h"
 #include "tools/kraft-admin/topics/configs.h"
-#include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The section `users` of kraft-admin apply: SCRAM credentials, with passwords from files or variables.
-#include "tools/kraft-admin/access/users.h"
+#include "tools/kraft-admin/security/users.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 // kraft-admin autopilot: shows what the autopilot does and why it waits, and changes its settings.
 #include <time.h>
 
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"

@@ -7,8 +7,8 @@
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/metadata_request.h"
-#include "tools/kraft-admin/brokers/move_advice.h"
-#include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/moves/move_advice.h"
+#include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/session/releases.h"
 
 #define DRAIN_BROKERS_MAX 64 // in one command

@@ -6,7 +6,7 @@
 #include "core/protocol/gen/describe_followers_response.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/text/units.h"
-#include "tools/kraft-admin/brokers/move_advice.h"
+#include "tools/kraft-admin/moves/move_advice.h"
 #include "tools/kraft-admin/brokers/verify.h"
 
 #define SILENT_MS 5000 // a healthy follower that is behind fetches far more often

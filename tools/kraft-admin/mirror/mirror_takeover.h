@@ -6,7 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/metadata/copied.h"
 #include "core/protocol/gen/metadata_response.h"
-#include "tools/kraft-admin/access/acls.h"
+#include "tools/kraft-admin/security/acls.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/releases.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "core/config/check.h"
-#include "tools/kraft-admin/brokers/move_advice.h"
+#include "tools/kraft-admin/moves/move_advice.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/storage/disk_moves.h"
 #include "tools/kraft-admin/session/inventory.h"

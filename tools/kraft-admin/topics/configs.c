@@ -12,7 +12,7 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "tools/kraft-admin/access/force.h"
+#include "tools/kraft-admin/security/force.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 

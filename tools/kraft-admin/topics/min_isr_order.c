@@ -3,7 +3,7 @@
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
 #include "core/config/check.h"
-#include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/topics/configs.h"
 
 typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;

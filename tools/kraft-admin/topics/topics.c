@@ -8,7 +8,7 @@
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 #include "tools/kraft-admin/topics/configs.h"
-#include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/topics/impact_facts.h"

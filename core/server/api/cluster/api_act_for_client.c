@@ -7,7 +7,7 @@
 // open. An audit line has both names.
 #include "core/base/address.h"
 #include "core/config/server_config.h"
-#include "core/controller/node_logins.h"
+#include "core/controller/security/node_logins.h"
 #include "core/protocol/gen/act_for_client_request.h"
 #include "core/protocol/gen/act_for_client_response.h"
 #include "core/protocol/gen/errors.h"

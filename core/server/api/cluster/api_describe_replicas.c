@@ -3,7 +3,7 @@
 #include "core/server/api/controller_api.h"
 
 #include "core/config/server_config.h"
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
 #include "core/server/broker/broker.h"

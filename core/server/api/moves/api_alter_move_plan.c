@@ -2,7 +2,7 @@
 // AlterMovePlan (Kraft only): starts, pauses, resumes and cancels the plan of replica moves.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 

@@ -2,7 +2,7 @@
 // AlterPartitionReassignments (45): starts, replaces and cancels moves of replicas (KIP-455, KIP-860).
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 

@@ -2,7 +2,7 @@
 // DescribeMovePlan (Kraft only): the progress of the plan of replica moves.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
 #include "core/protocol/gen/describe_move_plan_response.h"
 

@@ -2,7 +2,7 @@
 // ListPartitionReassignments (46): the moves of replicas that are in progress (KIP-455).
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 

@@ -3,7 +3,7 @@
 #include "core/server/api/controller_api.h"
 #include "core/server/active/quorum_change.h"
 
-#include "core/controller/autopilot_state.h"
+#include "core/controller/autopilot/autopilot_state.h"
 #include "core/protocol/gen/remove_raft_voter_request.h"
 #include "core/protocol/gen/remove_raft_voter_response.h"
 #include "core/protocol/kraft_tags.h"

@@ -2,7 +2,7 @@
 // The check that every request passes on a node with an authorizer.
 #include "core/server/api/security/access.h"
 
-#include "core/controller/node_logins.h"
+#include "core/controller/security/node_logins.h"
 #include "core/security/authorize.h"
 #include "core/security/authorizer.h"
 #include "core/server/active/controller_node.h"

@@ -2,7 +2,7 @@
 // AlterClientQuotas (49): sets and removes quotas of users, client ids and IP addresses.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_quotas.h"
+#include "core/controller/security/controller_quotas.h"
 
 static void fail(struct controller_op *op, enum kafka_error error)
 {

@@ -2,8 +2,8 @@
 // AlterUserScramCredentials (51): sets and deletes SCRAM credentials.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_scram.h"
-#include "core/controller/node_logins.h"
+#include "core/controller/security/controller_scram.h"
+#include "core/controller/security/node_logins.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/scram.h"
 #include "core/server/broker/broker.h"

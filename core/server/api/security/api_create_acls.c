@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreateAcls (30): adds ACLs.
-#include "core/controller/controller_acls.h"
+#include "core/controller/security/controller_acls.h"
 #include "core/server/api/security/access.h"
 #include "core/server/api/controller_api.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeLogin (Kraft only): tells the caller its own principal and address, and whether ACLs apply to it.
-#include "core/controller/node_logins.h"
+#include "core/controller/security/node_logins.h"
 #include "core/protocol/gen/describe_login_request.h"
 #include "core/protocol/gen/describe_login_response.h"
 #include "core/server/api/api.h"

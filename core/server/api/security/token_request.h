@@ -3,7 +3,7 @@
 #ifndef KRAFT_SERVER_TOKEN_REQUEST_H
 #define KRAFT_SERVER_TOKEN_REQUEST_H
 
-#include "core/controller/controller_tokens.h"
+#include "core/controller/security/controller_tokens.h"
 #include "core/server/request/request.h"
 
 struct token_settings token_request_settings(const struct request *rq);

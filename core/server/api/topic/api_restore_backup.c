@@ -2,7 +2,7 @@
 // RestoreBackup (Kraft only): creates a topic for the records of a backup, or makes it writable.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_backups.h"
+#include "core/controller/backup/controller_backups.h"
 #include "core/protocol/gen/restore_backup_request.h"
 #include "core/protocol/gen/restore_backup_response.h"
 #include "core/security/authorize.h"

@@ -4,7 +4,7 @@
 #define KRAFT_TEST_CONTROLLER_FLIGHT_H
 
 #include "core/autopilot/autopilot.h"
-#include "core/controller/plan_throttle.h"
+#include "core/controller/moves/plan_throttle.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
 #include "core/protocol/gen/alter_move_plan_request.h"

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "core/base/broker_list.h"
-#include "core/controller/controller_moves.h"
+#include "core/controller/moves/controller_moves.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"

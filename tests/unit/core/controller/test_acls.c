@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_acls.h"
+#include "core/controller/security/controller_acls.h"
 #include "core/metadata/acl_index.h"
 #include "core/security/acl.h"
 #include "tests/unit/core/controller/cluster.h"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The autopilot beside operators and obstacles: absence, giving back, intent, risk, stalls and disks.
 #include "core/config/tier_config.h"
-#include "core/controller/autopilot_notes.h"
-#include "core/controller/intent.h"
+#include "core/controller/autopilot/autopilot_notes.h"
+#include "core/controller/moves/intent.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/protocol/gen/describe_move_plan_request.h"

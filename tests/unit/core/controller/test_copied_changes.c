@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_acls.h"
+#include "core/controller/security/controller_acls.h"
 #include "core/controller/controller_copies.h"
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"

@@ -150,7 +150,7 @@ static const char *describe(struct cluster *k, partition_id index)
 }
 
 // Kafka never ends a reassignment that adds a replica which is not to stay. Kraft leaves a cancelled move in
-// that state, so it must (core/controller/reassignment.h).
+// that state, so it must (core/controller/moves/reassignment.h).
 static bool ends_what_kafka_cannot(struct cluster *k)
 {
     const struct image_partition *theirs = cluster_part(k, "t", 1);

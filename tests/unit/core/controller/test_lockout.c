@@ -7,10 +7,10 @@
 #include <cmocka.h>
 
 #include "core/config/endpoint.h"
-#include "core/controller/access_trial.h"
-#include "core/controller/controller_acls.h"
-#include "core/controller/controller_scram.h"
-#include "core/controller/lockout.h"
+#include "core/controller/security/access_trial.h"
+#include "core/controller/security/controller_acls.h"
+#include "core/controller/security/controller_scram.h"
+#include "core/controller/security/lockout.h"
 #include "core/metadata/acl_index.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/apis.h"

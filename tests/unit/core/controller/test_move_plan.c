@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The move plan on the controller: its steps, its throttle, drains, and internal topics that grow.
-#include "core/controller/intent.h"
+#include "core/controller/moves/intent.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_move_plan_request.h"

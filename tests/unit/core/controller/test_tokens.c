@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_tokens.h"
+#include "core/controller/security/controller_tokens.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
 

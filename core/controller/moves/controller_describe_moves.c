@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+// DescribeReplicas and DescribeMovePlan: the input of the planner, and the progress of the plan.
+#include "core/controller/best_log.h"
+#include "core/controller/broker_load.h"
+#include "core/controller/moves/drain.h"
+#include "core/controller/loss/lost_logs.h"
+#include "core/controller/moves/plan_runner.h"
+#include "core/metadata/min_isr.h"
+#include "core/metadata/release.h"
+#include "core/protocol/gen/describe_move_plan_request.h"
+#include "core/protocol/gen/describe_move_plan_response.h"
+#include "core/protocol/gen/describe_replicas_request.h"
+#include "core/protocol/gen/describe_replicas_response.h"
+
+#define DIVERSIONS_MAX 100 // in a response
+
+static struct kp_describe_replicas_response_broker describe_broker(struct controller *c,
+                                                                   const struct image_broker *b)
+{
+    const struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
+    const struct last_removal *last = &session->last_removal;
+    enum fence_reason fence = b->fenced ? (enum fence_reason)b->fence_reason : last->fence_reason;
+    const struct broker_load *load = broker_load_of(c->sessions, b);
+    return (struct kp_describe_replicas_response_broker){
+        .broker_id = b->id,
+        .broker_epoch = b->epoch,
+        .capacity = load ? load->capacity : 0,
+        .rack = arena_dup_slice(c->arena, b->rack),
+        .fenced = b->fenced,
+        .stopping = b->in_controlled_shutdown,
+        .drained = drain__marked(c->image, b->id),
+        .accepts_replicas = !drain__why_closed(c->image, b->id),
+        .steady_min_isr = release_broker_can(b, CAPABILITY_STEADY_MIN_ISR),
+        .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
+        .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,
+        .removal_reason =
+            last->reason != FORCED_NONE ? slice_str(forced_removal_name(last->reason)) : SLICE_NULL,
+        .removal_age_ms = last->reason != FORCED_NONE ? (int64_t)(c->now - last->at) / 1000 : -1};
+}
+
+static void describe_brokers(struct controller *c, struct kp_describe_replicas_response *out)
+{
+    out->brokers = arena_alloc(c->arena, (size_t)image_broker_count(c->image) * sizeof *out->brokers + 1);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
+        out->brokers[out->brokers_count++] = describe_broker(c, b);
+}
+
+static void describe_removals(struct controller *c, const struct image_topic *t,
+                              const struct image_partition *p,
+                              struct kp_describe_replicas_response_partition *out)
+{
+    out->removals = arena_alloc(c->arena, (size_t)p->replicas_count * sizeof *out->removals);
+    for (const broker_id *id = partition_replicas(p); id < partition_replicas(p) + p->replicas_count; id++) {
+        if (partition_in_isr(p, *id))
+            continue;
+        struct last_removal last =
+            forced_removals_find(&c->sessions->removals, topic_id(t), out->partition_index, *id);
+        out->removals[out->removals_count++] = (struct kp_describe_replicas_response_removal){
+            .broker_id = *id,
+            .reason = last.reason != FORCED_NONE ? slice_str(forced_removal_name(last.reason)) : SLICE_NULL,
+            .age_ms = last.reason != FORCED_NONE ? (int64_t)(c->now - last.at) / 1000 : -1};
+    }
+}
+
+static void describe_partition(struct controller *c, const struct image_topic *t,
+                               struct kp_describe_replicas_response_partition *out)
+{
+    const struct image_partition *p = topic_partition(t, out->partition_index);
+    int32_t suspects = p->leader == LEADER_NONE || p->isr_count < p->replicas_count ? p->replicas_count : 0;
+    struct broker_list offline = broker_list_create(c->arena, suspects),
+                       lost = broker_list_create(c->arena, suspects);
+    for (int32_t i = 0; i < suspects; i++) {
+        const struct image_broker *b = image_broker(c->image, partition_replicas(p)[i]);
+        if (b && p->leader == LEADER_NONE && lost_log(c->image, t, out->partition_index, b->id))
+            lost.ids[lost.count++] = b->id;
+        else if (b && !image_broker_dir_online(b, partition_directory_of(p, b->id)))
+            offline.ids[offline.count++] = b->id;
+    }
+    if (suspects > 0)
+        describe_removals(c, t, p, out);
+    out->leader = p->leader;
+    out->uncounted = min_isr_uncounted_of(c->image, p);
+    out->traffic = broker_load_traffic(c, t, out->partition_index);
+    BROKER_LIST_STORE(out, replicas, broker_list_copy(c->arena, PARTITION_LIST(p, replicas)));
+    BROKER_LIST_STORE(out, isr, broker_list_copy(c->arena, PARTITION_LIST(p, isr)));
+    BROKER_LIST_STORE(out, adding, broker_list_copy(c->arena, PARTITION_LIST(p, adding)));
+    BROKER_LIST_STORE(out, removing, broker_list_copy(c->arena, PARTITION_LIST(p, removing)));
+    BROKER_LIST_STORE(
+        out, eligible,
+        broker_list_copy(c->arena, p->elr_count > 0 ? PARTITION_LIST(p, elr) : PARTITION_LIST(p, last_elr)));
+    BROKER_LIST_STORE(out, offline, offline);
+    BROKER_LIST_STORE(out, lost, lost);
+    if (p->leader == LEADER_NONE) {
+        struct partition_change b;
+        partition_change__init(&b, c, t, out->partition_index, p);
+        out->waits_for = slice_str(best_log_waits_for(&b));
+    }
+}
+
+static void describe_topic(struct controller *c, const struct image_topic *t, broker_id holder,
+                           struct kp_describe_replicas_response *response)
+{
+    struct kp_describe_replicas_response_topic out = {.name = arena_dup_slice(c->arena, topic_name(t)),
+                                                      .topic_id = topic_id(t),
+                                                      .min_insync_replicas = controller__min_isr(c, t)};
+    out.partitions = arena_alloc(c->arena, (size_t)topic_partition_count(t) * sizeof *out.partitions + 1);
+    for (partition_id i = 0; i < topic_partition_count(t); i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        if (!p || (holder >= 0 && !partition_has_replica(p, holder)))
+            continue;
+        out.partitions[out.partitions_count] =
+            (struct kp_describe_replicas_response_partition){.partition_index = i};
+        describe_partition(c, t, &out.partitions[out.partitions_count++]);
+    }
+    if (out.partitions_count > 0)
+        response->topics[response->topics_count++] = out;
+}
+
+void controller_describe_replicas(struct controller *c, const struct kp_describe_replicas_request *in,
+                                  struct kp_describe_replicas_response *out, struct record_list *records)
+{
+    kp_describe_replicas_response_init(out);
+    describe_brokers(c, out);
+    const struct image_topic *t = slice_is_null(in->topic) ? NULL : image_topic_named(c->image, in->topic);
+    out->topics =
+        arena_alloc(c->arena, (t ? 1 : (size_t)image_topic_count(c->image) + 1) * sizeof *out->topics);
+    if (t)
+        describe_topic(c, t, in->broker_id, out);
+    else if (!slice_is_null(in->topic))
+        out->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
+    else
+        while ((t = image_topic_next(c->image, t)) != NULL)
+            describe_topic(c, t, in->broker_id, out);
+}
+
+// Lists running moves, or pending moves that are blocked, until the response has `limit`.
+static void describe_moves(struct controller *c, struct plan_moves moves, bool running, int32_t limit,
+                           struct kp_describe_move_plan_response *response)
+{
+    for (const struct plan_move *m = moves.items;
+         m < moves.items + moves.count && response->moves_count < limit; m++) {
+        const struct image_partition *p = image_partition(c->image, m->topic, m->index);
+        const char *obstacle = p ? plan_move_obstacle(c, m, p) : NULL;
+        if (!p || (!running && !obstacle))
+            continue;
+        struct kp_describe_move_plan_response_move *out = &response->moves[response->moves_count++];
+        *out = (struct kp_describe_move_plan_response_move){
+            .topic = arena_dup_slice(c->arena, topic_name(image_topic(c->image, m->topic))),
+            .partition_index = m->index,
+            .size = m->size,
+            .leader = p->leader,
+            .running = running,
+            .blocked_by = slice_str(obstacle)};
+        BROKER_LIST_STORE(out, from, m->from);
+        BROKER_LIST_STORE(out, to, m->to);
+    }
+}
+
+// A controller of release 0.3.0 leaves those of an earlier plan in place.
+static void describe_diversions(struct controller *c, struct kp_describe_move_plan_response *out)
+{
+    const struct image_config *stored = private_state_section(c->image, PRIVATE_PLAN_DIVERTED);
+    out->diversions = arena_zalloc(c->arena, DIVERSIONS_MAX * sizeof *out->diversions);
+    for (int32_t i = 0; i < stored->entries_count && out->diversions_count < DIVERSIONS_MAX; i++) {
+        struct slice text = stored->entries[i].value;
+        if (private_state_take_number(&text) != out->started_ms)
+            continue;
+        struct kp_describe_move_plan_response_diversion *diversion =
+            &out->diversions[out->diversions_count++];
+        struct broker_list to = plan_take_brokers(&text, c->arena);
+        diversion->partition = arena_dup_slice(c->arena, stored->entries[i].key);
+        BROKER_LIST_STORE(diversion, to, to);
+    }
+}
+
+void controller_describe_plan(struct controller *c, const struct kp_describe_move_plan_request *in,
+                              struct kp_describe_move_plan_response *out, struct record_list *records)
+{
+    struct plan plan = plan_read(c->image);
+    *out = (struct kp_describe_move_plan_response){.state = (int8_t)plan.state,
+                                                   .started_ms = plan.started_ms,
+                                                   .throttle = plan.throttle,
+                                                   .concurrency = (int32_t)plan.concurrency,
+                                                   .moves_total = plan.moves_total,
+                                                   .moves_done = plan.moves_done,
+                                                   .moves_skipped = plan.moves_skipped,
+                                                   .bytes_total = plan.bytes_total,
+                                                   .bytes_done = plan.bytes_done};
+    const struct image_config *goals = private_state_section(c->image, PRIVATE_PLAN_GOALS);
+    out->goals = arena_alloc(c->arena, (size_t)goals->entries_count * sizeof *out->goals + 1);
+    for (int32_t i = 0; i < goals->entries_count; i++)
+        out->goals[out->goals_count++] = arena_dup_slice(c->arena, goals->entries[i].key);
+    if (plan.state != MOVE_PLAN_CANCELLED)
+        describe_diversions(c, out);
+    struct plan_moves running = plan_read_running(c->image, c->arena);
+    int32_t limit =
+        running.count +
+        (in->pending_limit < 0 || in->pending_limit > PLAN_SCAN_MOVES ? PLAN_SCAN_MOVES : in->pending_limit);
+    out->moves = arena_alloc(c->arena, (size_t)limit * sizeof *out->moves + 1);
+    describe_moves(c, running, true, limit, out);
+    for (int64_t chunk = 0, scanned = 0;
+         plan_active(&plan) && chunk < plan.chunks && scanned < PLAN_SCAN_MOVES; chunk++) {
+        struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena);
+        describe_moves(c, pending, false, limit, out);
+        scanned += pending.count;
+    }
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tries a drain or a rebalance on the inventory, and words the outcome as advice.
+#include "tools/kraft-admin/moves/move_advice.h"
+
+#include "tools/kraft-admin/moves/moves.h"
+
+#define MEASURE_MS 2000 // for each broker: one that hangs must not hold up the command for a hint
+
+static const struct inventory *read_quietly(struct admin *a, broker_id holder)
+{
+    struct inventory *inv = arena_alloc(&a->arena, sizeof *inv);
+    bool muted = a->muted;
+    a->muted = true;
+    int status = inventory_read(a, NULL, holder, inv);
+    a->muted = muted;
+    if (status != ADMIN_OK)
+        return NULL;
+    kclient_set_timeout(a->client, MEASURE_MS);
+    inventory_measure(a, inv);
+    kclient_set_timeout(a->client, a->timeout_ms);
+    return inv;
+}
+
+// Only these decide whether a drain can complete, and a list with many absent brokers plans one for each.
+static struct inventory held_by(struct admin *a, const struct inventory *inv,
+                                const struct inventory_broker *b)
+{
+    struct inventory held = *inv;
+    held.partitions = arena_alloc(&a->arena, ((size_t)b->replicas + 1) * sizeof *held.partitions);
+    held.partitions_count = 0;
+    for (int32_t i = 0; i < inv->partitions_count; i++)
+        if (broker_list_has(BROKER_LIST(inv->partitions[i].info, replicas), b->info.broker_id))
+            held.partitions[held.partitions_count++] = inv->partitions[i];
+    return held;
+}
+
+// What must happen before the plan can complete; NULL if nothing.
+static const char *first_need(struct admin *a, const struct inventory *inv, const struct planner_input *plan)
+{
+    static const char *const needs[PLANNER_OBSTACLES] = {
+        [PLANNER_TOO_FEW_BROKERS] = "add or replace a broker first: every usable one has a replica of",
+        [PLANNER_TOO_FEW_RACKS] = "add or replace a broker in its rack first: fewer racks would remain for",
+        [PLANNER_NO_ROOM] = "add a disk or a broker first: none has room for"};
+    const struct inventory_partition *first = NULL;
+    const char *need = NULL;
+    for (int32_t i = 0; i < plan->partitions_count; i++) {
+        const struct planner_partition *p = &plan->partitions[i];
+        bool moves = p->obstacle != PLANNER_FEASIBLE || broker_list_missing(p->target, p->replicas) > 0;
+        if (moves && inv->partitions[i].info->leader < 0) { // this outweighs the other needs
+            first = &inv->partitions[i];
+            need = "keep its disks, which may hold a last copy: there is no leader to copy from for";
+            break;
+        }
+        if (!need && p->obstacle != PLANNER_FEASIBLE) {
+            first = &inv->partitions[i];
+            need = needs[p->obstacle];
+        }
+    }
+    return first ? arena_printf(&a->arena, "%s " SLICE_FMT "-%d", need, SLICE_ARG(first->topic->name),
+                                first->info->partition_index)
+                 : NULL;
+}
+
+// An operator's plan refuses a rebalance, and a drain of the same partitions. The autopilot's gives way.
+static bool is_plan_running(struct admin *a)
+{
+    struct kp_describe_move_plan_response plan;
+    bool muted = a->muted;
+    a->muted = true;
+    int status = moves_describe(a, &plan);
+    a->muted = muted;
+    return status != ADMIN_OK || (moves_active(&plan) && !moves_are_autopilots(&plan));
+}
+
+const char *move_advice_drain(struct admin *a, const struct inventory *inv, broker_id id)
+{
+    static const char by_hand[] = "reassign its partitions";
+    inv = inv ? inv : read_quietly(a, id);
+    const struct inventory_broker *b = inv && !inv->from_metadata ? inventory_broker(inv, id) : NULL;
+    if (!b)
+        return by_hand;
+    const struct inventory held = held_by(a, inv, b);
+    const struct move_goal goal = {.scope = PLANNER_REQUIRED, .drain = broker_list_of(&id, 1)};
+    const struct planner_input *plan = moves_try(a, &held, &goal);
+    if (!plan)
+        return by_hand;
+    const char *need = first_need(a, &held, plan);
+    if (need)
+        return need;
+    if (is_plan_running(a))
+        return "let the running plan end first; 'kraft-admin rebalance --status' shows it";
+    return arena_printf(&a->arena, "run: kraft-admin brokers drain --broker %d --wait", id);
+}
+
+struct broker_list move_advice_rebalance(struct admin *a, const struct inventory *inv)
+{
+    const struct move_goal goal = {.scope = PLANNER_REBALANCE};
+    inv = inv ? inv : read_quietly(a, INVENTORY_ALL);
+    const struct planner_input *plan =
+        inv && !inv->from_metadata && !is_plan_running(a) ? moves_try(a, inv, &goal) : NULL;
+    if (!plan || first_need(a, inv, plan))
+        return (struct broker_list){0};
+    struct broker_list takers = broker_list_create(&a->arena, inv->brokers_count);
+    for (const struct planner_partition *p = plan->partitions; p < plan->partitions + plan->partitions_count;
+         p++)
+        for (int32_t i = 0; i < p->target.count; i++)
+            if (!broker_list_has(p->replicas, p->target.ids[i]) && !broker_list_has(takers, p->target.ids[i]))
+                takers.ids[takers.count++] = p->target.ids[i];
+    return takers;
+}

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+// Submits plans to the active controller; kraft-admin rebalance.
+#include "tools/kraft-admin/moves/moves.h"
+
+#include "core/controller/autopilot/autopilot_state.h"
+#include "core/protocol/gen/alter_move_plan_response.h"
+#include "core/protocol/gen/describe_autopilot_request.h"
+#include "core/protocol/gen/describe_autopilot_response.h"
+#include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/impact_report.h"
+
+#define PLAN_ATTEMPTS 5 // a plan is computed again if the cluster changed meanwhile
+
+int moves_request(struct admin *a, enum move_plan_action action, struct kp_alter_move_plan_request *out)
+{
+    int64_t concurrency;
+    const char *throttle = args_value(&a->args, "throttle");
+    kp_alter_move_plan_request_init(out);
+    out->action = (int8_t)action;
+    if (throttle && !units_parse_rate(throttle, &out->throttle))
+        return admin_usage(
+            a, "--throttle takes bytes per second, such as 5000000, 50MB or 1GiB; 0 means no limit");
+    if (!args_number(&a->args, "concurrency", 1, 256, 0, &concurrency))
+        return admin_usage(a, "%s", a->args.error);
+    out->concurrency = (int32_t)concurrency;
+    return ADMIN_OK;
+}
+
+int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request, bool *changed)
+{
+    struct kp_alter_move_plan_response r;
+    int status = admin_call_controller(a, KP_API_ALTER_MOVE_PLAN, request, &r);
+    if (status != ADMIN_OK)
+        return status;
+    *changed = r.changed;
+    return r.error_code ? admin_refusal(a, SLICE_LIT("plan"), r.error_code, r.error_message) : ADMIN_OK;
+}
+
+bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan)
+{
+    for (int32_t i = 0; i < plan->goals_count; i++)
+        if (!autopilot_is_own_goal(plan->goals[i]))
+            return false;
+    return plan->goals_count > 0;
+}
+
+// The autopilot's plan gives way. Sets *running if the active plan pursues this goal already.
+static int find_goal(struct admin *a, const struct move_goal *goal, bool *running)
+{
+    struct kp_describe_move_plan_response plan;
+    int status = moves_describe(a, &plan);
+    if (status != ADMIN_OK || !moves_active(&plan) || moves_are_autopilots(&plan))
+        return status;
+    for (int32_t i = 0; i < plan.goals_count; i++)
+        *running = *running || slice_equal_str(plan.goals[i], goal->name);
+    if (!*running && goal->scope == PLANNER_REBALANCE)
+        return admin_refused(a, "another plan is moving replicas. Wait for it with 'kraft-admin rebalance "
+                                "--status --wait', or end it with 'kraft-admin rebalance --cancel'.");
+    return ADMIN_OK;
+}
+
+// A drain or rebalance that is running is joined with an empty plan, which only updates its limits. Its
+// intermediate state must not be planned on.
+static int submit(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
+                  json_t *report)
+{
+    struct kp_alter_move_plan_response r = {.error_code = KE_INVALID_UPDATE_VERSION};
+    bool running = false;
+    int status = find_goal(a, goal, &running);
+    request->goal = slice_str(goal->name);
+    BROKER_LIST_STORE(request, brokers, goal->drain);
+    for (int attempt = 0;
+         status == ADMIN_OK && r.error_code == KE_INVALID_UPDATE_VERSION && attempt < PLAN_ATTEMPTS;
+         attempt++) {
+        running = running && attempt == 0;
+        if (!running || goal->topic)
+            status = moves_plan(a, goal, request, report);
+        if (status == ADMIN_OK)
+            status = admin_call_controller(a, KP_API_ALTER_MOVE_PLAN, request, &r);
+    }
+    json_object_set_new(report, "already_running", json_boolean(running));
+    if (status == ADMIN_OK && running && !goal->topic && r.partial) {
+        request->partial = true;
+        json_object_set_new(report, "complete", json_false());
+        (void)admin_refused(a,
+                            "the running plan leaves out replicas that had no place to go. Run the command "
+                            "again when it has ended.");
+    }
+    return status == ADMIN_OK && r.error_code ? admin_refusal(a, request->goal, r.error_code, r.error_message)
+                                              : status;
+}
+
+// Moves can be skipped or withdrawn, so the end of the plan does not prove that the goal was reached.
+static int verify(struct admin *a, const struct move_goal *goal)
+{
+    struct inventory inv = {0};
+    int status =
+        goal->scope == PLANNER_REBALANCE ? ADMIN_OK : inventory_read(a, goal->topic, INVENTORY_ALL, &inv);
+    for (int32_t i = 0; status == ADMIN_OK && i < inv.partitions_count; i++) {
+        const struct inventory_partition *p = &inv.partitions[i];
+        struct broker_list replicas = BROKER_LIST(p->info, replicas);
+        bool misplaced = goal->target.count > 0 ? p->info->partition_index == goal->partition &&
+                                                      !broker_list_equal(replicas, goal->target)
+                                                : goal->topic && replicas.count != goal->factor;
+        if (misplaced || broker_list_missing(replicas, goal->drain) < replicas.count)
+            status = admin_refused(
+                a, SLICE_FMT "-%d is on brokers %s because of another reassignment. Run the command again.",
+                SLICE_ARG(p->topic->name), p->info->partition_index,
+                admin_numbers(a, replicas.ids, replicas.count));
+    }
+    for (int32_t i = 0; status == ADMIN_OK && !a->json && i < goal->drain.count; i++) {
+        broker_id id = goal->drain.ids[i];
+        printf("Broker %d holds no replicas.\n", id);
+        const struct inventory_broker *b = inventory_broker(&inv, id);
+        if (b)
+            printf("To remove it, %srun: kraft-admin brokers unregister --broker %d\n",
+                   b->info.fenced ? "" : "stop it and ", id);
+    }
+    return status;
+}
+
+static int follow(struct admin *a, const struct move_goal *goal, json_t *report)
+{
+    bool wait = args_flag(&a->args, "wait"),
+         joined = json_is_true(json_object_get(report, "already_running"));
+    if (!a->json && joined)
+        printf("%s: already in progress\n", goal->name);
+    else if (!a->json)
+        moves_print_plan(report, false);
+    int status = ADMIN_OK;
+    if (joined || json_array_size(json_object_get(report, "moves")) > 0) {
+        json_t *progress;
+        status = moves_status(a, wait, &progress);
+        if (progress && !a->json && wait)
+            moves_print_status(progress);
+        else if (progress && !a->json)
+            puts("The controller is moving the replicas. To watch: kraft-admin rebalance --status --wait");
+        json_object_set_new(report, "status", progress);
+    }
+    return status == ADMIN_OK && wait && !json_is_false(json_object_get(report, "complete")) ? verify(a, goal)
+                                                                                             : status;
+}
+
+int moves_run(struct admin *a, const struct move_goal *goal)
+{
+    struct kp_alter_move_plan_request request;
+    int status = moves_request(a, MOVE_PLAN_START, &request);
+    if (status != ADMIN_OK)
+        return status;
+    json_t *report = json_pack("{s:o, s:s*, s:b, s:[]}", "goal", admin_text(slice_str(goal->name)), "topic",
+                               goal->topic, "dry_run", goal->dry_run, "moves");
+    status = goal->dry_run ? moves_plan(a, goal, &request, report) : submit(a, goal, &request, report);
+    bool planned = status == ADMIN_OK;
+    if (planned && !goal->dry_run)
+        status = follow(a, goal, report);
+    else if (planned && !a->json)
+        moves_print_plan(report, true);
+    if (planned && a->json)
+        (void)admin_print_json(impact_report_attach(a, json_incref(report)));
+    json_decref(report);
+    return status == ADMIN_OK && request.partial ? ADMIN_REFUSED : status;
+}
+
+static struct move_goal factor_goal(struct admin *a, const char *topic, int32_t factor, bool dry_run)
+{
+    return (struct move_goal){.name = arena_printf(&a->arena, MOVE_GOAL_FACTOR "%d for %s", factor, topic),
+                              .scope = PLANNER_REQUIRED,
+                              .topic = topic,
+                              .factor = factor,
+                              .dry_run = dry_run};
+}
+
+int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool min_isr_ordered)
+{
+    struct move_goal goal = factor_goal(a, topic, factor, args_flag(&a->args, "dry-run"));
+    goal.min_isr_ordered = min_isr_ordered;
+    return moves_run(a, &goal);
+}
+
+int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed)
+{
+    struct move_goal goal = factor_goal(a, topic, factor, dry_run);
+    goal.min_isr_ordered = true;
+    struct kp_alter_move_plan_request request;
+    json_t *report = json_object();
+    int status = moves_request(a, MOVE_PLAN_START, &request);
+    if (status == ADMIN_OK)
+        status = dry_run ? moves_plan(a, &goal, &request, report) : submit(a, &goal, &request, report);
+    json_decref(report);
+    *needed = request.moves_count > 0;
+    return status == ADMIN_OK && request.partial ? ADMIN_REFUSED : status;
+}
+
+static int show_status(struct admin *a)
+{
+    json_t *progress;
+    int status = moves_status(a, args_flag(&a->args, "wait"), &progress);
+    if (progress && a->json)
+        (void)admin_print_json(json_incref(progress));
+    else if (progress)
+        moves_print_status(progress);
+    if (status == ADMIN_OK && args_flag(&a->args, "wait") &&
+        json_array_size(json_object_get(progress, "diverted")) > 0)
+        status =
+            admin_refused(a, "not every partition is on the brokers that were named. The autopilot moves it "
+                             "there once they can take it; see 'kraft-admin autopilot'");
+    json_decref(progress);
+    return status;
+}
+
+static void warn_of_paused_autopilot(struct admin *a)
+{
+    struct kp_describe_autopilot_response r;
+    if (admin_call(a, KP_API_DESCRIBE_AUTOPILOT, &(struct kp_describe_autopilot_request){0}, &r) == 0 &&
+        r.paused)
+        (void)admin_refused(a, "warning: the autopilot is paused too, until 'kraft-admin autopilot resume'");
+}
+
+static int steer(struct admin *a, enum move_plan_action action)
+{
+    struct kp_alter_move_plan_request request;
+    bool changed;
+    int status = moves_request(a, action, &request);
+    if (status == ADMIN_OK)
+        status = moves_send(a, &request, &changed);
+    if (status == ADMIN_OK && action == MOVE_PLAN_CANCEL && changed)
+        warn_of_paused_autopilot(a);
+    return status == ADMIN_OK ? show_status(a) : status;
+}
+
+static int rebalance(struct admin *a)
+{
+    const struct args *args = &a->args;
+    bool plan = args_flag(args, "plan"), execute = args_flag(args, "execute"),
+         status = args_flag(args, "status");
+    bool pause = args_flag(args, "pause"), resume = args_flag(args, "resume"),
+         cancel = args_flag(args, "cancel");
+    if (plan + execute + status + pause + resume + cancel != 1)
+        return admin_usage(a, "give one of --plan, --execute, --status, --pause, --resume and --cancel");
+    if ((status || cancel) && (args_value(args, "throttle") || args_value(args, "concurrency")))
+        return admin_usage(a, "use --resume to change --throttle or --concurrency of a running plan");
+    if ((plan || pause || cancel) && args_flag(args, "wait"))
+        return admin_usage(a, "--wait goes with --execute, --status or --resume");
+    if (plan || execute)
+        return moves_run(
+            a, &(struct move_goal){.name = MOVE_GOAL_REBALANCE, .scope = PLANNER_REBALANCE, .dry_run = plan});
+    if (pause || resume)
+        return steer(a, pause ? MOVE_PLAN_PAUSE : MOVE_PLAN_RESUME);
+    return cancel ? steer(a, MOVE_PLAN_CANCEL) : show_status(a);
+}
+
+static const struct args_option rebalance_options[] = {
+    {"plan", NULL, "show the moves that would even out the brokers"},
+    {"execute", NULL, "start those moves"},
+    {"status", NULL, "show the current or the last plan"},
+    {"pause", NULL, "start no further moves; running ones finish"},
+    {"resume", NULL, "continue a paused plan, or change the limits of a running one"},
+    {"cancel", NULL, "end the plan, revert its running moves and pause the autopilot"},
+    MOVE_OPTIONS,
+    {0},
+};
+
+const struct admin_verb rebalance_verbs[] = {
+    {{.name = "rebalance",
+      .purpose = "spread replicas, leaders and bytes evenly over the brokers",
+      .options = rebalance_options,
+      .details =
+          "--status, --pause, --resume and --cancel also apply to a drain or a change of replication factor.",
+      .example = "kraft-admin rebalance --execute --throttle 50MB --wait"},
+     rebalance},
+    {.run = NULL},
+};

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the commands that move replicas share: computing a plan, submitting it, and following its progress.
+//
+// Functions that return an int give ADMIN_OK, or an exit code after printing the error.
+#ifndef KRAFT_TOOLS_ADMIN_MOVES_H
+#define KRAFT_TOOLS_ADMIN_MOVES_H
+
+#include "core/controller/moves/controller_moves.h"
+#include "core/planner/planner.h"
+#include "core/protocol/gen/alter_move_plan_request.h"
+#include "core/protocol/gen/describe_move_plan_response.h"
+#include "tools/kraft-admin/session/inventory.h"
+
+// clang-format off
+#define MOVE_OPTIONS \
+    {"wait", NULL, "show progress until the moves have finished; interrupting leaves them running"}, \
+    {"throttle", "RATE", "bytes per second copied from or to each broker, such as 50MB (default: 0, no limit)"}, \
+    {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}, \
+    {"yes", NULL, "do not ask at a terminal"}
+// clang-format on
+
+struct move_goal {
+    const char *name;          // shown in the status; identifies a repeated command
+    enum planner_scope scope;  // how much may be copied
+    struct broker_list drain;  // brokers to empty
+    const char *topic;         // whose factor changes or whose partition moves; NULL: plan for all topics
+    int32_t factor;            // its new replication factor
+    partition_id partition;    // the one that moves, if there is a target
+    struct broker_list target; // its new replicas; empty: the planner chooses
+    bool allow_fewer_racks;    // partitions may span fewer racks afterwards
+    bool dry_run;              // only show the plan
+    bool min_isr_ordered;      // the caller warns of paused writes, with min_isr_order.h
+};
+
+// moves_plan.c: computes the moves into `request` and describes them in `report`. If only some are
+// feasible, it says why and sets `request->partial`.
+int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
+               json_t *report);
+// Plans a drain or a rebalance on a measured inventory, and neither prints nor sends anything. The brokers
+// and partitions of the result are in the inventory's order. NULL: the command would be refused without a
+// plan.
+const struct planner_input *moves_try(struct admin *a, const struct inventory *inv,
+                                      const struct move_goal *goal);
+void moves_print_plan(json_t *report, bool with_moves);
+
+// moves.c: fills a request with the action and with --throttle and --concurrency.
+int moves_request(struct admin *a, enum move_plan_action action, struct kp_alter_move_plan_request *out);
+int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request, bool *changed);
+bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan);
+// Plans, submits, waits if --wait is given, and prints the outcome.
+int moves_run(struct admin *a, const struct move_goal *goal);
+// The same for a replication factor.
+int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool min_isr_ordered);
+// Only plans, and submits unless `dry_run`. *needed: some partition has to move. The caller orders
+// min.insync.replicas.
+int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed);
+
+// moves_progress.c
+int moves_describe(struct admin *a, struct kp_describe_move_plan_response *out);
+// The status of the plan, after it has ended if `wait` is set. Waiting for a plan that is cancelled fails.
+// The caller frees *out, which is NULL if the status could not be read.
+int moves_status(struct admin *a, bool wait, json_t **out);
+void moves_print_status(json_t *status);
+
+static inline bool moves_active(const struct kp_describe_move_plan_response *plan)
+{
+    return plan->state == MOVE_PLAN_RUNNING || plan->state == MOVE_PLAN_PAUSED;
+}
+
+#endif

@@ -1,0 +1,372 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin users: the SCRAM credentials in the metadata log.
+#include "tools/kraft-admin/security/users.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "core/base/unicode.h"
+#include "core/protocol/gen/alter_user_scram_credentials_request.h"
+#include "core/protocol/gen/alter_user_scram_credentials_response.h"
+#include "core/protocol/gen/describe_user_scram_credentials_request.h"
+#include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "core/security/void_rules.h"
+#include "tools/cli/named_file.h"
+#include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/security/force.h"
+#include "tools/kraft-admin/security/tokens.h"
+#include "tools/kraft-admin/security/trial.h"
+
+#define SALT_BYTES 24
+
+static json_t *credential_row(struct slice user, int mechanism)
+{
+    bool known = mechanism == SCRAM_SHA_256 || mechanism == SCRAM_SHA_512;
+    return json_pack("{s:o, s:s}", "user", admin_text(user), "mechanism",
+                     known ? scram_mechanism_name((enum scram_mechanism)mechanism) : "UNKNOWN");
+}
+
+int32_t users_count_tokens(struct admin *a, struct slice user)
+{
+    struct kp_describe_delegation_token_response tokens;
+    tokens_of_user(a, user, &tokens);
+    return tokens.tokens_count;
+}
+
+// Prints the credentials that --user and --mechanism select.
+static int print_credentials(struct admin *a, const struct view *view)
+{
+    struct kp_describe_user_scram_credentials_request_user_name only = {
+        .name = slice_str(args_value(&a->args, "user"))};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only,
+                                                           .users_count = !slice_is_null(only.name)};
+    struct kp_describe_user_scram_credentials_response r;
+    int rc = admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, SLICE_LIT("users"), r.error_code, r.error_message);
+    if (r.results_count == 1 && r.results[0].error_code)
+        return admin_refusal(a, r.results[0].user, r.results[0].error_code, r.results[0].error_message);
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < r.results_count; i++) {
+        for (int32_t k = 0; k < r.results[i].credential_infos_count; k++) {
+            json_t *row = credential_row(r.results[i].user, r.results[i].credential_infos[k].mechanism);
+            json_object_set_new(row, "iterations", json_integer(r.results[i].credential_infos[k].iterations));
+            const char *mechanism = json_string_value(json_object_get(row, "mechanism"));
+            bool selected = !args_flag(&a->args, "mechanism") || args_is(&a->args, "mechanism", mechanism);
+            if (selected)
+                json_array_append(rows, row);
+            if (selected && args_flag(&a->args, "dry-run")) {
+                bool is_last = (int32_t)json_array_size(rows) == r.results[i].credential_infos_count;
+                struct impact_change change = {IMPACT_LOGIN, r.results[i].user, .mechanism = mechanism,
+                                               .amount =
+                                                   is_last ? users_count_tokens(a, r.results[i].user) : 0};
+                impact_report_add(a, &change, row);
+            }
+            json_decref(row);
+        }
+    }
+    admin_sort(rows, "user");
+    return admin_print(a, rows, view);
+}
+
+static int users_list(struct admin *a)
+{
+    static const struct view view = {
+        .empty = "no SCRAM users",
+        .columns = {{"USER", "{user}"}, {"MECHANISM", "{mechanism}"}, {"ITERATIONS", "{iterations}"}}};
+    return print_credentials(a, &view);
+}
+
+// Salted passwords cannot be compared. With this tag, the controller sees whether the password stays the
+// same.
+static void add_proof(struct admin *a, const char *password,
+                      struct kp_alter_user_scram_credentials_request_scram_credential_upsertion *u)
+{
+    struct kp_describe_user_scram_credentials_request_user_name only = {.name = u->name};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = 1};
+    struct kp_describe_user_scram_credentials_response r;
+    kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_KEY, SLICE_LIT(""), &a->arena);
+    if (!trial_is_possible(a) || admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 ||
+        r.results_count != 1)
+        return;
+    enum scram_mechanism mechanism = (enum scram_mechanism)u->mechanism;
+    for (int32_t i = 0; i < r.results[0].credential_infos_count; i++) {
+        const struct kp_describe_user_scram_credentials_response_credential_info *now =
+            &r.results[0].credential_infos[i];
+        struct slice salt = kp_tag_get_scram_check(&now->unknown_tags).salt;
+        uint8_t salted[SCRAM_KEY_BYTES_MAX];
+        struct scram_keys *keys = arena_alloc(&a->arena, sizeof *keys);
+        if (now->mechanism != u->mechanism || slice_is_null(salt) || now->iterations > SCRAM_ITERATIONS_MAX)
+            continue;
+        if (scram_salt_password(mechanism, slice_str(password), salt, now->iterations, salted) &&
+            scram_derive_keys(mechanism, salted, keys))
+            kp_tag_add(&u->unknown_tags, KP_TAG_SCRAM_KEY, slice_of(keys->stored_key, keys->len), &a->arena);
+        return;
+    }
+}
+
+// The request for one credential, in the admin's arena.
+static int build_change(struct admin *a, struct slice user, enum scram_mechanism mechanism,
+                        const char *password, int iterations,
+                        struct kp_alter_user_scram_credentials_request *q)
+{
+    *q = (struct kp_alter_user_scram_credentials_request){0};
+    force_if_asked(a, &q->unknown_tags);
+    if (!password) {
+        q->deletions = arena_zalloc(&a->arena, sizeof *q->deletions);
+        q->deletions->name = user;
+        q->deletions->mechanism = (int8_t)mechanism;
+        q->deletions_count = 1;
+        return ADMIN_OK;
+    }
+    uint8_t *salt = arena_alloc(&a->arena, SALT_BYTES), *salted = arena_alloc(&a->arena, SCRAM_KEY_BYTES_MAX);
+    if (getentropy(salt, SALT_BYTES) != 0 ||
+        !scram_salt_password(mechanism, slice_str(password), slice_of(salt, SALT_BYTES), iterations, salted))
+        return admin_refused(a, "the password could not be hashed");
+    q->upsertions = arena_alloc(&a->arena, sizeof *q->upsertions);
+    *q->upsertions = (struct kp_alter_user_scram_credentials_request_scram_credential_upsertion){
+        .name = user,
+        .mechanism = (int8_t)mechanism,
+        .iterations = iterations,
+        .salt = {salt, SALT_BYTES},
+        .salted_password = {salted, scram_key_bytes(mechanism)}};
+    q->upsertions_count = 1;
+    add_proof(a, password, q->upsertions);
+    return ADMIN_OK;
+}
+
+int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+              int iterations)
+{
+    struct kp_alter_user_scram_credentials_request q;
+    if (!trial_is_possible(a))
+        return ADMIN_OK;
+    int status = build_change(a, user, mechanism, password, iterations, &q);
+    if (status == ADMIN_OK)
+        trial_add(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, user);
+    return status;
+}
+
+// The tokens that end if the credential is deleted.
+static void find_ending_tokens(struct admin *a, struct slice user, int mechanism,
+                               struct kp_describe_delegation_token_response *tokens)
+{
+    tokens_of_user(a, user, tokens);
+    if (tokens->tokens_count == 0)
+        return;
+    struct kp_describe_user_scram_credentials_request_user_name only = {.name = user};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = 1};
+    struct kp_describe_user_scram_credentials_response r;
+    if (admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 || r.results_count != 1 ||
+        r.results->credential_infos_count != 1 || r.results->credential_infos->mechanism != mechanism)
+        tokens->tokens_count = 0;
+}
+
+int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+                int iterations, json_t *rows)
+{
+    struct kp_alter_user_scram_credentials_request q;
+    struct kp_alter_user_scram_credentials_response r;
+    int status = build_change(a, user, mechanism, password, iterations, &q);
+    if (status != ADMIN_OK)
+        return status;
+    struct kp_describe_delegation_token_response tokens = {0};
+    if (!password)
+        find_ending_tokens(a, user, (int)mechanism, &tokens);
+    int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.results_count != 1)
+        return admin_refused(a, "the response has no result for the user");
+    if (r.results[0].error_code == KE_RESOURCE_NOT_FOUND)
+        return ADMIN_OK;
+    if (r.results[0].error_code != KE_NONE)
+        return admin_refusal(a, user, r.results[0].error_code, r.results[0].error_message);
+    json_array_append_new(rows, credential_row(user, mechanism));
+    tokens_report_end(a, &tokens);
+    return ADMIN_OK;
+}
+
+static bool is_selected(struct admin *a, enum scram_mechanism m)
+{
+    return !args_value(&a->args, "mechanism") || args_is(&a->args, "mechanism", scram_mechanism_name(m));
+}
+
+// Before the first change, so that a refusal leaves both credentials as they were.
+static int check_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
+{
+    int status = ADMIN_OK;
+    for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
+        if (is_selected(a, m))
+            status = users_try(a, slice_str(user), m, password, iterations);
+    return status ? status : trial_run(a);
+}
+
+// A request can change only one credential of a user.
+static int alter_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
+{
+    const struct view view = {.line = password ? "set the {mechanism} credential of {user}"
+                                               : "deleted the {mechanism} credential of {user}"};
+    json_t *rows = json_array();
+    int status = ADMIN_OK;
+    for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
+        if (is_selected(a, m))
+            status = users_alter(a, slice_str(user), m, password, iterations, rows);
+    if (json_array_size(rows) > 0) {
+        (void)admin_print(a, rows, &view);
+        return status;
+    }
+    json_decref(rows);
+    return status ? status
+                  : admin_refusal(a, slice_str(user), KE_RESOURCE_NOT_FOUND,
+                                  SLICE_LIT("there is no such credential"));
+}
+
+static int prompt_password(struct admin *a, const char **out)
+{
+    const char *typed = getpass("Password: ");
+    *out = arena_printf(&a->arena, "%s", typed ? typed : "");
+    typed = getpass("Repeat it: ");
+    return typed && strcmp(typed, *out) == 0 ? ADMIN_OK : admin_usage(a, "the passwords differ");
+}
+
+// Stops after the first line, because a pipe may stay open. In UTF-16, half of any character can be '\n'.
+static void read_first_line(FILE *file, struct strbuf *line)
+{
+    bool wide = false;
+    for (int c; line->len < 4 * USERS_PASSWORD_BYTES_MAX && (c = getc(file)) != EOF && (wide || c != '\n');) {
+        wide |= line->len == 0 && c >= 0xfe;
+        strbuf_add_char(line, (char)c);
+    }
+    unicode_decode_file(line);
+}
+
+int users_read_password(struct admin *a, const char *path, const char **out)
+{
+    path = path ? path : "-";
+    FILE *file = named_file_stream(path);
+    if (!file)
+        return err_set(&a->err, ERR_INVALID, "%s: %s", path, strerror(errno));
+    struct strbuf line = {0};
+    read_first_line(file, &line);
+    (void)fclose(file);
+    size_t len = strcspn(strbuf_text(&line), "\r\n");
+    bool has_nul = len < line.len && line.data[len] == '\0';
+    const char *password = *out = arena_printf(&a->arena, "%.*s", (int)len, strbuf_text(&line));
+    strbuf_fini(&line);
+    if (has_nul)
+        return err_set(&a->err, ERR_INVALID, "the password contains a zero byte; save it as UTF-8 text");
+    if (!slice_is_utf8(slice_str(password)))
+        fprintf(stderr, "kraft-admin: warning: the password is not UTF-8, so Java clients cannot use it\n");
+    if (len > 0 && (strchr(" \t", password[0]) || strchr(" \t", password[len - 1])))
+        fprintf(stderr, "kraft-admin: warning: the password includes the space at its start or end\n");
+    return 0;
+}
+
+// There is no option for the password itself, because other users can see a command line.
+static int read_password(struct admin *a, const char **out)
+{
+    const char *path = args_value(&a->args, "password-file");
+    if ((!path || strcmp(path, "-") == 0) && isatty(STDIN_FILENO))
+        return prompt_password(a, out);
+    return users_read_password(a, path, out) == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
+}
+
+bool users_name_is_valid(const char *name)
+{
+    while (*name && (unsigned char)*name < 0x80)
+        name++;
+    return *name == '\0';
+}
+
+void users_warn_if_void(struct admin *a, const char *field, struct slice name)
+{
+    struct void_findings found = {0};
+    void_rules_check_user(field, name, &found);
+    for (int i = 0; i < found.count; i++)
+        (void)admin_refused(a, "warning: %s", found.sentences[i]);
+}
+
+static int users_set(struct admin *a)
+{
+    const char *user = admin_need(a, "user"), *password = "";
+    int64_t iterations;
+    if (!user)
+        return ADMIN_USAGE;
+    if (!users_name_is_valid(user))
+        return admin_usage(a, "a SCRAM user name must be ASCII");
+    if (!args_number(&a->args, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN,
+                     &iterations))
+        return admin_usage(a, "%s", a->args.error);
+    users_warn_if_void(a, "user", slice_str(user));
+    int status = read_password(a, &password);
+    if (status)
+        return status;
+    if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
+        return admin_usage(a, "give a password of 1 to %d bytes on standard input or in --password-file",
+                           USERS_PASSWORD_BYTES_MAX);
+    status = check_each_mechanism(a, user, password, (int)iterations);
+    return status ? status : alter_each_mechanism(a, user, password, (int)iterations);
+}
+
+static int users_delete(struct admin *a)
+{
+    static const struct view preview = {.line = "would delete the {mechanism} credential of {user}"};
+    const char *user = admin_need(a, "user");
+    int status = user ? check_each_mechanism(a, user, NULL, 0) : ADMIN_USAGE;
+    if (status)
+        return status;
+    if (args_flag(&a->args, "dry-run"))
+        return print_credentials(a, &preview);
+    return alter_each_mechanism(a, user, NULL, 0);
+}
+
+static const struct args_option list_options[] = {
+    {"user", "NAME", "show only this user"},
+    {0},
+};
+
+static const struct args_option set_options[] = {
+    {"user", "NAME", "the user to create or change"},
+    {"password-file", "FILE", "take the password from the first line of this file (default: standard input)"},
+    {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "set only this credential (default: both)"},
+    {"iterations", "N", "rounds of hashing, from 4096 to 16384 (default: 4096)"},
+    FORCE_OPTION,
+    {0},
+};
+
+static const struct args_option delete_options[] = {
+    {"user", "NAME", "the user to delete"},
+    {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "delete only this credential (default: both)"},
+    FORCE_OPTION,
+    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
+    ADMIN_YES_OPTION,
+    {0},
+};
+
+const struct admin_verb users_verbs[] = {
+    {{.name = "users list",
+      .positional = "[USER]",
+      .purpose = "list the SCRAM users",
+      .options = list_options,
+      .example = "kraft-admin users list"},
+     users_list},
+    {{.name = "users set",
+      .positional = "USER",
+      .purpose = "create a SCRAM user or change its password",
+      .options = set_options,
+      .example = "kraft-admin users set alice --password-file alice.txt"},
+     users_set},
+    {{.name = "users delete",
+      .positional = "USER",
+      .purpose = "delete a SCRAM user",
+      .options = delete_options,
+      .flags = ADMIN_DELETES,
+      .example = "kraft-admin users delete alice",
+      .details = "The delegation tokens that the user owns or has requested end with its last credential. "
+                 "Its ACLs remain, and its connections stay open until they must re-authenticate."},
+     users_delete},
+    {.run = NULL},
+};
