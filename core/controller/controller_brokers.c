@@ -5,7 +5,7 @@
 // unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
 // disk has the directories but no such evidence. A process or machine that has been replaced gets the id
 // back only if the operator reclaims it.
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/former_dirs.h"

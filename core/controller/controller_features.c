@@ -7,7 +7,7 @@
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"

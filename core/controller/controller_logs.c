@@ -7,7 +7,7 @@
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_producer_ids.h"
 #include "core/controller/loss/lost_logs.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/protocol/gen/report_logs_response.h"
 

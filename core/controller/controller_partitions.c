@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreatePartitions: more partitions for a topic, on the brokers that its striping has come to.
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/intent.h"
 #include "core/protocol/gen/create_partitions_request.h"

@@ -12,7 +12,7 @@
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
 
 typedef struct kp_create_topics_request_creatable_topic creatable_topic;

@@ -3,7 +3,7 @@
 #include "core/config/check.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
-#include "core/group/drill_offsets.h"
+#include "core/group/mirror/drill_offsets.h"
 #include "core/group/share_group.h"
 #include "core/group/streams.h"
 #include "core/security/authorize.h"

@@ -22,8 +22,6 @@ group_sources = files(
   'history_report.c',
   'migration.c',
   'names.c',
-  'drill_offsets.c',
-  'switched_offsets.c',
   'offset_history.c',
   'offset_requests.c',
   'offsets.c',
@@ -51,6 +49,8 @@ group_sources = files(
   'topic_positions.c',
   'topology.c',
   'unsettled.c',
+  'mirror/drill_offsets.c',
+  'mirror/switched_offsets.c',
 )
 group_deps = [shard_dep, share_dep, controller_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)

@@ -2,14 +2,14 @@
 // OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete: who may change or read which offsets.
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
-#include "core/group/drill_offsets.h"
+#include "core/group/mirror/drill_offsets.h"
 #include "core/group/embedded.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/outside_commit.h"
 #include "core/group/streams.h"
-#include "core/group/switched_offsets.h"
-#include "core/metadata/mirrors.h"
+#include "core/group/mirror/switched_offsets.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/security/authorize.h"
 
 #define MEMBER_EPOCH_FROM 9      // version of OffsetCommit that knows the consumer protocol

@@ -4,7 +4,7 @@
 // A change needs an empty group. It waits for the group's action, if there is one, and then for its own.
 #include "core/group/footprint.h"
 #include "core/group/share_group.h"
-#include "core/group/switched_offsets.h"
+#include "core/group/mirror/switched_offsets.h"
 #include "core/security/authorize.h"
 
 #define STATE_FAILED "The share coordinator did not confirm the change; try again."

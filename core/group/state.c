@@ -5,14 +5,14 @@
 #include "core/base/mem.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
-#include "core/group/drill_offsets.h"
-#include "core/group/switched_offsets.h"
+#include "core/group/mirror/drill_offsets.h"
+#include "core/group/mirror/switched_offsets.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
 #include "core/group/streams.h"
 #include "core/metadata/delta.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
 
 struct group *group_find(struct shard *s, struct slice id)

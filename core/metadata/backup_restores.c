@@ -2,7 +2,7 @@
 // Stores a restore as a mirrored topic without a mirror, with the backup's series as its source topic.
 #include "core/metadata/backup_restores.h"
 
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 
 #define SOURCE SLICE_LIT("(backup)") // in place of a cluster id
 

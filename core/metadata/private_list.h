@@ -57,14 +57,14 @@ PRIVATE(HISTORY, "autopilot.history", CLUSTER, KEPT, "OFFSET = TIME TEXT", "cont
 PRIVATE(PILOT, "pilot/", PARTITION, KEPT,
     "home = OFFSET HOME NOW; next = OFFSET HOME NOW; setback = COUNT UNTIL TROUBLE TARGETS", "controller/autopilot/autopilot_notes.h")
 
-PRIVATE(MIRRORS, "mirrors", CLUSTER, KEPT, "MIRROR = STATE VERSION ID SOURCE-CLUSTER", "metadata/mirrors.h")
-PRIVATE(MIRROR, "mirror/", NAME, KEPT, "SETTING = VALUE", "metadata/mirrors.h")
+PRIVATE(MIRRORS, "mirrors", CLUSTER, KEPT, "MIRROR = STATE VERSION ID SOURCE-CLUSTER", "metadata/mirror/mirrors.h")
+PRIVATE(MIRROR, "mirror/", NAME, KEPT, "SETTING = VALUE", "metadata/mirror/mirrors.h")
 PRIVATE(MIRRORED, "mirrored/", TOPIC_OR_PARTITION, KEPT,
-    "state, promotion, before, twice, history, epochs, discard, recopy, era, skipped = ROW", "metadata/mirrors.c")
+    "state, promotion, before, twice, history, epochs, discard, recopy, era, skipped = ROW", "metadata/mirror/mirrors.c")
 PRIVATE(SWITCH, "switch/", NAME, KEPT,
-    "# = ID KIND PHASE BEGAN LIMIT QUIET BEFORE REASON; TOPIC = topic", "metadata/mirror_switches.h")
+    "# = ID KIND PHASE BEGAN LIMIT QUIET BEFORE REASON; TOPIC = topic", "metadata/mirror/mirror_switches.h")
 PRIVATE(DRILL, "drill/", NAME, KEPT,
-    "acl ACL-ID, group CONFIG GROUP, topic CONFIG TOPIC-ID = BEFORE", "controller/controller_drills.c")
-PRIVATE(COPIED_TOPIC, "copied/topic/", NAME, KEPT, "CLUSTER [SHARE-GROUP] = VERSION VALUE", "metadata/copied.h")
-PRIVATE(COPIED_GROUP, "copied/group/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/copied.h")
-PRIVATE(COPIED_ACL, "copied/acl/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/copied.h")
+    "acl ACL-ID, group CONFIG GROUP, topic CONFIG TOPIC-ID = BEFORE", "controller/mirror/controller_drills.c")
+PRIVATE(COPIED_TOPIC, "copied/topic/", NAME, KEPT, "CLUSTER [SHARE-GROUP] = VERSION VALUE", "metadata/mirror/copied.h")
+PRIVATE(COPIED_GROUP, "copied/group/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/mirror/copied.h")
+PRIVATE(COPIED_ACL, "copied/acl/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/mirror/copied.h")

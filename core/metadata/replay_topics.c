@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of topics and partitions, with their epochs.
 #include "core/metadata/image_priv.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 
 #include "core/base/mem.h"
 #include "core/metadata/unclean_epoch.h"

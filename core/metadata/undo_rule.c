@@ -4,7 +4,7 @@
 
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that create, configure, empty and delete topics.
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/monitor/action.h"

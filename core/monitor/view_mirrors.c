@@ -2,7 +2,7 @@
 // Fills the tables from the joined reports of a round.
 #include "core/monitor/view_mirrors.h"
 
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 
 static void fill_mirrors(struct table *table)
 {

@@ -5,7 +5,7 @@
 
 #include "core/protocol/kraft_tags.h"
 
-// Who asks for the change, and the row (core/metadata/copied.h) that says that it is a copy.
+// Who asks for the change, and the row (core/metadata/mirror/copied.h) that says that it is a copy.
 struct copied_change {
     struct slice mirror;
     int64_t mirror_version;

@@ -36,8 +36,8 @@ bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *
 void kp_tag_add_copy_id(struct kp_unknown_tags *tags, struct uuid id, struct arena *arena);
 bool kp_tag_get_copy_id(const struct kp_unknown_tags *tags, struct uuid *id);
 
-// Per partition of an OffsetCommitValue that was committed in a drill; core/group/drill_offsets.c has the
-// layout.
+// Per partition of an OffsetCommitValue that was committed in a drill; core/group/mirror/drill_offsets.c has
+// the layout.
 #define KP_TAG_BEFORE_DRILL 10034
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The share coordinator's five operations, with their checks and fencing.
 #include "core/metadata/image.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/errors.h"
 #include "core/share/state_table.h"
 

@@ -6,7 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/metadata/delta.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/image.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/transaction_log_key.h"

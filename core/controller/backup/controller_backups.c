@@ -2,7 +2,7 @@
 // RestoreBackup: creates a topic as a read-only copy, takes it up again, and promotes it.
 #include "core/controller/backup/controller_backups.h"
 
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/metadata/backup_restores.h"
 #include "core/metadata/topic_name.h"

@@ -10,7 +10,7 @@
 #include "core/base/hmap.h"
 #include "core/controller/history/kept_topic.h"
 #include "core/controller/history/position_reports.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
 

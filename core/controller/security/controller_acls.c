@@ -2,8 +2,8 @@
 // Validates new ACLs and finds those to delete.
 #include "core/controller/security/controller_acls.h"
 
-#include "core/controller/controller_copies.h"
-#include "core/controller/controller_drills.h"
+#include "core/controller/mirror/controller_copies.h"
+#include "core/controller/mirror/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/security/lockout.h"
 #include "core/metadata/acl_index.h"

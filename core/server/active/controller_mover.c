@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Queues the steps of the move plan, of growing internal topics and of the switches of mirrors.
 #include "core/base/mem.h"
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/moves/controller_moves.h"
 #include "core/server/active/controller_node_priv.h"
 

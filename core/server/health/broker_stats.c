@@ -7,7 +7,7 @@
 #include "core/config/server_config.h"
 #include "core/group/group.h"
 #include "core/group/summary.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/health/largest_topics.h"
 #include "core/health/problems_wire.h"

@@ -7,7 +7,7 @@
 #ifndef KRAFT_SERVER_CLUSTER_CLIENT_H
 #define KRAFT_SERVER_CLUSTER_CLIENT_H
 
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/server/broker/broker.h"
 #include "core/server/link/broker_client.h"
 

@@ -5,7 +5,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 #include "core/metadata/release.h"
 #include "core/server/partition/partition_query.h"
 #include "storage/log/log_dir.h"

@@ -2,9 +2,9 @@
 // Makes a broker's answer to DescribeMirrors from the image and the partitions that it leads.
 #include "core/server/mirror/mirror_priv.h"
 
-#include "core/metadata/copied.h"
-#include "core/metadata/mirror_old_rows.h"
-#include "core/metadata/mirror_switches.h"
+#include "core/metadata/mirror/copied.h"
+#include "core/metadata/mirror/mirror_old_rows.h"
+#include "core/metadata/mirror/mirror_switches.h"
 #include "core/metadata/release.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync.h"

@@ -10,11 +10,11 @@
 #define KRAFT_SERVER_MIRROR_PRIV_H
 
 #include "core/base/hmap.h"
-#include "core/replica/mirror_rules.h"
+#include "core/replica/mirror/mirror_rules.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/mirror/cluster_client.h"
 #include "core/server/mirror/mirror_service.h"
-#include "core/server/partition/partition_mirror.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/replicas/replica_observer.h"
 
 // What a poll has found since the last fetch.

@@ -6,7 +6,7 @@
 #include "core/server/mirror/mirror_priv.h"
 
 #include "core/base/mem.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the stages of a round remember (core/metadata/copied.h), and what they say that they leave out.
+// What the stages of a round remember (core/metadata/mirror/copied.h), and what they say that they leave out.
 #ifndef KRAFT_SERVER_MIRROR_SYNC_COPIED_H
 #define KRAFT_SERVER_MIRROR_SYNC_COPIED_H
 
 #include "core/base/arena.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 
 #define NO_PART SLICE_LIT("") // of a row that is about a whole topic, group or ACL
 #define SYNC_NAMES_BYTES 280

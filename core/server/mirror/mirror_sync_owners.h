@@ -6,7 +6,7 @@
 #ifndef KRAFT_SERVER_MIRROR_SYNC_OWNERS_H
 #define KRAFT_SERVER_MIRROR_SYNC_OWNERS_H
 
-#include "core/metadata/seen_configs.h"
+#include "core/metadata/mirror/seen_configs.h"
 #include "core/protocol/copied_offset.h"
 
 // ---- offsets

@@ -4,7 +4,7 @@
 // Any broker of the source may answer, from an image that is not the newest. So nothing here proves that the
 // source has not gone further.
 #include "core/group/pattern.h"
-#include "core/metadata/mirror_old_rows.h"
+#include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync_priv.h"

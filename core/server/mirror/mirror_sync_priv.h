@@ -4,7 +4,7 @@
 #define KRAFT_SERVER_MIRROR_SYNC_PRIV_H
 
 #include "core/base/hmap.h"
-#include "core/metadata/mirror_switches.h"
+#include "core/metadata/mirror/mirror_switches.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/describe_configs_response.h"

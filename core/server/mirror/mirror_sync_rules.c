@@ -5,7 +5,7 @@
 #include "core/config/check.h"
 #include "core/config/normalize.h"
 #include "core/metadata/acl_index.h"
-#include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror/mirror_configs.h"
 #include "core/metadata/topic_name.h"
 #include "core/security/acl.h"
 

@@ -4,7 +4,7 @@
 #define KRAFT_SERVER_MIRROR_SYNC_RULES_H
 
 #include "core/config/resolve.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/server/mirror/mirror_sync_owners.h"
 
 struct sync_partition {

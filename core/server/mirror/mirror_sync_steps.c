@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides from a round's findings when a switch (core/metadata/mirror_switches.h) goes on to its next phase.
+// Decides from a round's findings when a switch (core/metadata/mirror/mirror_switches.h) goes on to its next
+// phase.
 #include "core/base/hash.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 

@@ -12,8 +12,6 @@ server_sources += files(
   'partition_give_up.c',
   'partition_isr.c',
   'partition_loss.c',
-  'partition_mirror.c',
-  'partition_mirror_cut.c',
   'partition_outages.c',
   'partition_query.c',
   'partition_read.c',
@@ -32,4 +30,6 @@ server_sources += files(
   'traffic.c',
   'watch.c',
   'write_behind.c',
+  'mirror/partition_mirror.c',
+  'mirror/partition_mirror_cut.c',
 )

@@ -8,7 +8,7 @@
 #include "core/config/topic_config.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/image.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/image_configs.h"

@@ -9,7 +9,7 @@
 #include "core/metadata/tier_heads.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_loss.h"
-#include "core/server/partition/partition_mirror.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_aside.h"

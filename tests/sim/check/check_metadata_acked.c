@@ -12,7 +12,7 @@
 #include "core/base/assert.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/metadata/image.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/metadata_record.h"

@@ -6,7 +6,7 @@
 // itself, so of a compacted topic the batches that both still have must agree, and the value of every key.
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 #include "core/record/builder.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/disk_log.h"

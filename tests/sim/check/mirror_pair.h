@@ -3,7 +3,7 @@
 #ifndef KRAFT_SIM_MIRROR_PAIR_H
 #define KRAFT_SIM_MIRROR_PAIR_H
 
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/mirror.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterMirror, and the writers that wait for a promotion.
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "tests/sim/cluster/cluster.h"

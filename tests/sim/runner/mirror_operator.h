@@ -3,7 +3,7 @@
 #ifndef KRAFT_SIM_MIRROR_OPERATOR_H
 #define KRAFT_SIM_MIRROR_OPERATOR_H
 
-#include "core/metadata/mirror_switches.h"
+#include "core/metadata/mirror/mirror_switches.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/runner/runner.h"
 

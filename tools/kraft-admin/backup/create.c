@@ -5,7 +5,7 @@
 // record again, but skips none, and the topics end at nearly the same moment. Each topic succeeds or fails
 // alone.
 #include "core/base/mem.h"
-#include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror/mirror_configs.h"
 #include "core/metadata/topic_name.h"
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/session/group_client.h"

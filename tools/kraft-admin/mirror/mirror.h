@@ -5,7 +5,7 @@
 #define KRAFT_TOOLS_ADMIN_MIRROR_H
 
 #include "core/health/problems.h"
-#include "core/metadata/mirror_switches.h"
+#include "core/metadata/mirror/mirror_switches.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/mirror_report.h"
 #include "tools/kraft-admin/session/waiting.h"

@@ -7,7 +7,7 @@
 //   4. Retire the mirror here unless it has other topics.
 //
 // The clusters hold all progress, so the command can be run again.
-#include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror/mirror_configs.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/units.h"

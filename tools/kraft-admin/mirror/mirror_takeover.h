@@ -4,7 +4,7 @@
 #define KRAFT_TOOLS_ADMIN_MIRROR_TAKEOVER_H
 
 #include "core/base/hmap.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "tools/kraft-admin/security/acls.h"
 #include "tools/kraft-admin/mirror/mirror.h"

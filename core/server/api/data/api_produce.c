@@ -8,7 +8,7 @@
 // Where the topic asks for a flush the answer waits for the disk too. Failures: each partition has its own
 // error; acks=0 with any error closes the connection, as there is no answer to tell it by.
 #include "core/base/assert.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"

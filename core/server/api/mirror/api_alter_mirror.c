@@ -2,7 +2,7 @@
 // AlterMirror (Kraft only): creates, changes, pauses, promotes or deletes a mirror.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/group/pattern.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"

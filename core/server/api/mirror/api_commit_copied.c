@@ -2,7 +2,7 @@
 // CommitCopied (Kraft only): a broker records what it has seen of the source of a mirror.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_copies.h"
+#include "core/controller/mirror/controller_copies.h"
 #include "core/protocol/gen/commit_copied_request.h"
 #include "core/protocol/gen/commit_copied_response.h"
 

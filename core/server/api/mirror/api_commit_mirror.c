@@ -2,7 +2,7 @@
 // CommitMirror (Kraft only): a broker records what it has learned from the source of a mirror.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/commit_mirror_response.h"
 

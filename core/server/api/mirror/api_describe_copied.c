@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeCopied (Kraft only): what this cluster's mirrors have last seen of the cluster that asks.
 #include "core/base/mem.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 #include "core/protocol/gen/describe_copied_request.h"
 #include "core/protocol/gen/describe_copied_response.h"
 #include "core/security/authorize.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeMirrors (Kraft only): the mirrors, and the progress of the partitions that this broker leads.
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/describe_mirrors_request.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/server/api/api.h"

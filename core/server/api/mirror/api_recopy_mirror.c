@@ -2,7 +2,7 @@
 // RecopyMirror (Kraft only): copies mirrored partitions anew.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_copies.h"
+#include "core/controller/mirror/controller_copies.h"
 #include "core/protocol/gen/recopy_mirror_request.h"
 #include "core/protocol/gen/recopy_mirror_response.h"
 

@@ -7,11 +7,11 @@
 #include <cmocka.h>
 
 #include "core/controller/security/controller_acls.h"
-#include "core/controller/controller_copies.h"
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_copies.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/metadata/acl_index.h"
-#include "core/metadata/copied.h"
+#include "core/metadata/mirror/copied.h"
 #include "core/protocol/copied_change.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/commit_mirror_response.h"

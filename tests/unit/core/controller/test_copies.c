@@ -6,12 +6,12 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_copies.h"
-#include "core/controller/controller_mirrors.h"
+#include "core/controller/mirror/controller_copies.h"
+#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_producer_ids.h"
-#include "core/metadata/copied.h"
-#include "core/metadata/mirrors.h"
-#include "core/metadata/producer_range.h"
+#include "core/metadata/mirror/copied.h"
+#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/mirror/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/alter_mirror_request.h"

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "core/controller/controller_mirrors.h"
-#include "core/metadata/mirror_old_rows.h"
+#include "core/controller/mirror/controller_mirrors.h"
+#include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/protocol/gen/commit_mirror_request.h"

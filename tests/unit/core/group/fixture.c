@@ -5,7 +5,7 @@
 #include "core/base/mem.h"
 #include "core/group/embedded.h"
 #include "core/metadata/delta.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/record_list.h"
 #include "core/protocol/copied_offset.h"
 #include "tests/sim/check/shard_model.h"

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/protocol/gen/errors.h"
-#include "core/replica/log_comparison.h"
+#include "core/replica/mirror/log_comparison.h"
 #include "tests/unit/test_group.h"
 
 #define PARTITIONS_MAX 3000

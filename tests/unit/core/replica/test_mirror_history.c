@@ -13,10 +13,10 @@
 #include <cmocka.h>
 
 #include "core/base/hash.h"
-#include "core/metadata/mirror_old_rows.h"
+#include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/gen/errors.h"
-#include "core/replica/log_comparison.h"
+#include "core/replica/mirror/log_comparison.h"
 #include "tests/unit/test_group.h"
 
 #define STEPS 60       // of one seed

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/protocol/gen/errors.h"
-#include "core/replica/mirror_rules.h"
+#include "core/replica/mirror/mirror_rules.h"
 #include "tests/unit/core/record/legacy_fixture.h"
 #include "tests/unit/test_group.h"
 

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cut of a mirrored log: what a failback, a discard or a recopy sets aside before mirroring goes on.
+#include "core/base/mem.h"
+#include "core/replica/mirror/mirror_rules.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/mirror/partition_mirror_priv.h"
+#include "core/server/partition/partition_tier.h"
+#include "storage/log/log_aside.h"
+#include "storage/log/log_keep.h"
+#include "storage/log/log_visit.h"
+#include "storage/repair/log_verify.h"
+
+// Whether the log ends in older epochs beyond the cut, or starts beyond a cut that was never made. A record
+// of a later epoch shows that it was made, wherever gaps or the log start let that epoch begin.
+bool partition_mirror__is_cut_due(const struct partition *p)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    log_offset end = p->state.log_end;
+    if (role->cut_epoch < 0 || end <= role->cut_offset ||
+        partition_mirror__start_of_epoch(p, role->cut_epoch) < end)
+        return false;
+    return end > p->state.log_start || !role->cut_done;
+}
+
+static const struct {
+    enum aside_reason reason; // the writes of a drill are the first to go when space is short
+    const char *event;
+} cut_kinds[] = {[CUT_OF_TAIL] = {ASIDE_TAIL, "cut the log for a failback"},
+                 [CUT_OF_DRILL] = {ASIDE_REPLACED, "cut the writes of a drill off the log"},
+                 [CUT_OF_RECOPY] = {ASIDE_RECOPIED, "emptied the log to copy it anew"}};
+
+static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
+{
+    keep->reason = cut_kinds[role->cut_kind].reason;
+    keep->fork = role->cut_offset;
+}
+
+bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
+{
+    MUST_HOLD(&p->lock);
+    bool cuts =
+        partition_mirror__is_cut_due(p) && (keep->restart || keep->offset <= p->mirror->role.cut_offset);
+    if (cuts)
+        name_cut(&p->mirror->role, keep);
+    return cuts;
+}
+
+// Finds a compacted log whose emptying a crash has interrupted, by the cutoff files of its tail. Such a log
+// can end at the cut and still lack what compaction removed for the sake of that tail.
+static int find_half_emptied(struct partition *p, struct errmsg *why)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    if (role->mode != MIRROR_MODE_COPY || role->cut_epoch < 0 || role->cut_kind == CUT_OF_DRILL ||
+        !p->rules->log->cleanup_compact || p->state.log_start == p->state.log_end ||
+        partition_mirror__start_of_epoch(p, role->cut_epoch) < p->state.log_end)
+        return ERR_NOTFOUND;
+    int err = log_aside_find_tail(p->log, role->cut_offset);
+    return err == 0 || err == ERR_NOTFOUND
+               ? err
+               : err_set(why, ERR_IO, "the local log's directory cannot be listed");
+}
+
+int partition_mirror__read_before_locked(struct partition *p, log_offset end, struct slice *batch,
+                                         struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    *batch = SLICE_NULL;
+    struct plog_read_args args = {.offset = end - 1, .bound = p->state.log_end, .min_one = true};
+    int err =
+        partition_local_start_locked(p) < end ? plog_read_verified(p->log, &args, &p->lock, batch, why) : 0;
+    if ((err == ERR_CORRUPT || err == ERR_IO) && p->log != NULL)
+        partition_suspect_locked(p, end - 1, end);
+    return err;
+}
+
+// Whether a repair is still possible, which includes a limited wait for an absent source.
+bool partition_mirror__may_be_repaired_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return partition_expects_repair_locked(p) || p->damage.state == REPAIR_PARTIAL ||
+           p->damage.state == REPAIR_AWAITS_SOURCE;
+}
+
+// Delays a cut behind damage until the repair. The cut would take the damaged range too, on all replicas.
+static int await_repair_locked(struct mirror_op *op, const struct mirrored_partition *role,
+                               struct errmsg *why)
+{
+    MUST_HOLD(&op->p->lock);
+    struct partition *p = op->p;
+    struct slice last;
+    bool is_readable = partition_mirror__read_before_locked(p, role->cut_offset, &last, why) == 0;
+    mem_free((void *)(uintptr_t)last.data);
+    int err = partition_mirror__recheck(op, why);
+    if (err != 0 || is_readable)
+        return err;
+    struct plog_damage d;
+    bool is_known = partition_next_damage_locked(p, role->cut_offset - 1, &d) &&
+                    (d.from < role->cut_offset || plog_may_be_compacted(p->log));
+    if (is_known && !partition_mirror__may_be_repaired_locked(p))
+        return 0;
+    return err_set(why, ERR_AGAIN, "the records in front of the cut must be repaired first");
+}
+
+// Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
+// anew. During a drill there was none.
+int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
+{
+    MUST_HOLD(&op->p->lock);
+    struct partition *p = op->p;
+    int err = partition_mirror__is_cut_due(p) ? 0 : find_half_emptied(p, why);
+    if (err != 0)
+        return err == ERR_NOTFOUND ? 0 : err;
+    const struct mirrored_partition role = p->mirror->role;
+    log_offset old_end = partition_mirror__start_of_epoch(p, role.cut_epoch);
+    const struct remote_head *head = partition_head_locked(p);
+    if (head != NULL && head->end > role.cut_offset) // even without objects, it would raise the log start
+        return err_set(why, ERR_STATE,
+                       "records from offset %lld on, which the source lacks, were uploaded; save them, and "
+                       "delete the topic here to copy it anew",
+                       (long long)role.cut_offset);
+    bool whole = (p->rules->log->cleanup_compact && role.cut_kind != CUT_OF_DRILL) ||
+                 role.cut_offset < p->state.log_start;
+    err = whole ? 0 : await_repair_locked(op, &role, why);
+    if (err != 0)
+        return err;
+    op->cut = (struct partition_cut){.keep = {.now = op->now,
+                                              .offset = whole ? 0 : role.cut_offset,
+                                              .restart = whole,
+                                              .needs_room = role.cut_kind != CUT_OF_DRILL},
+                                     .keeps = true,
+                                     .recheck = partition_mirror__recheck,
+                                     .data = op};
+    name_cut(&role, &op->cut.keep);
+    err = partition_cut_locked(p, &op->cut, &op->wl, why);
+    if (err == 0 && p->env != NULL)
+        log_warn(p->env->log, "mirror", cut_kinds[role.cut_kind].event,
+                 "log=%s-%d fork=%lld old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
+                 (long long)role.cut_offset, (long long)old_end, (long long)p->state.log_end);
+    return err == ERR_STATE ? ERR_AGAIN : err;
+}
+
+static int read_last_locked(struct partition *p, struct mirror_position *at, time_ms now, struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    at->log_end = at->from = p->state.log_end;
+    at->empty = p->state.log_start == at->log_end;
+    at->fresh = at->log_end == 0;
+    at->cut = p->mirror->role.cut_offset;
+    struct slice last;
+    int err = partition_mirror__read_before_locked(p, at->log_end, &last, why);
+    mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
+    mem_free((void *)(uintptr_t)last.data);
+    return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
+}
+
+int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
+                          struct errmsg *why)
+{
+    struct mirror_op op = {.p = p, .epoch = epoch, .mode = MIRROR_MODE_COPY, .now = now};
+    int err = partition_mirror__begin(&op, why);
+    err = err ? err : partition_mirror__cut_locked(&op, why);
+    return partition_mirror__end(&op, err ? err : read_last_locked(p, at, now, why));
+}
