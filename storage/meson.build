@@ -15,7 +15,7 @@ subdir('journal')
 subdir('repair')
 subdir('convert')
 subdir('compaction')
-subdir('remote')
+subdir('tier')
 
 storage_lib = static_library('storage', storage_sources, include_directories: root_inc, dependencies: [base_dep, protocol_dep, record_dep])
 storage_dep = declare_dependency(link_with: storage_lib, include_directories: root_inc,

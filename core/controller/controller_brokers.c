@@ -12,7 +12,7 @@
 #include "core/controller/moves/intent.h"
 #include "core/controller/security/node_logins.h"
 #include "core/controller/predecessor.h"
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/metadata/node_features.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"

@@ -10,7 +10,7 @@
 #include "core/controller/history/records_removed.h"
 #include "core/controller/security/lockout.h"
 #include "core/controller/protected_topics.h"
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"

@@ -3,9 +3,9 @@
 // has only the latter.
 #include "core/monitor/exposition.h"
 #include "core/server/health/tier_report.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/tier/tier_figures.h"
-#include "storage/remote/store_stats.h"
+#include "storage/tier/store_stats.h"
 
 #define REMOTE "kafka_server_brokertopicmetrics_remote"
 

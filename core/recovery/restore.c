@@ -8,7 +8,7 @@
 #include "core/base/hmap.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/lost_logs.h"
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/private_state.h"
 #include "core/metadata/release.h"

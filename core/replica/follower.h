@@ -6,7 +6,7 @@
 #include "core/base/err.h"
 #include "core/base/slice.h"
 #include "core/base/types.h"
-#include "core/replica/remote_fit.h"
+#include "core/replica/tier/remote_fit.h"
 
 // What a follower sends in a fetch.
 struct follower_position {

@@ -17,7 +17,7 @@ server_sources = files(
 )
 subdir('request')
 subdir('scheduler')
-subdir('remote')
+subdir('tier/cache')
 subdir('partition')
 subdir('replicas')
 subdir('broker')

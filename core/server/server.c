@@ -31,7 +31,7 @@
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_foreign.h"
-#include "storage/remote/store.h"
+#include "storage/tier/store.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
 

@@ -4,7 +4,7 @@
 #define KRAFT_NET_S3_S3_REQUEST_H
 
 #include "net/s3/credentials.h"
-#include "storage/remote/store_impl.h"
+#include "storage/tier/store_impl.h"
 
 #define S3_IDLE_SESSIONS_MAX 32 // each keeps a connection open
 

@@ -7,7 +7,7 @@
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/shm_checkpoint.h"
 
 #define NAME_BYTES_MAX 255 // of a file name

@@ -5,7 +5,7 @@
 #include "core/base/mem.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_presence.h"
 #include "storage/log/log_sync_point.h"
 #include "storage/log/shm_checkpoint.h"

@@ -11,7 +11,7 @@
 #include "storage/format/remote_prefix.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_salvage.h"
 
 #define COPY_BYTES (1U << 20)

@@ -4,7 +4,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 
 // ---- accessors --------------------------------------------------------------------------------------------
 const char *plog_topic(const struct partition_log *log)

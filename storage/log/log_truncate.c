@@ -6,7 +6,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/shm_checkpoint.h"
 #include "storage/small_file.h"
 

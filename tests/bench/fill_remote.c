@@ -6,8 +6,8 @@
 #include <time.h>
 
 #include "core/record/builder.h"
-#include "storage/remote/directory_store.h"
-#include "storage/remote/head_copy.h"
+#include "storage/tier/directory_store.h"
+#include "storage/tier/head_copy.h"
 #include "storage/vfs.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 

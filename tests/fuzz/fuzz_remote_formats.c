@@ -5,10 +5,10 @@
 // The first byte chooses the format. The rest are an object's fields, which get a valid envelope here.
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "storage/remote/envelope.h"
-#include "storage/remote/footer.h"
-#include "storage/remote/head_copy.h"
-#include "storage/remote/presence.h"
+#include "storage/tier/envelope.h"
+#include "storage/tier/footer.h"
+#include "storage/tier/head_copy.h"
+#include "storage/tier/presence.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct remote_id id = {1, 1};

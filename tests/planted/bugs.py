@@ -175,12 +175,12 @@ BUGS = [
     Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
 
     # Tiered logs
-    Bug('local-retention-before-commit', 'core/server/upkeep/local_retention.c', 'head->objects > 0 ? head->end : 0;', 'INT64_MAX;', TIERED),
-    Bug('lost-object-goes-unnoticed', 'core/server/partition/remote_objects.c', 'if (err != ERR_NOTFOUND && err != ERR_CORRUPT)',
+    Bug('local-retention-before-commit', 'core/server/upkeep/tier/local_retention.c', 'head->objects > 0 ? head->end : 0;', 'INT64_MAX;', TIERED),
+    Bug('lost-object-goes-unnoticed', 'core/server/partition/tier/remote_objects.c', 'if (err != ERR_NOTFOUND && err != ERR_CORRUPT)',
         'err = err == ERR_NOTFOUND ? 0 : err; if (err != ERR_CORRUPT)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault store-loss --seeds 30'),
-    Bug('leader-stays-behind-its-tier', 'core/replica/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
-    Bug('restart-forgets-producers', 'storage/log/log_prefix.c', 'if (anchor->producers.len == 0)', 'if (true)', TIER_REPLICAS),
+    Bug('leader-stays-behind-its-tier', 'core/replica/tier/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
+    Bug('restart-forgets-producers', 'storage/log/tier/log_prefix.c', 'if (anchor->producers.len == 0)', 'if (true)', TIER_REPLICAS),
 
     # Consumer groups
     Bug('commit-of-former-member', 'core/group/offset_requests.c',

@@ -23,7 +23,7 @@ DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 def core(*names):
     return ['core/' + n for n in names]
 
-STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/journal', 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/remote']
+STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/journal', 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/tier']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -44,7 +44,7 @@ ROOMS = {
     'core/share': (core('shard', *DECIDERS), []),
     'core/group': (core('controller', 'share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('shard', *DECIDERS), []),
-    'net': (['storage', 'storage/remote'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
+    'net': (['storage', 'storage/tier'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
 }
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
@@ -53,7 +53,7 @@ ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for 
 ROOMS['storage/log'][0].append('storage/journal')  # one layer: a log commits to the journal, and a replay appends to the log
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
-REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', 'partition', 'replicas', 'broker', 'upkeep')))
+REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'tier/cache', 'partition', 'replicas', 'broker', 'upkeep')))
 SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
     'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'health', 'api')))
 APIS = core(*('server/api/' + subject for subject in (
@@ -64,11 +64,11 @@ ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
 ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'impact', 'decode'), ['jansson.h'])
 # The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
 ADMIN = 'tools/kraft-admin/'
-ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'security', 'brokers', 'moves', 'storage', 'mirror', 'controllers'],
+ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'security', 'brokers', 'moves', 'storage', 'tier', 'mirror', 'controllers'],
                 ['apply', 'backup', 'bench', 'history']]
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
-PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/partition_tier.h', 'server/replicas/replica_internal.h',
+PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/tier/partition_tier.h', 'server/replicas/replica_internal.h',
                          'server/upkeep/log_move.h', 'server/tier/tier_priv.h')
 
 # The C library and compiler headers that every room may use; anything with a system call behind it is apart.
@@ -98,7 +98,7 @@ RAW_READS = {
         'storage/log/log_read.c',  # locates a range by its headers, which is verified before it is used
         'storage/log/log_foreign.c', 'storage/convert/log_convert.c', 'storage/convert/log_convert_survey.c',  # formats that are no log yet
         'storage/log/log_stray.c', 'storage/log/log_aside_read.c',  # read what is a log no more, and serve nothing from it
-        'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
+        'storage/tier/cached_chunk.c'},  # a chunk of an object, which has its own checksum
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',
         'storage/journal/log_journal.c',  # checks every batch of its copy
@@ -109,9 +109,9 @@ RAW_READS = {
         'storage/log/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
         'storage/log/log_presence.c',  # the same
         'storage/log/log_aside_fetch.c',  # hands out what is a log no more; kraft-admin checks each batch
-        'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
+        'storage/tier/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
-        'storage/log/log_sync_point.c', 'storage/remote/directory_store.c'},
+        'storage/log/log_sync_point.c', 'storage/tier/directory_store.c'},
 }
 PROBLEM_TABLE, PROBLEM_CASES = 'core/health/problem_list.h', 'tests/cluster/health/cases_*.py'
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)

@@ -5,7 +5,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/repair/log_verify.h"
 

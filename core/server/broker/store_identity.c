@@ -5,8 +5,8 @@
 #include "core/base/mem.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/broker/broker.h"
-#include "storage/remote/guarded_store.h"
-#include "storage/remote/keys.h"
+#include "storage/tier/guarded_store.h"
+#include "storage/tier/keys.h"
 
 #define OBJECT_TEXT "This object identifies the store of a Kraft cluster. Copy it with the others.\n"
 #define WITNESSES_MAX 32 // tiers whose objects are looked for in a store without an id

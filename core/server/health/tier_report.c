@@ -8,13 +8,13 @@
 #include "core/server/broker/replica_sample.h"
 #include "core/server/broker/store_identity.h"
 #include "core/server/partition/image_configs.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/topic_needs.h"
 #include "core/server/tier/tier_figures.h"
-#include "core/server/upkeep/tier_resyncer.h"
+#include "core/server/upkeep/tier/tier_resyncer.h"
 #include "core/server/upkeep/upkeep.h"
-#include "storage/remote/store_stats.h"
+#include "storage/tier/store_stats.h"
 
 #define ERROR_TEXTS_MAX 200 // in an outage, every partition has much the same one
 

@@ -14,7 +14,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/mirror/partition_mirror.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_loan.h"
 

@@ -22,7 +22,7 @@
 #include "core/server/partition/write_behind.h"
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_purge.h"
-#include "storage/remote/cached_chunk.h"
+#include "storage/tier/cached_chunk.h"
 
 struct append_op;
 struct broker_env;

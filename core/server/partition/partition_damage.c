@@ -6,9 +6,9 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "storage/layout.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_purge.h"
 
 #define LOG_PERIOD_US 10000000

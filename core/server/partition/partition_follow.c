@@ -9,7 +9,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/mirror/partition_mirror.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_damage.h"

@@ -8,7 +8,7 @@
 #include "core/protocol/gen/describe_damage_response.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "storage/repair/log_endings.h"
 #include "storage/repair/log_give_up.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include "core/base/arena.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/request/error_map.h"
 #include "storage/compaction/compaction.h"
 #include "storage/repair/log_verify.h"

@@ -7,8 +7,8 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/partition/partition_tier.h"
-#include "core/server/partition/remote_read.h"
+#include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/tier/remote_read.h"
 #include "storage/repair/log_patch.h"
 
 #define STUCK_MS 750

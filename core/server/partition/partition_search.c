@@ -4,8 +4,8 @@
 
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/partition_tier.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/partition/tier/partition_tier.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/request/error_map.h"
 
 #define NOT_FOUND ((struct plog_timestamp){.offset = -1, .timestamp = -1, .epoch = -1})

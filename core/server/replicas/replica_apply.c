@@ -18,7 +18,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/mirror/partition_mirror.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_applying.h"

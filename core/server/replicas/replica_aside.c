@@ -11,7 +11,7 @@
 #include "core/config/cutoff_limit.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replicas/replica_held.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/journal/journal_replay.h"

@@ -5,7 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_kept.h"

@@ -7,7 +7,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_removed.h"
 #include "storage/log/log_retain.h"

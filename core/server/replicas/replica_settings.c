@@ -6,7 +6,7 @@
 #include "core/metadata/metadata_version.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/image_configs.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 

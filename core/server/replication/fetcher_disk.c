@@ -6,8 +6,8 @@
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
-#include "core/server/partition/partition_tier_resync.h"
-#include "core/server/upkeep/tier_resyncer.h"
+#include "core/server/partition/tier/partition_tier_resync.h"
+#include "core/server/upkeep/tier/tier_resyncer.h"
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task

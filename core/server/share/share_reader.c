@@ -5,7 +5,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_query.h"
-#include "storage/remote/cache_file.h"
+#include "storage/tier/cache_file.h"
 
 #define COPIED_BYTES_MAX (64u << 10)   // one read of this costs about as much as eight of a header
 #define LARGE_BATCH_BYTES (8u << 10)   // from this average size on, only the headers are read

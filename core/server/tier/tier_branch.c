@@ -11,8 +11,8 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/server/partition/image_configs.h"
-#include "storage/remote/footer.h"
-#include "storage/remote/head_copy.h"
+#include "storage/tier/footer.h"
+#include "storage/tier/head_copy.h"
 
 struct counting {
     const struct remote_head *head;

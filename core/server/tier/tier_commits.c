@@ -2,7 +2,7 @@
 // Sends the tasks' proposals to the controller, many in one request, and one request at a time.
 #include "core/server/tier/tier_priv.h"
 
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"

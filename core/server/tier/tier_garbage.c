@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "core/base/mem.h"
-#include "core/server/partition/remote_objects.h"
+#include "core/server/partition/tier/remote_objects.h"
 
 #define SWEEP_GAP_GROWTH 4   // sweeps come soon after a claim or a failure, and then ever more rarely
 #define UPLOADS_PER_SWEEP 32 // of lost segments, so that new ones are not held up

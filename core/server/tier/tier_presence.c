@@ -20,7 +20,7 @@
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/broker/store_identity.h"
-#include "storage/remote/presence.h"
+#include "storage/tier/presence.h"
 
 #define SILENT_INTERVALS 5   // after which a process counts as stopped
 #define CHANGES_TO_TRUST 2   // the object after the first change may have been composed before the first look

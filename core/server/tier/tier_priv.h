@@ -29,8 +29,8 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/scheduler/scheduler.h"
 #include "core/server/tier/tier.h"
-#include "storage/log/log_export.h"
-#include "storage/remote/manifest.h"
+#include "storage/log/tier/log_export.h"
+#include "storage/tier/manifest.h"
 
 #define TIER_TICK_MS 1000         // how soon a closed segment is noticed
 #define TIER_GARBAGE_MAX 4096     // objects of a partition that wait for deletion; more hold up retention

@@ -9,7 +9,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/recovery/generation.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_manager.h"
 
 #define DELAY_MS_MAX (10LL * 366 * 86400000) // any longer one means never

@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
-#include "storage/remote/segment_upload.h"
+#include "storage/tier/segment_upload.h"
 
 #define SEGMENTS_PER_COMMIT 32         // small segments share the requests of a commit
 #define BYTES_PER_COMMIT (256LL << 20) // no further segment joins beyond this, so the disk is freed steadily

@@ -10,7 +10,7 @@
 #include "storage/log/log_future.h"
 #include "storage/repair/log_verify.h"
 #include "storage/log/log_write_back.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_prepare.h"
 
 #define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while appends wait

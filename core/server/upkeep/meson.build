@@ -2,7 +2,6 @@
 server_sources += files(
   'cleaner.c',
   'file_watch.c',
-  'local_retention.c',
   'log_move.c',
   'log_mover.c',
   'removal_work.c',
@@ -10,7 +9,8 @@ server_sources += files(
   'scrubber.c',
   'shrink_check.c',
   'sync_points.c',
-  'tier_resyncer.c',
   'upkeep.c',
   'verifier.c',
+  'tier/local_retention.c',
+  'tier/tier_resyncer.c',
 )

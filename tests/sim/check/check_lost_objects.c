@@ -7,7 +7,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/cluster/store.h"

@@ -3,7 +3,7 @@
 #ifndef KRAFT_SIM_REMOTE_LOG_H
 #define KRAFT_SIM_REMOTE_LOG_H
 
-#include "storage/remote/manifest.h"
+#include "storage/tier/manifest.h"
 #include "tests/sim/sim.h"
 
 #define REMOTE_LOG_CHECKER "remote-tier-is-whole"

@@ -4,7 +4,7 @@
 #ifndef KRAFT_SIM_STORE_H
 #define KRAFT_SIM_STORE_H
 
-#include "storage/remote/manifest.h"
+#include "storage/tier/manifest.h"
 #include "tests/sim/cluster/cluster.h"
 
 #define SIM_STORE_ROOT "/store"

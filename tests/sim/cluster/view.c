@@ -6,7 +6,7 @@
 #include "core/server/controller_client/metadata_follower_priv.h"
 #include "core/server/broker/fetch_session.h"
 #include "core/server/upkeep/log_move.h"
-#include "core/server/remote/remote_cache_priv.h"
+#include "core/server/tier/cache/remote_cache_priv.h"
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"

@@ -13,7 +13,7 @@
 #include "core/record/batch.h"
 #include "storage/repair/log_check.h"
 #include "storage/repair/log_patch_impl.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_retain.h"
 #include "tests/unit/storage/damage_fixture.h"

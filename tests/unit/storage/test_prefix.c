@@ -14,7 +14,7 @@
 #include "storage/log/log_future.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_keep.h"
-#include "storage/log/log_prefix.h"
+#include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_tiered.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"

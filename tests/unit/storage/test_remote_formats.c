@@ -7,9 +7,9 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
-#include "storage/remote/envelope.h"
-#include "storage/remote/footer.h"
-#include "storage/remote/head_copy.h"
+#include "storage/tier/envelope.h"
+#include "storage/tier/footer.h"
+#include "storage/tier/head_copy.h"
 #include "tests/unit/test_group.h"
 
 static const struct remote_ref ref = {{"my-cluster", {{1, 2, 3}}, 0xabc}, {7, 0xfedcba9876543210}};

@@ -14,7 +14,7 @@
 
 #include "core/base/uuid.h"
 #include "core/record/batch.h"
-#include "storage/remote/store.h"
+#include "storage/tier/store.h"
 
 struct series_file {
     log_offset base, end; // of its first batch, and after its last

@@ -29,7 +29,7 @@
 #include "core/server/liveness/failure_detector.h"
 #include "core/server/broker/broker.h"
 #include "core/server/scheduler/fan_out.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/nearest_replica.h"
 #include "core/server/request/quota_meter.h"

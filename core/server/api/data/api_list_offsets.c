@@ -14,7 +14,7 @@
 #include "core/server/partition/partition_search.h"
 #include "core/server/broker/preload.h"
 #include "core/server/broker/replica_sample.h"
-#include "core/server/remote/remote_cache.h"
+#include "core/server/tier/cache/remote_cache.h"
 
 #define NOT_AVAILABLE_FROM 5 // version that knows OFFSET_NOT_AVAILABLE
 #define PAUSE_MS_MAX 100     // between two runs of searches that wait for the object store

@@ -13,7 +13,7 @@
 #include "core/server/partition/traffic.h"
 #include "core/server/request/request_conn.h"
 #include "core/server/request/request_stats.h"
-#include "storage/remote/cache_file.h"
+#include "storage/tier/cache_file.h"
 
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
 #define COPY_BYTES_MAX 2048             // up to it a copy costs less than two more pieces in the send

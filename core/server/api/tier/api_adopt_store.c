@@ -2,7 +2,7 @@
 // AdoptStore (Kraft only): the operator declares one broker's object store to be the cluster's.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/protocol/gen/adopt_store_request.h"
 #include "core/protocol/gen/adopt_store_response.h"
 

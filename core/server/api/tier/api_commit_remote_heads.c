@@ -3,7 +3,7 @@
 // store.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"
 

@@ -12,8 +12,8 @@
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/scheduler/fan_out.h"
-#include "core/server/remote/remote_cache.h"
-#include "storage/remote/catalog.h"
+#include "core/server/tier/cache/remote_cache.h"
+#include "storage/tier/catalog.h"
 
 #define PAGE_PARTITIONS 32
 

@@ -2,7 +2,7 @@
 // RestoreTopic (Kraft only): creates a topic from what the object store holds.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/controller_restore.h"
+#include "core/controller/tier/restore_topic.h"
 #include "core/protocol/gen/restore_topic_request.h"
 #include "core/protocol/gen/restore_topic_response.h"
 #include "core/recovery/generation.h"

@@ -4,7 +4,7 @@
 #include "core/replica/mirror/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/mirror/partition_mirror_priv.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "storage/log/log_aside.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_visit.h"

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/config/resolve.h"
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"
 #include "core/protocol/gen/delete_topics_request.h"

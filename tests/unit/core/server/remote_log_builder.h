@@ -4,7 +4,7 @@
 #ifndef KRAFT_TESTS_REMOTE_LOG_BUILDER_H
 #define KRAFT_TESTS_REMOTE_LOG_BUILDER_H
 
-#include "storage/remote/footer.h"
+#include "storage/tier/footer.h"
 
 #define BUILDER_CHUNKS_MAX 64 // of a segment
 #define BUILDER_PAGES_MAX 16

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
@@ -16,11 +16,11 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/record/builder.h"
-#include "core/server/remote/remote_cache.h"
-#include "core/server/remote/remote_cache_priv.h"
-#include "storage/remote/catalog.h"
-#include "storage/remote/directory_store.h"
-#include "storage/remote/cache_file.h"
+#include "core/server/tier/cache/remote_cache.h"
+#include "core/server/tier/cache/remote_cache_priv.h"
+#include "storage/tier/catalog.h"
+#include "storage/tier/directory_store.h"
+#include "storage/tier/cache_file.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 #include "tests/unit/test_group.h"

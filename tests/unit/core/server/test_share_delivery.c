@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/bytes.h"
-#include "core/controller/tier_store.h"
+#include "core/controller/tier/tier_store.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/builder.h"

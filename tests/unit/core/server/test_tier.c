@@ -8,7 +8,7 @@
 
 #include "core/metadata/tier_heads.h"
 #include "storage/format/producer_state.h"
-#include "storage/remote/head_copy.h"
+#include "storage/tier/head_copy.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 #include "tests/unit/test_group.h"

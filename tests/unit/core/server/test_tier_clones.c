@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "core/server/health/tier_report.h"
-#include "storage/remote/presence.h"
+#include "storage/tier/presence.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/tier_fixture.h"
 #include "tests/unit/test_group.h"

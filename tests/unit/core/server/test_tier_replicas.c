@@ -17,7 +17,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/journal/log_journal.h"
 #include "storage/log/log_purge.h"

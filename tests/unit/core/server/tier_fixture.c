@@ -25,7 +25,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
-#include "storage/remote/head_copy.h"
+#include "storage/tier/head_copy.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"
 

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// How a replica's log relates to the remote tier of its partition, as pure functions.
+//
+// The tier holds committed records and never shrinks at its end, so where the two disagree the tier wins.
+#ifndef KRAFT_REPLICA_TIER_REMOTE_FIT_H
+#define KRAFT_REPLICA_TIER_REMOTE_FIT_H
+
+#include "core/protocol/remote_head.h"
+
+struct local_log {
+    log_offset log_start, local_start, log_end;
+    leader_epoch epoch;    // of the offset in front of the remote end; -1 not known
+    bool has_prefix;       // it has the state of the records in front of its local start
+    int64_t bytes;         // of its segments
+    int64_t segment_bytes; // of the topic
+};
+
+enum remote_fit {
+    REMOTE_FITS,       // it continues the tier
+    REMOTE_BEHIND,     // it ends below the remote end
+    REMOTE_DIVERGED,   // it has other records at the remote end
+    REMOTE_UNANCHORED, // it is empty, and lacks the producers and epochs of the records in front of it
+};
+enum remote_fit remote_fit_of(const struct local_log *log, const struct remote_head *head);
+
+// Whether a follower restarts its log at the remote end before its next fetch.
+enum remote_restart {
+    REMOTE_RESTART_NO,
+    REMOTE_RESTART_PREFERRED, // it fetches all the same if the store fails
+    REMOTE_RESTART_REQUIRED,
+};
+enum remote_restart remote_restart_of(const struct local_log *log, const struct remote_head *head,
+                                      bool in_sync);
+
+#endif
