@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Each folder includes only the top and the folders listed before it. `log` and `journal` are one layer.
+# Each folder includes only the top and the folders listed before it. Those from `log` to `journal` are one layer.
 storage_sources = files(
   'file_cache.c',
   'file_trust.c',
@@ -11,6 +11,9 @@ storage_sources = files(
 )
 subdir('format')
 subdir('log')
+subdir('dir')
+subdir('aside')
+subdir('undo')
 subdir('journal')
 subdir('repair')
 subdir('convert')

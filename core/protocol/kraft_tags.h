@@ -161,7 +161,7 @@ void kp_tag_add_clean_marks(struct kp_unknown_tags *tags, const struct uuid *dir
 bool kp_tag_next_clean_mark(struct slice *rest, struct uuid *dir, broker_epoch *epoch);
 
 // Registration request: the logs that had synced all that they acknowledged under registration `flag_epoch`
-// (storage/log/log_synced.h). The reader works in the same way.
+// (storage/dir/log_synced.h). The reader works in the same way.
 #define KP_TAG_SYNCED_LOGS 10060
 struct kp_synced_log {
     struct uuid topic_id;

@@ -12,7 +12,7 @@
 #include "core/controller/history/history.h"
 #include "core/controller/loss/losses.h"
 #include "core/metadata/topic_name.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define LETTERS 4 // of an id
 

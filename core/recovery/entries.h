@@ -13,7 +13,7 @@
 #include "core/protocol/gen/describe_losses_response.h"
 #include "core/protocol/gen/describe_restores_response.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
-#include "storage/log/cutoff.h"
+#include "storage/aside/cutoff.h"
 
 #define ENTRY_GAP_MS 300000 // a longer pause between two losses or cuts separates two events
 

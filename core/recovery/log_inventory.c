@@ -9,7 +9,7 @@
 #include "storage/format/epoch_cache.h"
 #include "storage/format/meta_properties.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/small_file.h"
 
 struct inventory {

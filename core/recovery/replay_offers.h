@@ -6,7 +6,7 @@
 #define KRAFT_RECOVERY_REPLAY_OFFERS_H
 
 #include "core/controller/loss/losses.h"
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 
 // A stray directory, a cutoff file, or all files of one truncation.
 struct replay_source {

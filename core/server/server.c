@@ -29,8 +29,8 @@
 #include "core/server/tier/tier.h"
 #include "raft/broker_copy.h"
 #include "raft/kafka_quorum.h"
-#include "storage/log/log_dir.h"
-#include "storage/log/log_foreign.h"
+#include "storage/dir/log_dir.h"
+#include "storage/dir/log_foreign.h"
 #include "storage/tier/store.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back

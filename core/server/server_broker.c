@@ -27,9 +27,9 @@
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
 #include "core/server/tier/tier.h"
-#include "storage/log/log_dir_losses.h"
-#include "storage/log/log_synced.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/log_dir_losses.h"
+#include "storage/dir/log_synced.h"
+#include "storage/dir/shm_checkpoint.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms

@@ -6,7 +6,7 @@
 #include "core/config/pools.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/server_priv.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define CHECKED_FILE "meta.properties" // every directory has one
 

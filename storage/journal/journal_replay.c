@@ -10,9 +10,9 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/journal/journal_scan.h"
 #include "storage/log/log_damage.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 #include "storage/small_file.h"
 
 // The journals' files, oldest first. Release 0.4.0 may have run after a crash of this release.

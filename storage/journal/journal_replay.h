@@ -7,7 +7,7 @@
 #ifndef KRAFT_STORAGE_JOURNAL_REPLAY_H
 #define KRAFT_STORAGE_JOURNAL_REPLAY_H
 
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 struct journal_replayed {
     unsigned logs;        // logs that were continued

@@ -11,7 +11,7 @@
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "storage/journal/journal_record.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 
 struct journal_file {
     uint64_t size;

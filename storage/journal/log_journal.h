@@ -14,7 +14,7 @@
 
 #include "storage/layout.h"
 #include "storage/log/log.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 
 #define JOURNAL_BYTES_MIN (64U << 10)
 #define JOURNAL_BYTES_MAX (1U << 30)

@@ -8,9 +8,9 @@
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 #include "storage/log/log_unreported.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 static log_offset higher(log_offset a, log_offset b)
 {

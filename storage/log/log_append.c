@@ -13,7 +13,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 #define IDLE_MS 1000 // without appends, after which a segment's last page may have left the cache
 

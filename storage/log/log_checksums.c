@@ -3,11 +3,11 @@
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
 #include "storage/log/log_checksums.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
 

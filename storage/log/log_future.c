@@ -8,7 +8,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/tier/log_prefix.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 #define NAME_BYTES_MAX 255 // of a file name
 #define SUFFIX_BYTES 41    // ".ID-future" with its NUL

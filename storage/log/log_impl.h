@@ -12,11 +12,11 @@
 #include "storage/log/log.h"
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_damage.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_loan.h"
 #include "storage/log/log_purge.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 #include "storage/log/log_verdict.h"
 #include "storage/log/segment.h"
 
@@ -422,6 +422,6 @@ int plog__write_epochs(struct partition_log *log, bool durable, struct errmsg *m
 int plog__write_aborted(struct partition_log *log, struct errmsg *msg); // of the active segment, if dirty
 void plog__unload(struct partition_log *log);                           // gives the loaded part's memory back
 
-#include "storage/log/log_dir_impl.h"
+#include "storage/dir/log_dir_impl.h"
 
 #endif

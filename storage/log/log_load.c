@@ -2,7 +2,7 @@
 // Loads a log from its directory. After a clean stop it reads only the tail behind the last index entry.
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_keep.h"
 #include "storage/log/log_unreported.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,

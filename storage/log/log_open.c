@@ -8,7 +8,7 @@
 #include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_presence.h"
 #include "storage/log/log_sync_point.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 void plog__dir(const struct partition_log *log, char buf[LAYOUT_PATH_BYTES])

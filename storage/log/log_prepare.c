@@ -10,7 +10,7 @@
 #include "core/record/crc32c.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 #include "storage/log/segment_list.h"
 #include "storage/small_file.h"
 

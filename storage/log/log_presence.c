@@ -12,7 +12,7 @@
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/tier/log_prefix.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 
 #define COPY_BYTES (1U << 20)
 #define SPARE_BYTES (1U << 20) // a copy leaves this much more than appends do

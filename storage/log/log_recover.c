@@ -11,7 +11,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 
 // ---- reading a segment ------------------------------------------------------------------------------------
 struct recovery {

@@ -11,9 +11,9 @@
 #include "storage/format/epoch_cache.h"
 #include "storage/format/remote_prefix.h"
 #include "storage/format/text_scan.h"
-#include "storage/log/log_dir_impl.h"
-#include "storage/log/log_foreign.h"
-#include "storage/log/log_origin.h"
+#include "storage/dir/log_dir_impl.h"
+#include "storage/dir/log_foreign.h"
+#include "storage/dir/log_origin.h"
 #include "storage/log/segment_list.h"
 
 #define TIERING_CACHE_NAME "remote-log-index-cache"

@@ -7,7 +7,7 @@
 #ifndef KRAFT_STORAGE_LOG_TIERED_H
 #define KRAFT_STORAGE_LOG_TIERED_H
 
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define LOG_TIERED_LIST_NAME ".kraft-held"
 

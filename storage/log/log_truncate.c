@@ -5,9 +5,9 @@
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_keep.h"
 #include "storage/log/tier/log_prefix.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 // The process may die in the middle of a truncation, and its checkpoints must not make a loss of that. A slot

@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 
 #define COPY_BYTES (1U << 20)
 #define UNSYNCED_BYTES_MAX (64U << 20) // bounds the writeback that other syncs wait behind

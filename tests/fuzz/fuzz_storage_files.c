@@ -9,7 +9,7 @@
 #include "storage/format/clean_mark.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/layout.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/format/manifest.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/format/producer_state.h"

@@ -8,7 +8,7 @@
 #include "core/record/batch.h"
 #include "core/record/builder.h"
 #include "storage/log/log.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/sim/log/log_calls.h"

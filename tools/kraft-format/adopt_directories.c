@@ -10,7 +10,7 @@
 #include "storage/format/manifest.h"
 #include "storage/format/meta_properties.h"
 #include "storage/layout.h"
-#include "storage/log/log_foreign.h"
+#include "storage/dir/log_foreign.h"
 #include "storage/log/log_tiered.h"
 #include "storage/small_file.h"
 #include "tools/kraft-format/adopt.h"

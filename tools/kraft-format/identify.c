@@ -8,7 +8,7 @@
 #include "core/metadata/image.h"
 #include "raft/format.h"
 #include "raft/inspect.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "tools/kraft-format/local_node.h"
 
 struct search {

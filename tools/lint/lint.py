@@ -23,7 +23,9 @@ DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 def core(*names):
     return ['core/' + n for n in names]
 
-STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/journal', 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/tier']
+# One layer: a log commits to the journal of its directory and sets records aside there, and each of those reads or fills logs.
+LOG_LAYER = ['storage/log', 'storage/dir', 'storage/aside', 'storage/undo', 'storage/journal']
+STORAGE = ['storage', 'storage/format', *LOG_LAYER, 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/tier']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -50,7 +52,7 @@ ROOMS = {
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
 # include each other, and the assembly at the top of core/server includes them all.
 ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for i, room in enumerate(STORAGE))
-ROOMS['storage/log'][0].append('storage/journal')  # one layer: a log commits to the journal, and a replay appends to the log
+ROOMS.update((room, (ROOMS[room][0] + LOG_LAYER, [])) for room in LOG_LAYER)
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
 REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'tier/cache', 'partition', 'replicas', 'broker', 'upkeep')))
@@ -96,8 +98,8 @@ RAW_READS = {
     r'\bbatch_scan_\w+\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/batch_scan.h', 'storage/log/segment_reader.c', 'storage/log/segment_search.c',
         'storage/log/log_read.c',  # locates a range by its headers, which is verified before it is used
-        'storage/log/log_foreign.c', 'storage/convert/log_convert.c', 'storage/convert/log_convert_survey.c',  # formats that are no log yet
-        'storage/log/log_stray.c', 'storage/log/log_aside_read.c',  # read what is a log no more, and serve nothing from it
+        'storage/dir/log_foreign.c', 'storage/convert/log_convert.c', 'storage/convert/log_convert_survey.c',  # formats that are no log yet
+        'storage/aside/log_stray.c', 'storage/aside/log_aside_read.c',  # read what is a log no more, and serve nothing from it
         'storage/tier/cached_chunk.c'},  # a chunk of an object, which has its own checksum
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',
@@ -105,10 +107,10 @@ RAW_READS = {
         # what partition_read returns has been verified, or has stayed in memory since it was written
         'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/partition/partition_read.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {
-        'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
-        'storage/log/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
+        'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/dir/log_foreign.c', 'storage/log/log_read.c',
+        'storage/aside/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
         'storage/log/log_presence.c',  # the same
-        'storage/log/log_aside_fetch.c',  # hands out what is a log no more; kraft-admin checks each batch
+        'storage/aside/log_aside_fetch.c',  # hands out what is a log no more; kraft-admin checks each batch
         'storage/tier/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
         'storage/log/log_sync_point.c', 'storage/tier/directory_store.c'},

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the metadata says about the kept logs of an event (storage/log/kept_log.h), and about the topic that
+// What the metadata says about the kept logs of an event (storage/undo/kept_log.h), and about the topic that
 // its undo creates from them.
 //
 // A partition's *holders* are the replicas whose kept log has all its committed records. A holder that

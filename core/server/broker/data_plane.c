@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/deferred_append.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 struct append_run {
     struct partition *partition;       // one reference

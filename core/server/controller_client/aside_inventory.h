@@ -5,7 +5,7 @@
 
 #include "core/metadata/image.h"
 #include "core/protocol/gen/report_load_request.h"
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 
 struct replica_manager;
 

@@ -25,7 +25,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/scheduler/stall_guard.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 
 #define PAUSE_MS_MIN 10    // after a round without progress; it doubles
 #define PAUSE_MS_MAX 500   // a requested election waits about this long for its answers

@@ -9,7 +9,7 @@
 #include "core/server/controller_client/metadata_follower.h"
 #include "raft/voter_set.h"
 #include "storage/log/log.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/vfs.h"
 
 #define FOLLOWER_DIVERGED_RETRY_MS 2000 // between two attempts with a controller that lacks our records

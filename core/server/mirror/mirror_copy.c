@@ -8,7 +8,7 @@
 #include "core/metadata/mirror/copied.h"
 #include "core/metadata/release.h"
 #include "core/server/partition/partition_query.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define RETRY_MS_FIRST 20
 #define RETRY_MS_MAX 1000

@@ -5,7 +5,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/tier/partition_tier.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/tier/log_prefix.h"
 
 static int copy_removed(struct partition *p, struct partition_cut *cut, struct errmsg *why)

@@ -11,7 +11,7 @@
 #define KRAFT_SERVER_PARTITION_CUT_H
 
 #include "core/server/partition/partition.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_keep.h"
 
 struct plog_anchor;
 

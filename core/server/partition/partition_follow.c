@@ -15,7 +15,7 @@
 #include "storage/log/log_damage.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
 static bool is_offline(const struct partition *p, struct errmsg *why)

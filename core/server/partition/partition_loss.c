@@ -6,8 +6,8 @@
 #include "core/metadata/metadata_version.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "storage/log/log_dir_losses.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/log_dir_losses.h"
+#include "storage/dir/shm_checkpoint.h"
 
 // Whether another replica is known to hold every committed record.
 static bool has_successor(const struct partition *p)

@@ -10,7 +10,7 @@
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_report.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/log/log_presence.h"
 
 // What the controller has yet to learn about the log (partition_report.h).

@@ -6,7 +6,7 @@
 #include "core/base/assert.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_priv.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 
 #define KEY_BYTES 64
 

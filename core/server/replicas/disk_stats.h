@@ -5,7 +5,7 @@
 
 #include "core/base/metrics.h"
 #include "core/server/partition/broker_env.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 // One for each entry of log.dirs. Any thread may read it.
 struct disk_stats {

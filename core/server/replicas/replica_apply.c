@@ -26,9 +26,9 @@
 #include "core/server/replicas/replica_kept.h"
 #include "core/server/replicas/replica_removed.h"
 #include "core/server/replicas/topic_needs.h"
-#include "storage/log/log_aside.h"
-#include "storage/log/log_dir_losses.h"
-#include "storage/log/log_synced.h"
+#include "storage/aside/log_aside.h"
+#include "storage/dir/log_dir_losses.h"
+#include "storage/dir/log_synced.h"
 
 #define NEEDS_NAMED_MAX 10 // warnings for one image
 

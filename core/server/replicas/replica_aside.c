@@ -16,7 +16,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/layout.h"
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 
 #define ROOM_WHEN_FULL_BYTES (16ULL << 20) // freed beyond the minimum, so that appends can go on
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Measures what is set aside in each log directory (storage/log/log_aside.h) and keeps it within its bound.
+// Measures what is set aside in each log directory (storage/aside/log_aside.h) and keeps it within its bound.
 //
 // A review lists every partition directory, so it runs only when something may have changed, and at most once
 // per second. It evicts files while the directory holds more than kraft.log.cutoff.max.bytes or is full.
@@ -7,7 +7,7 @@
 #ifndef KRAFT_SERVER_REPLICA_ASIDE_H
 #define KRAFT_SERVER_REPLICA_ASIDE_H
 
-#include "storage/log/cutoff.h"
+#include "storage/aside/cutoff.h"
 
 struct image;
 struct replica_manager;

@@ -16,12 +16,12 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/known_dirs.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/kept_log.h"
-#include "storage/log/log_aside.h"
-#include "storage/log/log_dir_losses.h"
-#include "storage/log/log_synced.h"
+#include "storage/undo/kept_log.h"
+#include "storage/aside/log_aside.h"
+#include "storage/dir/log_dir_losses.h"
+#include "storage/dir/log_synced.h"
 #include "storage/log/log_tiered.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 void replica_random_hex(struct replica_manager *m, char out[33])
 {

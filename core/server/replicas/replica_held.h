@@ -3,7 +3,7 @@
 #ifndef KRAFT_SERVER_REPLICA_HELD_H
 #define KRAFT_SERVER_REPLICA_HELD_H
 
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 
 struct partition;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reviews this broker's kept logs (storage/log/kept_log.h) against the history (kept_topic.h).
+// Reviews this broker's kept logs (storage/undo/kept_log.h) against the history (kept_topic.h).
 //
 // A review removes the logs that no event covers, evicts the oldest while their disk is short of room, syncs
 // the new ones, and tells the controller which logs this broker lacks or has taken. It runs when
@@ -8,7 +8,7 @@
 #define KRAFT_SERVER_REPLICA_KEPT_H
 
 #include "core/metadata/delta.h"
-#include "storage/log/kept_log.h"
+#include "storage/undo/kept_log.h"
 
 struct event;
 struct replica_manager;

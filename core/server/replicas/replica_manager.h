@@ -12,7 +12,7 @@
 #include "core/base/uuid.h"
 #include "core/metadata/delta.h"
 #include "core/server/partition/partition.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 struct broker_env;
 struct node_pool;

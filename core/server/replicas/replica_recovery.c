@@ -7,9 +7,9 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/foreign.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_future.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 #define METADATA_TOPIC "__cluster_metadata" // belongs to the quorum
 #define RECOVERED_LINES_MAX 100 // of a directory, for logs in which recovery found nothing to repair

@@ -9,7 +9,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_kept.h"
 #include "core/server/scheduler/scheduler.h"
-#include "storage/log/kept_segments.h"
+#include "storage/undo/kept_segments.h"
 #include "storage/log/log_visit.h"
 
 #define COPIES_MAX 256 // each holds a descriptor

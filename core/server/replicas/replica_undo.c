@@ -9,8 +9,8 @@
 #include "core/server/replicas/replica_kept.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/journal/journal_replay.h"
-#include "storage/log/kept_log.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/undo/kept_log.h"
+#include "storage/dir/log_dir_losses.h"
 
 // ---- keeping ----------------------------------------------------------------------------------------------
 void replica_find_deletions(struct applying *a)

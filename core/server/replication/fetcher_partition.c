@@ -12,7 +12,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/journal/log_journal.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
 #define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records

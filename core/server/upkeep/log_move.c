@@ -6,7 +6,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 #include "storage/log/log_future.h"
 #include "storage/repair/log_verify.h"
 #include "storage/log/log_write_back.h"

@@ -13,7 +13,7 @@
 #include "core/server/replicas/replica_kept.h"
 #include "core/server/replicas/replica_removed.h"
 #include "core/server/scheduler/scheduler.h"
-#include "storage/log/kept_seed.h"
+#include "storage/undo/kept_seed.h"
 #include "storage/log/log_visit.h"
 
 #define AGAIN_MS 250

@@ -4,7 +4,7 @@
 // Each kind is a task that pauses for its interval after every run.
 #include "core/server/upkeep/upkeep.h"
 #include "storage/journal/log_journal.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 
 #include <limits.h>
 #include "core/base/mem.h"

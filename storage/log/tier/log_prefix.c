@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "storage/format/remote_prefix.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 #define BATCH_OFFSETS_MAX (1 << 24) // more records than producers put into one batch
 

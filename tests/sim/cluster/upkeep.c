@@ -5,7 +5,7 @@
 #include "core/controller/history/history.h"
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
-#include "storage/log/kept_log.h"
+#include "storage/undo/kept_log.h"
 #include "storage/log/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/format.h"

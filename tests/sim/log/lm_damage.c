@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/layout.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 #include "tests/sim/log/lm_life.h"
 
 enum { GARBAGE, PART_OF_A_BATCH, OLD_EPOCH, ZEROS, BAD_BATCH, INJURIES };

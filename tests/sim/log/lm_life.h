@@ -4,7 +4,7 @@
 #define KRAFT_TESTS_SIM_LOG_LIFE_H
 
 #include "storage/layout.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/sim/log/lm_book.h"
 

@@ -5,7 +5,7 @@
 
 #include "core/record/builder.h"
 #include "storage/log/log.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 
 // What a batch shall be; zero fields have the usual value.

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "core/record/batch.h"
-#include "storage/log/log_aside.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_aside.h"
+#include "storage/aside/log_keep.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"

@@ -12,7 +12,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/repair/log_check.h"
 #include "storage/log/log_files.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_keep.h"
 #include "storage/log/log_purge.h"
 #include "tests/unit/storage/damage_fixture.h"
 #include "tests/unit/test_group.h"

@@ -10,7 +10,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/format/clean_mark.h"
 #include "storage/layout.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/format/manifest.h"
 #include "storage/format/mark.h"
 #include "storage/format/partition_metadata.h"

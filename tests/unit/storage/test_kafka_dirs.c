@@ -15,7 +15,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log.h"
 #include "storage/log/log_damage.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/log/segment.h"
 #include "storage/small_file.h"
 #include "storage/format/txn_index.h"

@@ -5,8 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
-#include "storage/log/kept_log.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/undo/kept_log.h"
+#include "storage/dir/log_dir_losses.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

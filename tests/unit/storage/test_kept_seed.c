@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
-#include "storage/log/kept_seed.h"
+#include "storage/undo/kept_seed.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

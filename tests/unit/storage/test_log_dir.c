@@ -7,8 +7,8 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
-#include "storage/log/log_dir_impl.h"
-#include "storage/log/log_foreign.h"
+#include "storage/dir/log_dir_impl.h"
+#include "storage/dir/log_foreign.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"

@@ -13,7 +13,7 @@
 #include "storage/log/log_damage.h"
 #include "storage/log/log_future.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_keep.h"
 #include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_tiered.h"
 #include "tests/unit/storage/fixture.h"

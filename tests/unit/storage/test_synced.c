@@ -11,8 +11,8 @@
 #include "storage/journal/journal_replay.h"
 #include "storage/layout.h"
 #include "storage/log/log_damage.h"
-#include "storage/log/log_dir_losses.h"
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_dir_losses.h"
+#include "storage/dir/log_synced.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 

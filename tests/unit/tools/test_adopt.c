@@ -11,7 +11,7 @@
 #include "core/record/legacy_message.h"
 #include "storage/format/txn_index.h"
 #include "storage/layout.h"
-#include "storage/log/log_foreign.h"
+#include "storage/dir/log_foreign.h"
 #include "storage/small_file.h"
 #include "tests/unit/core/record/legacy_fixture.h"
 #include "tests/unit/storage/fixture.h"

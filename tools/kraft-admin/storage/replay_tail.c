@@ -6,7 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/record/marker.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "tools/kraft-admin/records/consumer.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/configs.h"

@@ -6,7 +6,7 @@
 
 #include "core/base/hmap.h"
 #include "core/record/batch.h"
-#include "storage/log/cutoff.h"
+#include "storage/aside/cutoff.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/storage/batch_files.h"
 

@@ -17,7 +17,7 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
-#include "storage/log/cutoff.h"
+#include "storage/aside/cutoff.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"

@@ -12,7 +12,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/format/known_dirs.h"
-#include "storage/log/log_aside_fetch.h"
+#include "storage/aside/log_aside_fetch.h"
 
 #define ITEMS_MAX 5000            // of one directory in a response, and of the names in a request
 #define READ_BYTES_MAX (4U << 20) // in a response

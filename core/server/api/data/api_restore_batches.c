@@ -14,7 +14,7 @@
 #include "core/server/broker/preload.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_query.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
 #define QUICK_LOOKS 50                                  // at the high watermark, a millisecond apart

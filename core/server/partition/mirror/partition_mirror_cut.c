@@ -5,8 +5,8 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/mirror/partition_mirror_priv.h"
 #include "core/server/partition/tier/partition_tier.h"
-#include "storage/log/log_aside.h"
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_aside.h"
+#include "storage/aside/log_keep.h"
 #include "storage/log/log_visit.h"
 #include "storage/repair/log_verify.h"
 

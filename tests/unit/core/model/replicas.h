@@ -10,7 +10,7 @@
 #include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/core/model/model.h"

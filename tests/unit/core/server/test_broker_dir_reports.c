@@ -9,7 +9,7 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/scheduler/scheduler.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 

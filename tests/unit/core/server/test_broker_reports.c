@@ -4,7 +4,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/upkeep/upkeep.h"
 #include "storage/log/log_checksums.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/damaged_broker.h"
 

@@ -12,7 +12,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/file_cache.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/log/log_prepare.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/test_group.h"

@@ -11,7 +11,7 @@
 #ifndef KRAFT_STORAGE_SHM_CHECKPOINT_H
 #define KRAFT_STORAGE_SHM_CHECKPOINT_H
 
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 // Lets the logs that are opened next find the list CRCs of the previous process (log_verdict.h).
 void shm_checkpoint_recall(struct log_dir *d);

@@ -8,7 +8,7 @@
 //   24   4  the durability flag: 1 or 0
 //   28   4  CRC-32C of the bytes before it
 // The journal's slot has its salt and last invalidation as the key, then its head and the number 2.
-#include "storage/log/log_synced.h"
+#include "storage/dir/log_synced.h"
 
 #include "core/base/bytes.h"
 #include "core/base/hash.h"

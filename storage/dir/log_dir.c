@@ -4,7 +4,7 @@
 // Start: lock; read the clean-stop mark and delete it; read checkpoints; read the manifest if the stop was
 // clean and delete it. End: checkpoints, manifest, and last of all the mark, each durable before the next.
 #include "core/base/lock_rank.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include "core/base/assert.h"
@@ -14,7 +14,7 @@
 #include "storage/journal/journal_replay.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_tiered.h"
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"
 
 #define RESERVE_STEP_BYTES (256u << 10)

@@ -8,7 +8,7 @@
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
 #include "storage/format/sparse_index.h"
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 #include "storage/small_file.h"
 
 #define BASE_DIGITS 20 // of a segment's name

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copies removed records from their segments into a new log, and makes that the kept log.
-#include "storage/log/kept_seed.h"
+#include "storage/undo/kept_seed.h"
 
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/record/filter.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 #include "storage/log/log_future.h"
 #include "storage/log/segment_reader.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists, removes and evicts what is set aside in a log directory.
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "storage/log/kept_log.h"
-#include "storage/log/log_aside.h"
+#include "storage/undo/kept_log.h"
+#include "storage/aside/log_aside.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
 #include "storage/format/text_scan.h"

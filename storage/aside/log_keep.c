@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Moves what a truncation removes into cutoff files.
-#include "storage/log/log_keep.h"
+#include "storage/aside/log_keep.h"
 
 #include "core/base/mem.h"
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 #include "storage/log/log_holes.h"
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 
 #define NAME_TRIES_MAX 1000 // a clock that was set back can repeat a name
 

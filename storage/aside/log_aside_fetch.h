@@ -3,7 +3,7 @@
 #ifndef KRAFT_STORAGE_LOG_ASIDE_FETCH_H
 #define KRAFT_STORAGE_LOG_ASIDE_FETCH_H
 
-#include "storage/log/log_aside.h"
+#include "storage/aside/log_aside.h"
 
 // The files of an item are a cutoff file itself, or the segments of a stray in their order.
 struct aside_read {

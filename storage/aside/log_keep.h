@@ -17,7 +17,7 @@
 #define KRAFT_STORAGE_LOG_KEEP_H
 
 #include "storage/layout.h"
-#include "storage/log/cutoff.h"
+#include "storage/aside/cutoff.h"
 #include "storage/log/log.h"
 
 struct plog_kept_part {

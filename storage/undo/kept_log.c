@@ -5,7 +5,7 @@
 // id. The note is one line of decimal numbers, in the order of enum note_field, and then the CRC-32C of the
 // line so far. The file SYNCED_NAME is a copy of the note, written once all files are on the disk. Both end
 // in .tmp, so a load removes what a crash has left of them.
-#include "storage/log/kept_log.h"
+#include "storage/undo/kept_log.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@
 #include "core/record/crc32c.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/format/text_scan.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds a file of an item that is set aside, and reads a part of it.
-#include "storage/log/log_aside_fetch.h"
+#include "storage/aside/log_aside_fetch.h"
 
 #include <stdlib.h>
 
 #include "core/base/strbuf.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/log/log_dir_impl.h"
+#include "storage/dir/log_dir_impl.h"
 
 #define OFFSET_DIGITS 20
 #define SEGMENT_NAME_BYTES (OFFSET_DIGITS + sizeof ".log")

@@ -2,7 +2,7 @@
 // Syncs closed logs file by file, for a clean shutdown on a file system whose syncfs hides write errors.
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "storage/log/log_dir_impl.h"
+#include "storage/dir/log_dir_impl.h"
 
 struct folder {
     struct vfs *fs; // the disk

@@ -6,7 +6,7 @@
 #ifndef KRAFT_STORAGE_LOG_FOREIGN_H
 #define KRAFT_STORAGE_LOG_FOREIGN_H
 
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 // Reads only. ERR_UNSUPPORTED, with a message from foreign_error. Files that are missing, damaged or
 // unreadable pass: log_dir_open and recovery deal with them. Slow.

@@ -8,7 +8,7 @@
 #define KRAFT_STORAGE_KEPT_SEGMENTS_H
 
 #include "core/base/removed_ranges.h"
-#include "storage/log/kept_log.h"
+#include "storage/undo/kept_log.h"
 
 struct segment_reader;
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Parses and formats the names of cutoff files.
-#include "storage/log/cutoff.h"
+#include "storage/aside/cutoff.h"
 
 #include <stdio.h>
 #include <string.h>

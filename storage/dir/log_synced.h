@@ -16,7 +16,7 @@
 #define KRAFT_STORAGE_LOG_SYNCED_H
 
 #include "core/base/mutex.h"
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define LOG_SYNCED_EVERY_MS 200 // between two syncs of the file
 

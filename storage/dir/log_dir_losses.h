@@ -6,7 +6,7 @@
 #ifndef KRAFT_STORAGE_LOG_DIR_LOSSES_H
 #define KRAFT_STORAGE_LOG_DIR_LOSSES_H
 
-#include "storage/log/log_dir.h"
+#include "storage/dir/log_dir.h"
 
 #define LOG_DIR_LOSSES_NAME ".kraft-lost-logs"
 #define LOG_LOST_WHOLE INT64_MAX // as a former end: the log is gone, and it may have ended anywhere

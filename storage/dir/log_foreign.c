@@ -3,7 +3,7 @@
 //
 // Reading every segment could take hours, so the inspection reads the start of each segment and the tail of
 // the last. Those show every change of the message format that was not undone within one segment.
-#include "storage/log/log_foreign.h"
+#include "storage/dir/log_foreign.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
@@ -14,7 +14,7 @@
 #include "storage/format/epoch_cache.h"
 #include "storage/format/foreign.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/log/log_origin.h"
+#include "storage/dir/log_origin.h"
 #include "storage/log/segment_list.h"
 
 #define SEGMENT_HEAD_BYTES (64u << 10)       // inspected of every segment

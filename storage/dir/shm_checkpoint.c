@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The shared-memory checkpoint: a header and one slot for each log, in memory that outlives the process.
-#include "storage/log/shm_checkpoint.h"
+#include "storage/dir/shm_checkpoint.h"
 
 #include <stdio.h>
 #include "core/base/bytes.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists, chooses, moves and copies segments with removed records.
-#include "storage/log/kept_segments.h"
+#include "storage/undo/kept_segments.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +9,8 @@
 #include "core/base/path.h"
 #include "core/base/strbuf.h"
 #include "core/record/batch.h"
-#include "storage/log/log_dir.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/segment_reader.h"
 #include "storage/small_file.h"
 

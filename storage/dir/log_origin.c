@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells Kraft's traces in a log directory from Kafka's.
-#include "storage/log/log_origin.h"
+#include "storage/dir/log_origin.h"
 
 #include "core/base/mem.h"
 #include "storage/dir_file.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/clean_mark.h"
-#include "storage/log/log_dir_impl.h"
+#include "storage/dir/log_dir_impl.h"
 
 // Kafka rewrites this checkpoint every few seconds, without Kraft's checksum.
 static enum checkpoint_author last_author(struct vfs *fs, const char *dir)

@@ -10,7 +10,7 @@
 #ifndef KRAFT_STORAGE_KEPT_SEED_H
 #define KRAFT_STORAGE_KEPT_SEED_H
 
-#include "storage/log/kept_segments.h"
+#include "storage/undo/kept_segments.h"
 
 struct seed_offsets {
     log_offset first, reach; // it has the removed records of [first, reach), which may be none

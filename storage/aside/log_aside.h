@@ -5,8 +5,8 @@
 #ifndef KRAFT_STORAGE_LOG_ASIDE_H
 #define KRAFT_STORAGE_LOG_ASIDE_H
 
-#include "storage/log/cutoff.h"
-#include "storage/log/log_dir.h"
+#include "storage/aside/cutoff.h"
+#include "storage/dir/log_dir.h"
 
 // A stray whose id begins with these digits is left to the operator: it was copied in, or the metadata is in
 // doubt.

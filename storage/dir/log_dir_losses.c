@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The file of lost logs: an offset checkpoint of former log ends, which exists only while it has entries.
-#include "storage/log/log_dir_losses.h"
+#include "storage/dir/log_dir_losses.h"
 
 #include <stdio.h>
 #include "core/base/mem.h"

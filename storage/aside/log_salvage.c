@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keeping aside what recovery cuts off.
-#include "storage/log/log_salvage.h"
+#include "storage/aside/log_salvage.h"
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/cutoff.h"
-#include "storage/log/log_dir_losses.h"
+#include "storage/aside/cutoff.h"
+#include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/segment_reader.h"
 #include "storage/small_file.h"

@@ -2,8 +2,8 @@
 // Reads the intact batches of a cutoff file, and tells which offsets an item has.
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_aside.h"
-#include "storage/log/log_dir_impl.h"
+#include "storage/aside/log_aside.h"
+#include "storage/dir/log_dir_impl.h"
 
 static int scan_file(struct batch_scan *scan, aside_batch_visitor *visit, void *data)
 {
