@@ -12,7 +12,7 @@
 
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"
-#include "core/monitor/history.h"
+#include "core/console/time_series.h"
 #include "core/monitor/problems_query.h"
 #include "core/monitor/quorum_query.h"
 #include "core/protocol/mirror_report.h"

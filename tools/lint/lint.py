@@ -63,7 +63,11 @@ APIS = core(*('server/api/' + subject for subject in (
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
-ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'impact', 'decode'), ['jansson.h'])
+# The monitor routes requests to the metrics and the console, which share its survey and do not include each other.
+BELOW_MONITOR = BELOW_SERVER + SERVER + APIS + core('server')
+ROOMS['core/metrics'] = (BELOW_MONITOR + core('monitor'), [])
+ROOMS['core/console'] = (BELOW_MONITOR + core('monitor', 'impact', 'decode'), ['jansson.h'])
+ROOMS['core/monitor'] = (BELOW_MONITOR + core('metrics', 'console', 'decode'), ['jansson.h'])
 # The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
 ADMIN = 'tools/kraft-admin/'
 ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'security', 'brokers', 'moves', 'storage', 'tier', 'mirror', 'controllers'],

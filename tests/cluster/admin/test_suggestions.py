@@ -29,7 +29,7 @@ def texts() -> Iterator[tuple[Path, str]]:
                 yield path, "".join(part[1:-1] for part in re.findall(LITERAL, run)).replace("\\n", "\n")
     for path in [*(TOP / "core").rglob("*.table"), TOP / "deploy/monitoring/alerts.yml"]:
         yield path, re.sub(r"\n +", " ", path.read_text())
-    for path in (TOP / "core/monitor/console").glob("*.js"):
+    for path in (TOP / "core/console/page").glob("*.js"):
         source = re.sub(r"\$\{[^{}]*\}", "X", path.read_text())
         yield path, source
         for line in re.findall(r"command: \(.*", source):  # the tables' footers leave out the program

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// The console's list of problems: those that the nodes report, and those that this node sees itself.
+#include <ctype.h>
+
+#include "core/health/image_problems.h"
+#include "core/health/problems_wire.h"
+#include "core/console/view.h"
+#include "core/recovery/founding.h"
+#include "core/server/server_priv.h"
+
+#define SENTENCES_MAX 4 // of a problem whose findings do not add up; more of them are only counted
+
+// A broker before 0.4.0 reports only figures.
+static void examine_older_broker(struct problems *list, const struct view *v, const struct report *r)
+{
+    problems_of_stats(list, &r->stats, v->monitor->config->http.blocking_ms);
+    problems_of_tier(list, r->broker->id, &r->tier);
+    problems_of_damage_counts(list, r->broker->id, &r->stats);
+}
+
+// What the reports repeat of the findings before them is left out.
+static void examine(struct problems *list, const struct view *v)
+{
+    const struct round *round = v->round;
+    struct server *s = v->monitor->server;
+    if (round->quorum.state)
+        problems_of_quorum(list, round->quorum.state, round->quorum.leader_time,
+                           round->quorum.state->leader_epoch >= FOUNDING_TERM_JUMP);
+    else
+        problems_add(list, s ? PROBLEM_NO_CONTROLLER : PROBLEM_LOADING, OF_CLUSTER,
+                     s ? "this is the last known state" : NULL);
+    problems_of_image(list, v->image, v->monitor->min_isr,
+                      voters_of_quorum(round->quorum.state, list->arena));
+    if (s)
+        problems_of_links(list, s->reach, node_clock(s->node));
+    for (int32_t i = 0; i < round->mirrors.mirrors_count; i++)
+        problems_of_mirror(list, &round->mirrors.mirrors[i], true);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
+        const struct report *r = round_report(round, b->id);
+        if (view_is_unreachable(v, b))
+            problems_add(list, PROBLEM_BROKER_UNREACHABLE, OF_NODE(b->id), NULL);
+        if (r && r->problems)
+            problems_take_response(list, r->problems);
+        else if (r && r->answered)
+            examine_older_broker(list, v, r);
+    }
+    if (round->problems.answer)
+        problems_take_response(list, round->problems.answer);
+}
+
+// `first` lends its subject to the next step of all `count` cases.
+static json_t *problem_json(const struct finding *first, int64_t count, struct arena *arena)
+{
+    struct finding all = *first;
+    all.count = count;
+    char *message = arena_printf(arena, "%s", finding_sentence(&all, arena));
+    message[0] = (char)toupper((unsigned char)message[0]);
+    return json_pack("{s:o, s:s, s:o, s:o, s:s, s:o, s:o}", "problem",
+                     reply_string(slice_str(all.type->code)), "severity", problem_severity_name(all.type),
+                     "message", reply_string(slice_str(message)), "detail",
+                     reply_string(slice_str(finding_message(first, arena))), "table", all.type->table, "next",
+                     reply_string(slice_str(finding_next_step(first, arena))), "command",
+                     reply_string(slice_str(finding_command(first, arena))));
+}
+
+json_t *health_problems(const struct view *v)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    examine(&list, v);
+    json_t *out = json_array();
+    for (const struct finding *first = list.first, *end; first; first = end) {
+        int64_t count = 0;
+        int sentences = 0;
+        for (end = first; end && end->type == first->type; end = end->next) {
+            count = add_known(count, end->count);
+            if (!problem_adds_up(end->type) && sentences++ < SENTENCES_MAX)
+                json_array_append_new(out, problem_json(end, end->count, &arena));
+        }
+        if (sentences == 0 || sentences > SENTENCES_MAX)
+            json_array_append_new(out, problem_json(first, count, &arena));
+    }
+    arena_fini(&arena);
+    return out;
+}

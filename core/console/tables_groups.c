@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+// The tables of groups, their members and their offsets.
+#include "core/base/hash.h"
+#include "core/console/table.h"
+
+#define ASSIGNMENT_TEXT_BYTES 300 // a longer list ends in dots
+
+typedef struct kp_describe_broker_stats_response_member member_stats;
+typedef struct kp_describe_broker_stats_response_assigned assigned_topic;
+
+static bool passes(struct slice filter, struct slice name)
+{
+    return slice_is_null(filter) || slice_equal(filter, name);
+}
+
+static void each_group(struct table *t, void (*add)(struct table *t, const struct group_lag *g))
+{
+    const struct round *r = t->view->round;
+    for (int32_t i = 0; i < r->groups_count; i++)
+        if (passes(t->group, r->groups[i].stats->name))
+            add(t, &r->groups[i]);
+}
+
+static int64_t age_of(const struct table *t, time_ms time)
+{
+    if (time <= 0)
+        return UNKNOWN;
+    return t->view->round->time > time ? t->view->round->time - time : 0;
+}
+
+// The offsets that were deleted before the group had read them.
+static int64_t count_expired(const struct table *t, const struct offset_lag *o)
+{
+    const replica_stats *r = view_partition(t->view, o->topic, o->index);
+    if (!r || o->committed < 0)
+        return UNKNOWN;
+    return r->log_start > o->committed ? r->log_start - o->committed : 0;
+}
+
+static void add_group(struct table *t, const struct group_lag *g)
+{
+    int64_t topics = 0, lag = g->has_gaps ? UNKNOWN : 0, lag_ms = UNKNOWN, reported = UNKNOWN,
+            uncommitted = 0;
+    for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+        if (!passes(t->topic, topic_name(o->topic)))
+            continue;
+        topics += o == g->offsets || o->topic != o[-1].topic;
+        lag = add_whole(lag, o->lag);
+        reported = add_known(reported, o->lag);
+        uncommitted += is_uncommitted(o);
+        lag_ms = o->lag_ms > lag_ms ? o->lag_ms : lag_ms;
+    }
+    size_t points = 0;
+    const struct image_topic *only =
+        slice_is_null(t->topic) ? NULL : image_topic_named(t->view->image, t->topic);
+    const int64_t *trend =
+        history_trend(&t->view->monitor->survey.series, g->stats->name, only, t->arena, &points);
+    struct cell row[] = {cell_slice(g->stats->name),
+                         cell_slice(g->stats->state),
+                         cell_slice(g->stats->protocol),
+                         cell_number(g->stats->size),
+                         cell_number(g->partial ? UNKNOWN : topics),
+                         cell_number(g->coordinator),
+                         cell_number(topics > 0 ? lag : UNKNOWN),
+                         cell_number(lag >= 0 ? lag_ms : UNKNOWN),
+                         cell_number(reported),
+                         cell_number(lag_ms),
+                         cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted),
+                         cell_numbers(trend, topics > 0 ? points : 0),
+                         cell_number(age_of(t, g->stats->commit_time_ms)),
+                         cell_number(age_of(t, g->stats->outside_commit_time_ms))};
+    t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
+    if (topics > 0 || slice_is_null(t->topic))
+        TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
+}
+
+static void fill_groups(struct table *t)
+{
+    each_group(t, add_group);
+}
+
+const struct table_type table_groups = {
+    fill_groups,
+    {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms", "lag_reported",
+     "lag_ms_reported", "uncommitted_partitions", "lag_trend", "commit_age_ms", "outside_commit_age_ms"},
+    SOURCE_GROUPS};
+
+// Such as "orders 0, 1; payments 3".
+static struct slice assignment_text(struct table *t, const member_stats *m, int64_t *partitions)
+{
+    struct strbuf text = {0};
+    for (const assigned_topic *a = m->assignment; a < m->assignment + m->assignment_count; a++) {
+        const struct image_topic *topic = image_topic(t->view->image, a->topic_id);
+        for (int32_t i = 0; topic && i < a->partitions_count; i++, ++*partitions) {
+            if (text.len >= ASSIGNMENT_TEXT_BYTES)
+                continue;
+            if (i == 0)
+                strbuf_printf(&text, "%s" SLICE_FMT, text.len ? "; " : "", SLICE_ARG(topic_name(topic)));
+            strbuf_printf(&text, "%s%d", i ? ", " : " ", a->partitions[i]);
+            if (text.len >= ASSIGNMENT_TEXT_BYTES)
+                strbuf_add_str(&text, " ...");
+        }
+    }
+    struct slice kept = text.len ? arena_dup_slice(t->arena, strbuf_slice(&text)) : SLICE_NULL;
+    strbuf_fini(&text);
+    return kept;
+}
+
+static void add_members(struct table *t, const struct group_lag *g)
+{
+    t->lacks_rows |= g->stats->members_count < g->stats->size;
+    for (int32_t i = 0; i < g->stats->members_count; i++) {
+        const member_stats *m = &g->stats->members[i];
+        int64_t partitions = 0;
+        struct slice assignment = assignment_text(t, m, &partitions);
+        struct cell row[] = {cell_slice(g->stats->name),
+                             cell_slice(m->client_id),
+                             cell_slice(m->client_host),
+                             cell_slice(m->name),
+                             cell_number(partitions > 0 ? partitions : UNKNOWN),
+                             cell_slice(assignment)};
+        TABLE_ADD(t, 0, row);
+    }
+}
+
+static void fill_members(struct table *t)
+{
+    each_group(t, add_members);
+}
+
+const struct table_type table_members = {
+    fill_members, {"group", "client_id", "host", "member_id", "partitions", "assignment"}, SOURCE_GROUPS};
+
+static uint64_t partition_key(struct uuid topic, partition_id index)
+{
+    return hash_pair(&topic, sizeof topic, (uint64_t)index);
+}
+
+static void map_owners(const group_stats *g, struct hmap *owners)
+{
+    hmap_init_for_peers(owners, HMAP_U64);
+    for (member_stats *m = g->members; m < g->members + g->members_count; m++)
+        for (const assigned_topic *a = m->assignment; a < m->assignment + m->assignment_count; a++)
+            for (int32_t i = 0; i < a->partitions_count; i++)
+                (void)hmap_put_u64(owners, partition_key(a->topic_id, a->partitions[i]), m);
+}
+
+static void add_offsets(struct table *t, const struct group_lag *g)
+{
+    static const member_stats nobody;
+    struct hmap owners;
+    if (is_share_group(g->stats))
+        return;
+    map_owners(g->stats, &owners);
+    t->lacks_rows |= g->partial || g->has_gaps;
+    for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+        const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
+        m = m ? m : &nobody;
+        struct cell row[] = {cell_slice(g->stats->name),
+                             cell_slice(topic_name(o->topic)),
+                             cell_number(o->index),
+                             cell_number(o->committed),
+                             cell_number(o->end),
+                             cell_number(o->lag),
+                             cell_number(o->lag_ms),
+                             cell_slice(m->client_id),
+                             cell_slice(m->client_host),
+                             cell_slice(m->name),
+                             cell_number(count_expired(t, o))};
+        if (passes(t->topic, topic_name(o->topic)) &&
+            (o->committed >= 0 || is_uncommitted(o) || m != &nobody))
+            TABLE_ADD(t, 0, row);
+    }
+    hmap_fini(&owners);
+}
+
+static void fill_offsets(struct table *t)
+{
+    each_group(t, add_offsets);
+}
+
+const struct table_type table_offsets = {fill_offsets,
+                                         {"group", "topic", "partition", "committed", "end_offset", "lag",
+                                          "lag_ms", "client_id", "host", "member_id", "expired"},
+                                         SOURCE_GROUPS};

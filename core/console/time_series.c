@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+// Records the history and serves it at /api/v1/history.
+#include "core/console/time_series.h"
+
+#include "core/base/hash.h"
+#include "core/base/mem.h"
+#include "core/monitor/monitor_priv.h"
+#include "core/monitor/reply.h"
+
+#define SLOT_US (4900 * 1000ull) // a little less than the pause between quiet rounds
+#define FIGURES_MAX 6
+#define TREND_POINTS 31
+
+// A slot has the mean of each rate, and the maximum of the other figures.
+static const struct kind {
+    unsigned rates, figures;
+    const char *names[FIGURES_MAX];
+} kinds[SERIES_KINDS] = {
+    [OF_BROKER] =
+        {3, 6, {"bytes_in", "bytes_out", "records_in", "produce_p50_us", "produce_p99_us", "fetch_p99_us"}},
+    [OF_TOPIC] = {3, 3, {"bytes_in", "bytes_out", "records_in"}},
+    [OF_TOPIC_LAG] = {0, 1, {"lag"}},
+    [OF_GROUP] = {0, 1, {"lag"}},
+    [OF_GROUP_IN_TOPIC] = {0, 1, {"lag"}},
+};
+
+struct series {
+    uint64_t active; // the last slot with a figure above zero
+    float seconds;   // that the rates of the newest slot cover
+    float values[];  // by slot and figure; negative: unknown
+};
+
+// A round that is being recorded.
+struct sample {
+    struct history *history;
+    float seconds; // since the round before
+};
+
+// The topic's id, the hash of the group's name, or a mix of both.
+static struct uuid key_of(const struct image_topic *topic, struct slice group)
+{
+    struct uuid key = topic ? topic_id(topic) : UUID_ZERO;
+    uint64_t halves[2];
+    memcpy(halves, &key, sizeof halves);
+    for (unsigned i = 0; !slice_is_null(group) && i < 2; i++)
+        halves[i] ^= hash_pair(group.data, group.len, i);
+    memcpy(&key, halves, sizeof key);
+    return key;
+}
+
+static struct uuid key_of_broker(broker_id id)
+{
+    return key_of(NULL, slice_of(&id, sizeof id));
+}
+
+static uint64_t first_slot(const struct history *h)
+{
+    return h->count > HISTORY_SLOTS ? h->count - HISTORY_SLOTS : 0;
+}
+
+// `s` may be NULL. A broker that had no requests has no latency.
+static int64_t figure_at(const struct history *h, enum series_kind kind, const struct series *s,
+                         uint64_t slot, unsigned figure)
+{
+    if (!s)
+        return slot < h->full_until[kind] || (kind == OF_BROKER && figure >= kinds[kind].rates) ? UNKNOWN : 0;
+    double value = (double)s->values[slot % HISTORY_SLOTS * kinds[kind].figures + figure];
+    return value < 0 ? UNKNOWN : value >= (double)INT64_MAX ? INT64_MAX : (int64_t)(value + 0.5);
+}
+
+// ---- recording
+
+static float *newest(const struct history *h, enum series_kind kind, struct series *s)
+{
+    return &s->values[(h->count - 1) % HISTORY_SLOTS * kinds[kind].figures];
+}
+
+static void clear_newest(const struct history *h, enum series_kind kind, struct series *s)
+{
+    s->seconds = 0;
+    for (unsigned i = 0; i < kinds[kind].figures; i++)
+        newest(h, kind, s)[i] = UNKNOWN;
+}
+
+static void begin_slot(struct history *h, mono_us now)
+{
+    h->began = now;
+    h->slots[h->count++ % HISTORY_SLOTS].partial = false;
+    for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++) {
+        size_t at = 0;
+        for (const struct hmap_slot *slot; (slot = hmap_next(&h->series[kind], &at));) {
+            struct series *s = slot->value;
+            if (s->active < first_slot(h))
+                mem_free(hmap_remove_uuid(&h->series[kind], slot->key.uuid));
+            else
+                clear_newest(h, kind, s);
+        }
+    }
+}
+
+// NULL at the limit.
+static struct series *add_series(const struct sample *sample, enum series_kind kind, struct uuid key)
+{
+    struct history *h = sample->history;
+    unsigned figures = kinds[kind].figures;
+    if (hmap_count(&h->series[kind]) >= HISTORY_SERIES_MAX) {
+        h->full_until[kind] = h->count;
+        return NULL;
+    }
+    struct series *s = mem_zalloc(sizeof *s + (size_t)HISTORY_SLOTS * figures * sizeof *s->values);
+    for (uint64_t slot = first_slot(h); slot < h->count; slot++)
+        for (unsigned i = 0; i < figures; i++)
+            s->values[slot % HISTORY_SLOTS * figures + i] = (float)figure_at(h, kind, NULL, slot, i);
+    clear_newest(h, kind, s);
+    (void)hmap_put_uuid(&h->series[kind], key, s);
+    return s;
+}
+
+static void record(const struct sample *sample, enum series_kind kind, struct uuid key,
+                   const int64_t *figures)
+{
+    struct history *h = sample->history;
+    struct series *s = hmap_get_uuid(&h->series[kind], key);
+    bool active = false;
+    for (unsigned i = 0; i < kinds[kind].figures; i++)
+        active = active || figures[i] > 0;
+    if (!s && active)
+        s = add_series(sample, kind, key);
+    if (!s)
+        return;
+    s->active = active ? h->count - 1 : s->active;
+    s->seconds += sample->seconds;
+    float *values = newest(h, kind, s);
+    for (unsigned i = 0; i < kinds[kind].figures; i++) {
+        float value = (float)figures[i];
+        if (i < kinds[kind].rates && value >= 0 && values[i] >= 0)
+            values[i] += (value - values[i]) * sample->seconds / s->seconds;
+        else if (value > values[i])
+            values[i] = value;
+    }
+}
+
+static void add_topic_rates(const struct report *before, const struct report *now, struct hmap *sums,
+                            struct arena *arena)
+{
+    static const topic_stats unused;
+    for (int32_t i = 0; i < now->stats.topics_count; i++) {
+        const topic_stats *to = &now->stats.topics[i], *from = hmap_get_uuid(&before->topics, to->topic_id);
+        if (!from && !before->stats.topics_listed)
+            continue;
+        from = from ? from : &unused;
+        const int64_t growth[] = {to->bytes_in - from->bytes_in, to->bytes_out - from->bytes_out,
+                                  to->records_in - from->records_in};
+        int64_t *sum = hmap_get_uuid(sums, to->topic_id);
+        if (!sum) {
+            sum = arena_zalloc(arena, sizeof growth);
+            (void)hmap_put_uuid(sums, to->topic_id, sum);
+        }
+        for (size_t k = 0; k < COUNT_OF(growth); k++)
+            sum[k] = add_known(sum[k], report_rate(before, now, growth[k]));
+    }
+}
+
+static void record_traffic(const struct sample *sample, const struct round *previous,
+                           const struct round *latest)
+{
+    static const int64_t none[FIGURES_MAX];
+    struct history *h = sample->history;
+    struct arena arena;
+    struct hmap sums; // topic id -> its rates
+    arena_init(&arena);
+    hmap_init(&sums, HMAP_UUID);
+    for (const struct report *now = latest->reports; now < latest->reports + latest->reports_count; now++) {
+        const struct report *before = round_baseline(previous, now);
+        bool listed = before && (before->stats.topics_listed || previous->detailed) &&
+                      (now->stats.topics_listed || latest->detailed);
+        h->slots[(h->count - 1) % HISTORY_SLOTS].partial |= !listed && !now->broker->fenced;
+        if (!before)
+            continue;
+        add_topic_rates(before, now, &sums, &arena);
+        record(sample, OF_BROKER, key_of_broker(now->broker->id),
+               (const int64_t[]){now->rates.bytes_in, now->rates.bytes_out, now->rates.records_in,
+                                 now->latency.produce_p50, now->latency.produce_p99, now->latency.fetch_p99});
+    }
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&h->series[OF_TOPIC], &at));)
+        if (!hmap_get_uuid(&sums, slot->key.uuid))
+            record(sample, OF_TOPIC, slot->key.uuid, none);
+    at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&sums, &at));)
+        record(sample, OF_TOPIC, slot->key.uuid, slot->value);
+    hmap_fini(&sums);
+    arena_fini(&arena);
+}
+
+// Like lag_reported, it leaves out the partitions in which the group has no commit.
+static void record_lag(const struct sample *sample, const struct group_lag *g)
+{
+    int64_t total = 0;
+    for (int32_t i = 0; i < g->offsets_count;) {
+        const struct image_topic *topic = g->offsets[i].topic;
+        int64_t lag = 0;
+        for (; i < g->offsets_count && g->offsets[i].topic == topic; i++)
+            lag = g->offsets[i].committed < 0 ? lag : add_whole(lag, g->offsets[i].lag);
+        record(sample, OF_GROUP_IN_TOPIC, key_of(topic, g->stats->name), &lag);
+        record(sample, OF_TOPIC_LAG, key_of(topic, SLICE_NULL), &lag);
+        total = add_whole(total, lag);
+    }
+    if (!g->partial)
+        record(sample, OF_GROUP, key_of(NULL, g->stats->name), &total);
+}
+
+void history_record(struct history *h, const struct round *previous, const struct round *latest, mono_us now)
+{
+    mono_us elapsed = now - h->recorded;
+    h->recorded = now;
+    if (previous->time == 0) // the first round has no rates
+        return;
+    if (h->count == 0 ||
+        (now - h->began >= SLOT_US && elapsed >= SECOND_US)) // an early round would be a spike
+        begin_slot(h, now);
+    h->slots[(h->count - 1) % HISTORY_SLOTS].time = latest->time;
+    struct sample sample = {h, (float)(elapsed + 1) / SECOND_US};
+    record_traffic(&sample, previous, latest);
+    for (int32_t i = 0; i < latest->groups_count; i++)
+        record_lag(&sample, &latest->groups[i]);
+}
+
+void history_init(struct history *h)
+{
+    memset(h, 0, sizeof *h);
+    for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++)
+        hmap_init_for_peers(&h->series[kind], HMAP_UUID);
+}
+
+void history_fini(struct history *h)
+{
+    for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++) {
+        size_t at = 0;
+        for (const struct hmap_slot *slot; (slot = hmap_next(&h->series[kind], &at));)
+            mem_free(slot->value);
+        hmap_fini(&h->series[kind]);
+    }
+}
+
+// ---- reading
+
+const int64_t *history_trend(const struct history *h, struct slice group, const struct image_topic *topic,
+                             struct arena *arena, size_t *count)
+{
+    static const int64_t flat[TREND_POINTS];
+    enum series_kind kind = topic ? OF_GROUP_IN_TOPIC : OF_GROUP;
+    const struct series *s = hmap_get_uuid(&h->series[kind], key_of(topic, group));
+    size_t slots = h->count - first_slot(h);
+    *count = slots < TREND_POINTS ? slots : TREND_POINTS;
+    if (!s) {
+        *count = h->full_until[kind] > first_slot(h) ? 0 : *count;
+        return flat;
+    }
+    int64_t *points = arena_alloc(arena, *count * sizeof *points);
+    for (size_t i = 0; i < *count; i++)
+        points[*count - 1 - i] = figure_at(h, kind, s, h->count - 1 - i * slots / *count, 0);
+    return points;
+}
+
+static void add_figures(json_t *points, const struct history *h, enum series_kind kind, struct uuid key)
+{
+    const struct series *s = hmap_get_uuid(&h->series[kind], key);
+    for (size_t n = 0; n < json_array_size(points); n++)
+        for (unsigned i = 0; i < kinds[kind].figures; i++)
+            json_object_set_new(json_array_get(points, n), kinds[kind].names[i],
+                                reply_number(figure_at(h, kind, s, first_slot(h) + n, i)));
+}
+
+void history_serve(struct monitor *m, struct http_call *call)
+{
+    const struct history *h = &m->survey.series;
+    struct slice name = slice_str(http_parameter(call, "topic", NULL));
+    struct slice group = slice_str(http_parameter(call, "group", NULL));
+    int64_t broker = -1;
+    if (!reply_read_number(call, "broker", INT32_MAX, &broker))
+        return;
+    if ((broker >= 0) == (!slice_is_null(name) || !slice_is_null(group))) {
+        reply_text(call, 400, "Name a broker, or a topic, a group or both.\n");
+        return;
+    }
+    const struct image_topic *topic = slice_is_null(name) ? NULL : image_topic_named(m->image, name);
+    bool exists =
+        broker >= 0 ? image_broker(m->image, (broker_id)broker) != NULL : topic || slice_is_null(name);
+    json_t *points = json_array();
+    for (uint64_t slot = first_slot(h); exists && slot < h->count; slot++)
+        json_array_append_new(points,
+                              json_pack("{s:I, s:b}", "time", (json_int_t)h->slots[slot % HISTORY_SLOTS].time,
+                                        "partial", broker < 0 && h->slots[slot % HISTORY_SLOTS].partial));
+    if (broker >= 0) {
+        add_figures(points, h, OF_BROKER, key_of_broker((broker_id)broker));
+    } else if (!slice_is_null(group)) {
+        add_figures(points, h, topic ? OF_GROUP_IN_TOPIC : OF_GROUP, key_of(topic, group));
+    } else {
+        add_figures(points, h, OF_TOPIC, key_of(topic, SLICE_NULL));
+        add_figures(points, h, OF_TOPIC_LAG, key_of(topic, SLICE_NULL));
+    }
+    reply_json(call, 200, json_pack("{s:o}", "points", points));
+}
