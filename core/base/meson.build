@@ -23,7 +23,6 @@ base_lib = static_library('base', files(
     'pmap.c',
     'properties.c',
     'quantity.c',
-    'removed_ranges.c',
     'rope.c',
     'shell_word.c',
     'slice.c',
@@ -35,6 +34,7 @@ base_lib = static_library('base', files(
     'unit_text.c',
     'uuid.c',
     'uuid_random.c',
+    'undo/removed_ranges.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: [xxhash_dep, threads_dep])
 # A program with this dependency checks its locks: the simulator always, and every program of a sanitizer build.
 lock_check_dep = declare_dependency(link_with: base_lib, link_args: '-Wl,--wrap=mutex_init,--wrap=pthread_mutex_lock,' +

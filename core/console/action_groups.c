@@ -6,7 +6,7 @@
 // outside the log becomes the nearest one inside.
 #include <stdlib.h>
 
-#include "core/impact/undo_outlook.h"
+#include "core/impact/undo/undo_outlook.h"
 #include "core/console/action.h"
 #include "core/console/reading.h"
 #include "core/monitor/reply.h"

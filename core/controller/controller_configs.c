@@ -7,7 +7,7 @@
 #include "core/controller/mirror/controller_copies.h"
 #include "core/controller/mirror/controller_drills.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/history/records_removed.h"
+#include "core/controller/undo/records_removed.h"
 #include "core/controller/security/lockout.h"
 #include "core/controller/protected_topics.h"
 #include "core/controller/tier/tier_store.h"

@@ -4,7 +4,7 @@
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/deleted_topics.h"
-#include "core/controller/history/topic_deleted.h"
+#include "core/controller/undo/topic_deleted.h"
 #include "core/controller/moves/intent.h"
 #include "core/controller/protected_topics.h"
 #include "core/controller/moves/topic_growth.h"

@@ -18,11 +18,8 @@ group_sources = files(
   'consumer_topics.c',
   'embedded.c',
   'footprint.c',
-  'former_offsets.c',
-  'history_report.c',
   'migration.c',
   'names.c',
-  'offset_history.c',
   'offset_requests.c',
   'offsets.c',
   'outside_commit.c',
@@ -46,11 +43,14 @@ group_sources = files(
   'streams_records.c',
   'streams_target.c',
   'summary.c',
-  'topic_positions.c',
   'topology.c',
   'unsettled.c',
   'mirror/drill_offsets.c',
   'mirror/switched_offsets.c',
+  'undo/former_offsets.c',
+  'undo/history_report.c',
+  'undo/offset_history.c',
+  'undo/topic_positions.c',
 )
 group_deps = [shard_dep, share_dep, controller_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)

@@ -6,7 +6,7 @@
 
 #include "core/config/check.h"
 #include "core/config/resolve.h"
-#include "core/controller/history/history.h"
+#include "core/controller/undo/history.h"
 #include "core/group/names.h"
 #include "core/metadata/release.h"
 

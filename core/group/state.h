@@ -6,7 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/group/group.h"
 #include "core/group/names.h"
-#include "core/group/offset_history.h"
+#include "core/group/undo/offset_history.h"
 #include "core/group/settings.h"
 #include "core/metadata/image.h"
 

@@ -13,7 +13,7 @@
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
 #include "core/config/cutoff_limit.h"
-#include "core/impact/undo_outlook.h"
+#include "core/impact/undo/undo_outlook.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/topic_name.h"
 

@@ -22,9 +22,9 @@ PRIVATE(RESTORE, "restore/", TOPIC, SWEPT,
 PRIVATE(RECOVERY, "recovery", CLUSTER, KEPT, "GENERATION = EPOCH END-OFFSET HASH", "recovery/generation.h")
 
 PRIVATE(EVENT, "event/", NAME, KEPT,
-    "# = TYPE STATE TIME TOPIC-ID PRINCIPAL; #subject = NAME; DETAIL = VALUE", "controller/history/history.h")
-PRIVATE(UNDONE, "undone/", TOPIC, SWEPT, "origin = EVENT LEADER-EPOCH", "controller/history/kept_topic.h")
-PRIVATE(DEFAULTS, "defaults", CLUSTER, KEPT, "undo.ms = TIME", "controller/history/history.h")
+    "# = TYPE STATE TIME TOPIC-ID PRINCIPAL; #subject = NAME; DETAIL = VALUE", "controller/undo/history.h")
+PRIVATE(UNDONE, "undone/", TOPIC, SWEPT, "origin = EVENT LEADER-EPOCH", "controller/undo/kept_topic.h")
+PRIVATE(DEFAULTS, "defaults", CLUSTER, KEPT, "undo.ms = TIME", "controller/undo/history.h")
 
 PRIVATE(DELETED_TOPICS, "deleted.topics/", NUMBER, KEPT, "TOPIC-ID = OFFSET", "controller/deleted_topics.h")
 PRIVATE(GROWING, "growing", CLUSTER, KEPT, "TOPIC-ID = NAME", "controller/moves/topic_growth.h")

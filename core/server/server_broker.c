@@ -6,7 +6,7 @@
 // in the metadata log before it is known then, so that no partition on disk is taken for stray and none is
 // missed.
 #include "core/protocol/kraft_tags.h"
-#include "core/server/controller_client/history_reports.h"
+#include "core/server/controller_client/undo/history_reports.h"
 #include "core/server/upkeep/upkeep.h"
 #include "core/server/server_priv.h"
 
@@ -20,7 +20,7 @@
 #include "core/server/controller_client/auto_topics.h"
 #include "core/server/controller_client/metadata_history.h"
 #include "core/server/mirror/mirror_service.h"
-#include "core/server/replicas/replica_kept.h"
+#include "core/server/replicas/undo/replica_kept.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/share/group_service.h"

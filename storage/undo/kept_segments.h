@@ -7,7 +7,7 @@
 #ifndef KRAFT_STORAGE_KEPT_SEGMENTS_H
 #define KRAFT_STORAGE_KEPT_SEGMENTS_H
 
-#include "core/base/removed_ranges.h"
+#include "core/base/undo/removed_ranges.h"
 #include "storage/undo/kept_log.h"
 
 struct segment_reader;

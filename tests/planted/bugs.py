@@ -265,7 +265,7 @@ BUGS = [
     Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', SYNCED),
     Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'log_mark_uncompared(records, b->topic, b->index, survey_epoch(b));', '',
         'tests/unit/core/controller/test_controller promises'),
-    Bug('replay-of-what-the-leader-has', 'core/recovery/replay_offers.c', 'higher(fork, s->first)', 's->first',
+    Bug('replay-of-what-the-leader-has', 'core/recovery/undo/replay_offers.c', 'higher(fork, s->first)', 's->first',
         'tests/unit/core/recovery/test_recovery replay_offers'),
     Bug('empty-log-does-not-promise', 'storage/dir/log_synced.c', 'return !entry->claimed && entry->found.flag', 'return false', SYNC_NOTES),
     Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__invalidate(log, msg);', 'return rc;', JOURNAL_TESTS),

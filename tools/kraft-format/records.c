@@ -4,7 +4,7 @@
 
 #include "core/base/base64.h"
 #include "core/config/check.h"
-#include "core/controller/history/history.h"
+#include "core/controller/undo/history.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/private_state.h"
 #include "core/security/scram.h"

@@ -59,7 +59,7 @@ REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'tier/cache
 SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
     'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'health', 'api')))
 APIS = core(*('server/api/' + subject for subject in (
-    'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror', 'history')))
+    'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror', 'undo')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
@@ -71,7 +71,7 @@ ROOMS['core/monitor'] = (BELOW_MONITOR + core('metrics', 'console', 'decode'), [
 # The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
 ADMIN = 'tools/kraft-admin/'
 ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'security', 'brokers', 'moves', 'storage', 'tier', 'mirror', 'controllers'],
-                ['apply', 'backup', 'bench', 'history']]
+                ['apply', 'backup', 'bench', 'undo']]
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
 PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/tier/partition_tier.h', 'server/replicas/replica_internal.h',

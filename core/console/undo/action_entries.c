@@ -2,15 +2,15 @@
 // The actions that undo and accept an entry of the history.
 #include "core/base/broker_list.h"
 #include "core/config/check.h"
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/positions.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/positions.h"
 #include "core/console/action.h"
 #include "core/console/undo/entries_query.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/json.h"
-#include "core/recovery/entry_accept.h"
-#include "core/recovery/entry_text.h"
+#include "core/recovery/undo/entry_accept.h"
+#include "core/recovery/undo/entry_text.h"
 
 // ---- undo: a trial, a look at the groups that it names, and the undo itself
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Collects the facts of the history (core/recovery/entries.h) from the active controller and all brokers.
+// Collects the facts of the history (core/recovery/undo/entries.h) from the active controller and all
+// brokers.
 #ifndef KRAFT_CONSOLE_UNDO_ENTRIES_QUERY_H
 #define KRAFT_CONSOLE_UNDO_ENTRIES_QUERY_H
 
 #include "core/monitor/monitor_priv.h"
-#include "core/recovery/entries.h"
+#include "core/recovery/undo/entries.h"
 
 // Set the first two, and zero the rest.
 struct entries_query {

@@ -4,7 +4,7 @@
 #include "core/console/undo/entries_query.h"
 #include "core/console/table.h"
 #include "core/console/viewer.h"
-#include "core/recovery/entry_text.h"
+#include "core/recovery/undo/entry_text.h"
 
 struct listing {
     struct entries_query query;

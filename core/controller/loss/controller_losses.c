@@ -3,7 +3,7 @@
 #include "core/controller/loss/controller_losses.h"
 
 #include "core/controller/controller_priv.h"
-#include "core/controller/history/topic_undo.h"
+#include "core/controller/undo/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/loss/restores.h"
 #include "core/protocol/gen/confirm_losses_request.h"

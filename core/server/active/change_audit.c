@@ -3,8 +3,8 @@
 //
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/history.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/history.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/acl_index.h"

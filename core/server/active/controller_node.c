@@ -14,7 +14,7 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/controller/security/controller_tokens.h"
-#include "core/controller/history/controller_history.h"
+#include "core/controller/undo/controller_history.h"
 #include "core/controller/partition_invariant.h"
 #include "core/metadata/replay.h"
 #include "core/server/active/retired_controllers.h"

@@ -6,7 +6,7 @@
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/config/cleanup_change.h"
-#include "core/controller/history/history.h"
+#include "core/controller/undo/history.h"
 #include "core/controller/sessions.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"

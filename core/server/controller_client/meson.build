@@ -8,7 +8,6 @@ server_sources += files(
   'controller_registration.c',
   'dir_assignments.c',
   'forward.c',
-  'history_reports.c',
   'internal_topics.c',
   'kafka_probe.c',
   'load_reports.c',
@@ -22,4 +21,5 @@ server_sources += files(
   'term_probe.c',
   'voter_directory.c',
   'voter_survey.c',
+  'undo/history_reports.c',
 )

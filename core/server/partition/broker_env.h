@@ -79,7 +79,7 @@ struct broker_ops {
     // COORDINATOR_LOAD_IN_PROGRESS while no block is there.
     void (*next_producer_id)(struct broker *b, struct node_loop *loop, void *data,
                              void (*done)(void *data, int16_t error, int64_t producer_id));
-    // Reports to the controller's history (core/controller/history/history.h); the broker's id and epoch are
+    // Reports to the controller's history (core/controller/undo/history.h); the broker's id and epoch are
     // filled in. `report` must live until `done`, which gets an enum kafka_error within a few seconds.
     void (*report_history)(struct broker *b, struct node_loop *loop,
                            const struct kp_report_history_request *report, void *data,

@@ -4,7 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/controller/history/kept_topic.h"
+#include "core/controller/undo/kept_topic.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/topic_name.h"
 #include "core/record/batch.h"

@@ -8,7 +8,7 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_observer.h"
-#include "core/server/replicas/replica_removed.h"
+#include "core/server/replicas/undo/replica_removed.h"
 
 #define RESTORE_ADVICE                                                                                       \
     "If it is a backup: stop the broker, remove the backup's partition.metadata, and put it in place again"

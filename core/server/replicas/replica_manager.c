@@ -8,8 +8,8 @@
 #include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
-#include "core/server/replicas/replica_kept.h"
-#include "core/server/replicas/replica_removed.h"
+#include "core/server/replicas/undo/replica_kept.h"
+#include "core/server/replicas/undo/replica_removed.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/partition/traffic.h"
 

@@ -6,7 +6,7 @@
 #include "core/config/values.h"
 #include "core/server/request/limits.h"
 #include "core/server/replicas/replica_internal.h"
-#include "core/server/replicas/replica_kept.h"
+#include "core/server/replicas/undo/replica_kept.h"
 #include "core/server/replicas/replica_recovery.h"
 #include "storage/log/log_tiered.h"
 

@@ -9,7 +9,7 @@
 #include "core/config/resolve.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
-#include "core/server/replicas/replica_removed.h"
+#include "core/server/replicas/undo/replica_removed.h"
 #include "storage/log/log_retain.h"
 
 #define AHEAD_MS_MIN 60000 // a record time that is less far ahead is not worth a warning

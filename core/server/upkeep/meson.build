@@ -4,7 +4,6 @@ server_sources += files(
   'file_watch.c',
   'log_move.c',
   'log_mover.c',
-  'removal_work.c',
   'replica_check.c',
   'scrubber.c',
   'shrink_check.c',
@@ -13,4 +12,5 @@ server_sources += files(
   'verifier.c',
   'tier/local_retention.c',
   'tier/tier_resyncer.c',
+  'undo/removal_work.c',
 )

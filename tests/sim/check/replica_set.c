@@ -3,7 +3,7 @@
 #include "tests/sim/check/replica_set.h"
 
 #include "core/base/assert.h"
-#include "core/controller/history/kept_topic.h"
+#include "core/controller/undo/kept_topic.h"
 
 static uint32_t bit(broker_id id)
 {

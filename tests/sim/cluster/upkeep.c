@@ -2,7 +2,7 @@
 // What a node should have done by itself by now, and has not.
 #include <stdlib.h>
 #include <string.h>
-#include "core/controller/history/history.h"
+#include "core/controller/undo/history.h"
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/undo/kept_log.h"

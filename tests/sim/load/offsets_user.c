@@ -5,8 +5,8 @@
 // it undone. As soon as it reads the former offsets it commits further ones, which must stay.
 #include <stdio.h>
 #include <stdlib.h>
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/history.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/history.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/delete_groups_request.h"
 #include "core/protocol/gen/delete_groups_response.h"

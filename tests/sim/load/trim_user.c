@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/bytes.h"
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/kept_topic.h"
-#include "core/controller/history/removal.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/kept_topic.h"
+#include "core/controller/undo/removal.h"
 #include "core/controller/loss/losses.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/delete_records_request.h"

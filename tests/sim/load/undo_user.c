@@ -5,8 +5,8 @@
 // and again. Those are owed at their offsets until the controller lists a loss or rules the undo out, and
 // either needs a fault that explains it. The topic is then created anew.
 #include <stdlib.h>
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/kept_topic.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/kept_topic.h"
 #include "core/controller/loss/losses.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/errors.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which elections the checker accepts, and which of them excuse the loss of a committed record.
-#include "core/controller/history/kept_topic.h"
+#include "core/controller/undo/kept_topic.h"
 #include "core/metadata/image.h"
 #include "core/protocol/metadata_record.h"
 #include "tests/unit/sim/check_fixture.h"

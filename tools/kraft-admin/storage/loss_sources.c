@@ -18,8 +18,8 @@
 #include "core/protocol/gen/manage_set_aside_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
-#include "core/recovery/entries.h"
-#include "core/recovery/replay_offers.h"
+#include "core/recovery/undo/entries.h"
+#include "core/recovery/undo/replay_offers.h"
 
 #define EARLIEST_TIMESTAMP (-2) // of ListOffsets
 

@@ -6,7 +6,7 @@
 #include "core/config/check.h"
 #include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
-#include "core/impact/undo_outlook.h"
+#include "core/impact/undo/undo_outlook.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "core/protocol/gen/describe_clients_response.h"
 #include "core/protocol/gen/describe_configs_request.h"

@@ -8,7 +8,7 @@
 
 #include "core/config/normalize.h"
 #include "core/config/server_config.h"
-#include "core/controller/history/history.h"
+#include "core/controller/undo/history.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_configs_request.h"

@@ -16,7 +16,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
-#include "core/server/api/data/trim_reports.h"
+#include "core/server/api/data/undo/trim_reports.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_query.h"

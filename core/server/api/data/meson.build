@@ -11,8 +11,8 @@ server_sources += files(
   'fetch_reply.c',
   'fetch_slots.c',
   'leader_hints.c',
+  'nearest_replica.c',
   'produce_hold.c',
   'produce_validate.c',
-  'trim_reports.c',
-  'nearest_replica.c',
+  'undo/trim_reports.c',
 )

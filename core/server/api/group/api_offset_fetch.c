@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // OffsetFetch: reads committed offsets. The older single-group versions are translated to the batched form.
-#include "core/group/history_report.h"
+#include "core/group/undo/history_report.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "core/server/api/group/group_api.h"

@@ -6,9 +6,9 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/positions.h"
-#include "core/controller/history/topic_undo.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/positions.h"
+#include "core/controller/undo/topic_undo.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_history_request.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Former offsets and the positions in deleted topics, between a shard and the controller's decider.
-#include "core/controller/history/controller_history.h"
-#include "core/controller/history/event_kind.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/event_kind.h"
 #include "core/group/offsets.h"
 #include "core/group/outside_commit.h"
 #include "core/metadata/release.h"

@@ -10,8 +10,8 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
-#include "core/recovery/entry_accept.h"
-#include "core/recovery/entry_text.h"
+#include "core/recovery/undo/entry_accept.h"
+#include "core/recovery/undo/entry_text.h"
 #include "tests/unit/test_group.h"
 
 #define HOUR_MS 3600000LL

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the metadata says about the kept logs of an event (storage/undo/kept_log.h), and about the topic that
+// its undo creates from them.
+//
+// A partition's *holders* are the replicas whose kept log has all its committed records. A holder that
+// reports the log missing is one no more. A broker is a *keeper* of the event until it holds nothing, or has
+// taken its logs. Only a keeper counts as a holder. These details of the event store that:
+//
+//   partitions N = REPLICAS/HOLDERS...   KEPT_PARTITIONS_OF_DETAIL words, each with two lists such as 3,1,2
+//   keeper BROKER = EPOCH [stopped]      the broker's registration at the event
+//   new = TOPIC-ID NAME                  the topic that the undo has created
+//   gone = REASON                        the event is EVENT_GONE, or its undo will end so
+#ifndef KRAFT_CONTROLLER_KEPT_TOPIC_H
+#define KRAFT_CONTROLLER_KEPT_TOPIC_H
+
+#include "core/base/broker_list.h"
+#include "core/controller/undo/history.h"
+
+#define KEPT_PARTITIONS_OF_DETAIL 64
+#define KEPT_NEW_KEY SLICE_LIT("new")
+#define KEPT_GONE_KEY SLICE_LIT("gone")
+// The only detail of a keeper's ReportHistory. Its value is the state in which the broker has seen the event.
+// For EVENT_KEPT a word follows with a character for each partition, KEPT_MISSING where it lacks its log.
+#define KEPT_MISSING '-'
+#define KEPT_NOT_MISSING '.'
+#define KEPT_REPORT_KEY SLICE_LIT("keeper")
+
+struct kept_partition {
+    struct broker_list replicas;
+    struct broker_list holders; // some of the replicas; the first one that runs will lead
+};
+
+// Appends the details of the partitions, and makes keepers of the holders that are none yet. False: a detail
+// would be too long.
+bool kept_partitions_store(struct record_list *records, const struct image *image, log_offset event,
+                           const struct kept_partition *partitions, int32_t count);
+// All partitions, in the arena. Their holders are keepers.
+struct kept_partition *kept_partitions_read(const struct image *image, log_offset event, struct arena *arena,
+                                            int32_t *count);
+bool kept_partition_is_held_by(const struct image *image, log_offset event, partition_id index, broker_id id);
+
+struct keeper {
+    broker_epoch epoch; // -1: it was not registered
+    bool was_stopped;   // in order, so that process never saw the event
+};
+bool keeper_find(const struct image *image, log_offset event, broker_id id, struct keeper *out);
+void keeper_delete(struct record_list *records, log_offset event, broker_id id);
+
+// Whether a broker's kept log of this partition must stay. Any broker keeps removed records until their undo.
+bool event_covers(const struct image *image, const struct event *e, partition_id index, broker_id id);
+// The id of the topic that the undo has created; zero before.
+struct uuid event_new_topic(const struct image *image, log_offset event);
+
+// Where a topic comes from that an undo has created. It is stored for as long as the topic exists.
+struct topic_origin {
+    log_offset event;   // which may have ended
+    leader_epoch epoch; // the first of each partition; the batches of lower epochs are from before the undo
+};
+void topic_origin_store(struct record_list *records, struct uuid topic, struct topic_origin origin);
+bool topic_origin_find(const struct image *image, struct uuid topic, struct topic_origin *out);
+
+#endif

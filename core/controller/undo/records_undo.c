@@ -1,0 +1,438 @@
+// SPDX-License-Identifier: Apache-2.0
+// Undoes a removal (removal.h): a new topic gets the removed records.
+//
+// 1. The first batch puts a lowered retention back and names an attempt. The leaders close the open ranges.
+// 2. Each broker builds a log from what it has of a partition, and offers it. The best offer is the seed.
+// 3. Once every seed is whole, the topic is created from them (topic_undo.h), and the other replicas copy.
+//
+// If a seed's broker leaves, a new attempt begins. If all running brokers have answered and records are
+// missing, the topic is created without them only if nobody can ever offer them. The event then names them,
+// and ends as EVENT_GONE. Otherwise it is EVENT_KEPT again, and says what stands in the way.
+#include "core/controller/undo/records_removed.h"
+
+#include "core/base/strbuf.h"
+#include "core/controller/undo/controller_history.h"
+#include "core/controller/undo/positions.h"
+#include "core/controller/undo/topic_undo.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "core/protocol/gen/incremental_alter_configs_response.h"
+#include "core/protocol/gen/report_history_request.h"
+#include "core/security/authorize.h"
+
+#define UNDO_KEY SLICE_LIT("undo")
+#define FAILED_KEY SLICE_LIT("failed")
+#define MISSING_BYTES_MAX 16000 // of the text; it counts the partitions beyond that
+#define OPERATION_DELETE 1      // of IncrementalAlterConfigs
+
+// Nothing of what has come back expires or is compacted.
+static const char *const new_configs[RETENTION_KEYS] = {"-1", "-1", "delete"};
+
+static void begin_attempt(struct controller *c, const struct event *e, struct slice name,
+                          struct record_list *records)
+{
+    log_offset attempt = c->next_offset + records->count;
+    event_set_detail(records, e->id, UNDO_KEY,
+                     slice_str(arena_printf(c->arena, "%lld %.*s", (long long)attempt, SLICE_ARG(name))));
+}
+
+// ---- the beginning ----------------------------------------------------------------------------------------
+// Whether the event has changed this key of its topic, and nobody since.
+static bool has_set(const struct image *image, const struct event *e, const char *key)
+{
+    struct slice after = removal_config(image, e, "after", key);
+    return image_topic(image, e->topic_id) && !slice_equal(removal_config(image, e, "before", key), after) &&
+           slice_equal(after, image_config_value(image, CONFIG_RESOURCE_TOPIC, e->subject, slice_str(key)));
+}
+
+static bool is_kept_retention(const struct image *image, const struct event *e, struct uuid topic)
+{
+    return e->type == EVENT_RECORDS_REMOVED && e->state == EVENT_KEPT && uuid_equal(e->topic_id, topic) &&
+           !removal_is_trim(image, e);
+}
+
+// Lowered retentions are undone newest first. In another order, a mistaken value would stay or come back
+// with no event that keeps what it removes. *older becomes the event that is next after this one; -1 none.
+static struct refusal check_order(struct controller *c, const struct event *e, log_offset *older)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    for (int32_t i = count - 1; i >= 0 && *older < 0; i--) {
+        const struct event *other = &events[i];
+        if (!is_kept_retention(c->image, other, e->topic_id))
+            continue;
+        for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
+            if (other->id > e->id && has_set(c->image, other, *key))
+                return controller__refuse(c, KE_INVALID_REQUEST,
+                                          "Entry %lld has lowered the retention of %.*s again. Undo that "
+                                          "first, or accept it if it was meant.",
+                                          (long long)other->id, SLICE_ARG(e->subject));
+            bool comes_back = has_set(c->image, e, *key) &&
+                              slice_equal(removal_config(c->image, e, "before", *key),
+                                          removal_config(c->image, other, "after", *key)) &&
+                              !slice_equal(removal_config(c->image, other, "before", *key),
+                                           removal_config(c->image, other, "after", *key));
+            if (other->id < e->id && (comes_back || has_set(c->image, other, *key)))
+                *older = other->id;
+        }
+    }
+    return NO_REFUSAL;
+}
+
+// Puts back the keys that the event has changed, and nobody since. *count says how many.
+static struct refusal restore_configs(struct controller *c, const struct event *e, int32_t *count,
+                                      struct record_list *records)
+{
+    struct kp_incremental_alter_configs_request_alterable_config configs[RETENTION_KEYS] = {0};
+    *count = 0;
+    for (int i = 0; i < RETENTION_KEYS; i++) {
+        if (!has_set(c->image, e, retention_keys[i]))
+            continue;
+        struct slice before = removal_config(c->image, e, "before", retention_keys[i]);
+        configs[*count].name = slice_str(retention_keys[i]);
+        configs[*count].value = before;
+        configs[(*count)++].config_operation = slice_is_null(before) ? OPERATION_DELETE : 0;
+    }
+    if (*count == 0)
+        return NO_REFUSAL;
+    if (c->caller && !authorize(c->caller, ACL_ALTER_CONFIGS, ACL_TOPIC, e->subject))
+        return controller__refuse(c, KE_TOPIC_AUTHORIZATION_FAILED,
+                                  "This undo needs ALTER_CONFIGS on topic '%.*s'.", SLICE_ARG(e->subject));
+    struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = CONFIG_RESOURCE_TOPIC,
+        .resource_name = e->subject,
+        .configs = configs,
+        .configs_count = *count};
+    struct kp_incremental_alter_configs_request in = {.resources = &resource, .resources_count = 1};
+    struct kp_incremental_alter_configs_response out;
+    controller_incremental_alter_configs(c, &in, &out, records);
+    if (out.responses[0].error_code == KE_NONE)
+        return NO_REFUSAL;
+    return controller__refuse(c, (enum kafka_error)out.responses[0].error_code,
+                              "The former retention cannot be put back; set it by hand first. %.*s",
+                              SLICE_ARG(out.responses[0].error_message));
+}
+
+static struct slice default_name(struct controller *c, const struct event *e)
+{
+    const char *suffix = arena_printf(c->arena, "-undone-%lld", (long long)e->id);
+    size_t room = TOPIC_NAME_BYTES_MAX - strlen(suffix);
+    struct slice stem = slice_of(e->subject.data, e->subject.len < room ? e->subject.len : room);
+    return slice_str(arena_printf(c->arena, "%.*s%s", SLICE_ARG(stem), suffix));
+}
+
+struct refusal records_undo_begin(struct controller *c, const struct event *e, struct undo *undo,
+                                  struct record_list *records)
+{
+    int32_t restored = 0;
+    undo->name = slice_is_null(undo->name) ? default_name(c, e) : undo->name;
+    struct refusal no = topic_undo_check(c, e, undo->name);
+    log_offset older = -1;
+    if (no.code == KE_NONE && !removal_is_trim(c->image, e))
+        no = check_order(c, e, &older);
+    if (no.code == KE_NONE)
+        no = restore_configs(c, e, &restored, records);
+    if (no.code != KE_NONE)
+        return no;
+    begin_attempt(c, e, undo->name, records);
+    event_set_detail(records, e->id, FAILED_KEY, SLICE_NULL);
+    event_set_state(records, *e, EVENT_UNDOING);
+    const char *retention = "";
+    if (!removal_is_trim(c->image, e))
+        retention = arena_printf(c->arena,
+                                 restored > 0 ? "Topic %.*s has its former retention. "
+                                              : "The retention of %.*s has changed since, and stays. ",
+                                 SLICE_ARG(e->subject));
+    if (older >= 0)
+        retention = arena_printf(c->arena, "%sIt still keeps less by entry %lld: undo that next. ", retention,
+                                 (long long)older);
+    undo->outcome = slice_str(arena_printf(
+        c->arena,
+        "%s" OUTCOME_OF_RECORDS " from %.*s%s are in topic %.*s at their offsets, and stay until you "
+        "delete it. A group starts there where it was when the entry began.",
+        retention, SLICE_ARG(e->subject), *retention ? ", if any," : "", SLICE_ARG(undo->name)));
+    return NO_REFUSAL;
+}
+
+// ---- offers -----------------------------------------------------------------------------------------------
+static int64_t size_of(const struct seed *s, const struct removed_ranges *ranges)
+{
+    struct removed_ranges part = removed_ranges_within(ranges, s->first, s->reach);
+    return removed_ranges_size(&part);
+}
+
+static void take_seed(struct controller *c, const struct event *e, struct seed offer, struct slice text,
+                      struct record_list *records)
+{
+    int64_t index = private_state_take_number(&text), attempt = private_state_take_number(&text);
+    offer.first = private_state_take_number(&text);
+    offer.reach = private_state_take_number(&text);
+    offer.end = private_state_take_number(&text);
+    if (attempt != removal_attempt(c->image, e) || index < 0 || index >= UNDO_PARTITIONS_MAX ||
+        offer.first < 0 || offer.end < offer.first)
+        return;
+    struct removed_ranges ranges = removal_of_partition(c->image, e->id, (partition_id)index).ranges;
+    struct seed best;
+    bool has_best = seed_find(c->image, e->id, (partition_id)index, attempt, &best);
+    if (size_of(&offer, &ranges) > (has_best ? size_of(&best, &ranges) : 0))
+        seed_store(records, e->id, (partition_id)index, attempt, &offer);
+}
+
+void records_undo_take_report(struct controller *c, const struct event *e,
+                              const struct kp_report_history_request *in, struct record_list *records)
+{
+    struct slice text = in->details[0].value;
+    log_offset attempt = removal_attempt(c->image, e);
+    if (attempt < 0)
+        return;
+    if (slice_equal_str(in->details[0].key, REMOVAL_SEED)) {
+        take_seed(c, e, (struct seed){.broker = in->broker_id, .epoch = in->broker_epoch}, text, records);
+    } else if (private_state_take_number(&text) == attempt) {
+        int64_t obstacle = private_state_take_number(&text);
+        removal_answer_store(records, e->id, in->broker_id, attempt,
+                             obstacle >= 0 && obstacle < OBSTACLES ? (enum seed_obstacle)obstacle
+                                                                   : OBSTACLE_DISK);
+    }
+}
+
+// What the seeds of an attempt amount to.
+struct survey {
+    struct controller *c;
+    const struct event *e;
+    log_offset attempt;
+    int32_t partitions_count;
+    broker_id *seeds;      // for each partition; LEADER_NONE none
+    int32_t seeds_count;   // that are not LEADER_NONE
+    bool is_open;          // a leader has yet to close a range
+    partition_id unled;    // a partition with an open range and no leader; -1 none
+    bool has_stale_seed;   // its broker has left or started anew
+    broker_id absent;      // a broker that is down and may have what is missing; LEADER_NONE none
+    struct strbuf missing; // as words
+    int32_t unnamed;       // short partitions that found no room there
+};
+
+static void name_ranges(struct strbuf *text, struct removed_ranges r, const char **separator)
+{
+    for (int32_t i = 0; i < r.count; i++, *separator = " and ")
+        strbuf_printf(text, "%s%lld to %lld", *separator, (long long)r.items[i].from,
+                      (long long)r.items[i].to - 1);
+}
+
+static void note_missing(struct survey *s, partition_id index, const struct removed_ranges *ranges,
+                         const struct seed *seed)
+{
+    const struct image *image = s->c->image;
+    const struct image_partition *p = image_partition(image, s->e->topic_id, index);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));)
+        if (!image_broker_active(b) && (!p || partition_has_replica(p, b->id)))
+            s->absent = b->id;
+    if (s->missing.len > MISSING_BYTES_MAX) {
+        s->unnamed++;
+        return;
+    }
+    const char *separator = s->missing.len > 0 ? ", offsets " : "offsets ";
+    name_ranges(&s->missing, removed_ranges_within(ranges, 0, seed->first), &separator);
+    name_ranges(&s->missing, removed_ranges_within(ranges, seed->reach, RANGE_OPEN), &separator);
+    strbuf_printf(&s->missing, " of partition %d", index);
+}
+
+static void survey_partition(struct survey *s, partition_id index)
+{
+    const struct image *image = s->c->image;
+    struct removed_ranges ranges = removal_of_partition(image, s->e->id, index).ranges;
+    struct seed seed = {.broker = LEADER_NONE};
+    if (removed_ranges_are_open(&ranges)) {
+        const struct image_partition *p = image_partition(image, s->e->topic_id, index);
+        s->is_open = true;
+        s->unled = !p || p->leader == LEADER_NONE ? index : s->unled;
+    } else if (ranges.count > 0) {
+        if (seed_find(image, s->e->id, index, s->attempt, &seed)) {
+            const struct image_broker *b = image_broker(image, seed.broker);
+            s->has_stale_seed |= !image_broker_active(b) || b->epoch != seed.epoch;
+            s->seeds_count++;
+        }
+        if (!seed_is_whole(&seed, &ranges))
+            note_missing(s, index, &ranges, &seed);
+    }
+    s->seeds[index] = seed.broker;
+}
+
+// False: a running broker has yet to answer. *obstacle becomes why more may be offered later, if it may.
+static bool have_all_answered(const struct survey *s, const char **obstacle)
+{
+    static const char *const texts[OBSTACLES] = {
+        [OBSTACLE_ROOM] = "has no room for a copy, so free space on it and try again",
+        [OBSTACLE_DISK] = "cannot read or write a log directory",
+        [OBSTACLE_TRANSACTION] = "waits for the end of a transaction"};
+    struct controller *c = s->c;
+    bool has_any = false;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));) {
+        enum seed_obstacle found = OBSTACLE_NONE;
+        if (!image_broker_active(b))
+            continue;
+        if (!removal_answer_find(c->image, s->e->id, b->id, s->attempt, &found))
+            return false;
+        has_any = true;
+        if (found != OBSTACLE_NONE)
+            *obstacle = arena_printf(c->arena, "broker %d %s", b->id, texts[found]);
+    }
+    if (!*obstacle && s->absent != LEADER_NONE)
+        *obstacle = arena_printf(c->arena, "broker %d is down and may have them", s->absent);
+    return has_any;
+}
+
+// ---- the new topic ----------------------------------------------------------------------------------------
+// The seed takes the place of a replica in its rack, or else of the last one.
+static void make_replica(const struct image *image, struct broker_list replicas, broker_id seed)
+{
+    int32_t at = replicas.count - 1;
+    for (int32_t i = 0; i < replicas.count; i++)
+        if (slice_equal(image_broker(image, replicas.ids[i])->rack, image_broker(image, seed)->rack))
+            at = i;
+    if (!broker_list_has(replicas, seed))
+        replicas.ids[at] = seed;
+}
+
+// It has fewer replicas than the old one if the cluster has shrunk.
+static struct refusal place(struct controller *c, const struct event *e, int32_t count, struct placement *out)
+{
+    struct slice shape = event_detail(c->image, e->id, SLICE_LIT("shape"));
+    (void)private_state_take_word(&shape);
+    int64_t wanted = private_state_take_number(&shape);
+    int32_t factor = wanted > 0 && wanted <= IMAGE_REPLICAS_MAX ? (int32_t)wanted : 1;
+    struct refusal no = controller__place(c, NULL, count, factor, out);
+    while (no.code != KE_NONE && --factor > 0)
+        no = controller__place(c, NULL, count, factor, out);
+    return no;
+}
+
+static struct refusal create_topic(const struct survey *s, struct slice name, struct record_list *records)
+{
+    struct controller *c = s->c;
+    struct placement placed;
+    struct refusal no = place(c, s->e, s->partitions_count, &placed);
+    if (no.code != KE_NONE)
+        return no;
+    struct kept_partition *partitions = arena_alloc(c->arena, (size_t)placed.count * sizeof *partitions);
+    for (partition_id i = 0; i < placed.count; i++) {
+        partitions[i].replicas =
+            broker_list_of(placed.brokers + (size_t)i * (size_t)placed.factor, placed.factor);
+        partitions[i].holders = broker_list_of(&s->seeds[i], s->seeds[i] != LEADER_NONE);
+        if (s->seeds[i] != LEADER_NONE)
+            make_replica(c->image, partitions[i].replicas, s->seeds[i]);
+    }
+    struct image_config_entry configs[RETENTION_KEYS];
+    for (int i = 0; i < RETENTION_KEYS; i++)
+        configs[i] = (struct image_config_entry){slice_str(retention_keys[i]), slice_str(new_configs[i])};
+    struct kept_topic topic = {.partitions = partitions,
+                               .partitions_count = placed.count,
+                               .configs = configs,
+                               .configs_count = RETENTION_KEYS};
+    return topic_undo_begin(c, s->e, &topic, &(struct undo){.name = name}, records);
+}
+
+static void fail(const struct survey *s, const char *reason, struct record_list *records)
+{
+    event_set_detail(records, s->e->id, FAILED_KEY, slice_str(reason));
+    event_set_state(records, *s->e, EVENT_KEPT);
+}
+
+static void conclude(struct survey *s, struct slice name, struct record_list *records)
+{
+    struct controller *c = s->c;
+    const char *obstacle = NULL, *missing = NULL;
+    if (s->missing.len > 0 && !have_all_answered(s, &obstacle))
+        return;
+    if (s->unnamed > 0)
+        strbuf_printf(&s->missing, ", and offsets of %d further partitions", s->unnamed);
+    if (s->missing.len > 0)
+        missing = arena_printf(c->arena, "no broker has %s", strbuf_text(&s->missing));
+    if (obstacle) {
+        fail(s, arena_printf(c->arena, "%s yet; %s", missing, obstacle), records);
+    } else if (s->seeds_count == 0 && missing) {
+        topic_undo_rule_out(records, s->e, missing);
+    } else if (s->seeds_count == 0) {
+        event_set_state(records, *s->e, EVENT_UNDONE);
+    } else {
+        struct refusal no = create_topic(s, name, records);
+        if (no.code != KE_NONE) {
+            record_list_cut(records, 0);
+            fail(s, arena_printf(c->arena, "%.*s", SLICE_ARG(no.text)), records);
+        } else if (missing) {
+            event_set_detail(records, s->e->id, KEPT_GONE_KEY, slice_str(missing));
+        }
+    }
+}
+
+static void await_seeds(struct controller *c, const struct event *e, struct record_list *records)
+{
+    struct slice name = event_detail(c->image, e->id, UNDO_KEY);
+    struct survey s = {.c = c,
+                       .e = e,
+                       .attempt = private_state_take_number(&name),
+                       .partitions_count = removal_partition_count(c->image, e),
+                       .unled = -1,
+                       .absent = LEADER_NONE};
+    s.seeds = arena_alloc(c->arena, ((size_t)s.partitions_count + 1) * sizeof *s.seeds);
+    for (partition_id i = 0; i < s.partitions_count; i++)
+        survey_partition(&s, i);
+    if (s.unled >= 0)
+        fail(&s, arena_printf(c->arena, "partition %d has no leader that can tell what it removed", s.unled),
+             records);
+    else if (s.has_stale_seed)
+        begin_attempt(c, e, name, records);
+    else if (!s.is_open)
+        conclude(&s, name, records);
+    strbuf_fini(&s.missing);
+}
+
+// Whether no seed is the only copy, unless no other replica runs.
+static bool is_replicated(const struct image *image, const struct image_topic *t)
+{
+    for (partition_id i = 0; t && i < topic_partition_count(t); i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        int32_t running = 0;
+        for (int32_t k = 0; k < p->replicas_count; k++)
+            running += image_broker_active(image_broker(image, partition_replicas(p)[k]));
+        if (p->isr_count < 2 && running >= 2)
+            return false;
+    }
+    return true;
+}
+
+void records_undo_go_on(struct controller *c, const struct event *e, struct record_list *records)
+{
+    struct uuid topic = event_new_topic(c->image, e->id);
+    if (uuid_is_zero(topic)) {
+        if (records->count == 0) // a topic may need a whole batch, and its name must be free
+            await_seeds(c, e, records);
+    } else if (topic_undo_is_through(c, e) && positions_are_restored(c->image, e) &&
+               is_replicated(c->image, image_topic(c->image, topic))) {
+        topic_undo_end(c, e, records);
+    }
+}
+
+static const char *describe_evictions(struct controller *c, const struct event *e, const char *what)
+{
+    const char *brokers = "";
+    int32_t count = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));)
+        if (removal_is_evicted(c->image, e->id, b->id))
+            brokers = arena_printf(c->arena, "%s%s%d", brokers, count++ > 0 ? "," : "", b->id);
+    if (count == 0)
+        return what;
+    return arena_printf(c->arena, "%s; broker%s %s erased records of it to free space, so an undo may fail",
+                        what, count > 1 ? "s" : "", brokers);
+}
+
+struct slice records_undo_describe(struct controller *c, const struct event *e, const char *what)
+{
+    if (e->state == EVENT_KEPT)
+        what = describe_evictions(c, e, what);
+    struct slice failed = event_detail(c->image, e->id, FAILED_KEY);
+    if (!slice_is_null(failed))
+        what = arena_printf(c->arena, "%s; the last undo failed: %.*s", what, SLICE_ARG(failed));
+    if (e->state == EVENT_UNDONE && uuid_is_zero(event_new_topic(c->image, e->id)))
+        what = arena_printf(c->arena, "%s; it had removed no record", what);
+    return topic_undo_describe(c, e, what);
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and stores the details of a removal.
+#include "core/controller/undo/removal.h"
+
+#include <stdio.h>
+
+#include "core/base/strbuf.h"
+#include "core/controller/undo/kept_topic.h"
+
+#define KEY_BYTES 40
+
+const char *const retention_keys[RETENTION_KEYS] = {"retention.ms", "retention.bytes", "cleanup.policy"};
+
+static struct slice key_of(const char *word, int32_t number, char out[KEY_BYTES])
+{
+    (void)snprintf(out, KEY_BYTES, "%s %d", word, number);
+    return slice_str(out);
+}
+
+bool removal_is_possible(const struct image *image, const struct image_topic *t)
+{
+    return !undo_obstacle(undo_facts_of(image, t), false);
+}
+
+bool removal_is_trim(const struct image *image, const struct event *e)
+{
+    return slice_equal_str(event_detail(image, e->id, SLICE_LIT("cause")), "trim");
+}
+
+bool removal_keeps(const struct image *image, const struct event *e)
+{
+    return e->type == EVENT_RECORDS_REMOVED && (e->state == EVENT_KEPT || removal_attempt(image, e) >= 0);
+}
+
+struct slice removal_config(const struct image *image, const struct event *e, const char *when,
+                            const char *key)
+{
+    char text[KEY_BYTES];
+    (void)snprintf(text, sizeof text, "%s %s", when, key);
+    return event_detail(image, e->id, slice_str(text));
+}
+
+static bool is_topic_as_left(const struct image *image, const struct event *e)
+{
+    for (int i = 0; i < RETENTION_KEYS; i++)
+        if (!slice_equal(
+                removal_config(image, e, "after", retention_keys[i]),
+                image_config_value(image, CONFIG_RESOURCE_TOPIC, e->subject, slice_str(retention_keys[i]))))
+            return false;
+    const struct image_topic *t = image_topic(image, e->topic_id);
+    return t && !undo_obstacle(undo_facts_by_configs(image, t), false);
+}
+
+const struct event *removals_in_force(const struct removals *r)
+{
+    for (int32_t i = r->count - 1; i >= 0; i--) {
+        const struct event *e = &r->events[i];
+        if (e->state == EVENT_KEPT && !removal_is_trim(r->image, e) && is_topic_as_left(r->image, e))
+            return e;
+    }
+    return NULL;
+}
+
+const struct event *removals_to_join(const struct removals *r, struct slice principal, time_ms now,
+                                     int64_t undo_ms)
+{
+    for (int32_t i = r->count - 1; i >= 0; i--) {
+        const struct event *e = &r->events[i];
+        if (slice_equal(e->by, principal) && removal_is_trim(r->image, e))
+            return e->state == EVENT_KEPT && now - e->time <= undo_ms / 2 ? e : NULL;
+    }
+    return NULL;
+}
+
+struct partition_removal removal_of_partition(const struct image *image, log_offset id, partition_id index)
+{
+    char key[KEY_BYTES];
+    struct slice text = event_detail(image, id, key_of("range", index, key));
+    struct partition_removal p = {.trims = text.len > 0 ? private_state_take_number(&text) : 0};
+    while (text.len > 0) {
+        log_offset from = private_state_take_number(&text), to = private_state_take_number(&text);
+        removed_ranges_add(&p.ranges, from, to < 0 ? RANGE_OPEN : to);
+    }
+    return p;
+}
+
+void removal_store_partition(struct record_list *records, log_offset id, partition_id index,
+                             const struct partition_removal *p)
+{
+    char key[KEY_BYTES];
+    struct strbuf text = {0};
+    strbuf_printf(&text, "%lld", (long long)p->trims);
+    for (const struct removed_range *r = p->ranges.items; r < p->ranges.items + p->ranges.count; r++) {
+        if (r->to == RANGE_OPEN)
+            strbuf_printf(&text, " %lld open", (long long)r->from);
+        else
+            strbuf_printf(&text, " %lld %lld", (long long)r->from, (long long)r->to);
+    }
+    event_set_detail(records, id, key_of("range", index, key), strbuf_slice(&text));
+    strbuf_fini(&text);
+}
+
+// The topic may have grown since the event began.
+int32_t removal_partition_count(const struct image *image, const struct event *e)
+{
+    const struct image_topic *t = image_topic(image, e->topic_id);
+    struct slice shape = event_detail(image, e->id, SLICE_LIT("shape"));
+    int64_t count = t ? topic_partition_count(t) : private_state_take_number(&shape);
+    int32_t details_count = 0;
+    const struct image_config_entry *details = t ? NULL : event_details(image, e->id, &details_count);
+    for (int32_t i = 0; i < details_count; i++) {
+        struct slice key = details[i].key;
+        int64_t index =
+            private_state_take_prefix(&key, SLICE_LIT("range ")) ? private_state_take_number(&key) : -1;
+        count = index >= count ? index + 1 : count;
+    }
+    return count < UNDO_PARTITIONS_MAX ? (int32_t)count : UNDO_PARTITIONS_MAX;
+}
+
+bool removal_is_evicted(const struct image *image, log_offset id, broker_id broker)
+{
+    char key[KEY_BYTES];
+    return !slice_is_null(event_detail(image, id, key_of("evicted", broker, key)));
+}
+
+void removal_mark_evicted(struct record_list *records, log_offset id, broker_id broker)
+{
+    char key[KEY_BYTES];
+    event_set_detail(records, id, key_of("evicted", broker, key), SLICE_LIT("yes"));
+}
+
+// ---- the undo
+
+static log_offset last_attempt(const struct image *image, log_offset id)
+{
+    struct slice text = event_detail(image, id, SLICE_LIT("undo"));
+    return private_state_take_number(&text);
+}
+
+log_offset removal_attempt(const struct image *image, const struct event *e)
+{
+    bool waits = e->state == EVENT_UNDOING && uuid_is_zero(event_new_topic(image, e->id));
+    return waits ? last_attempt(image, e->id) : -1;
+}
+
+bool seed_find(const struct image *image, log_offset id, partition_id index, log_offset attempt,
+               struct seed *out)
+{
+    char key[KEY_BYTES];
+    struct slice text = event_detail(image, id, key_of("seed", index, key));
+    if (text.len == 0 || private_state_take_number(&text) != attempt)
+        return false;
+    out->broker = (broker_id)private_state_take_number(&text);
+    out->epoch = private_state_take_number(&text);
+    out->first = private_state_take_number(&text);
+    out->reach = private_state_take_number(&text);
+    out->end = private_state_take_number(&text);
+    return true;
+}
+
+void seed_store(struct record_list *records, log_offset id, partition_id index, log_offset attempt,
+                const struct seed *s)
+{
+    char key[KEY_BYTES];
+    const char *value =
+        arena_printf(records->arena, "%lld %d %lld %lld %lld %lld", (long long)attempt, s->broker,
+                     (long long)s->epoch, (long long)s->first, (long long)s->reach, (long long)s->end);
+    event_set_detail(records, id, key_of("seed", index, key), slice_str(value));
+}
+
+bool seed_is_whole(const struct seed *s, const struct removed_ranges *ranges)
+{
+    return s->first <= removed_ranges_next(ranges, 0) && s->reach >= removed_ranges_end(ranges);
+}
+
+log_offset seed_position(const struct image *image, log_offset id, partition_id index, log_offset position)
+{
+    struct seed s;
+    if (!seed_find(image, id, index, last_attempt(image, id), &s))
+        return 0;
+    if (position >= s.reach || position > s.end)
+        return s.end;
+    return position > s.first ? position : s.first;
+}
+
+bool removal_answer_find(const struct image *image, log_offset id, broker_id broker, log_offset attempt,
+                         enum seed_obstacle *out)
+{
+    char key[KEY_BYTES];
+    struct slice text = event_detail(image, id, key_of("answered", broker, key));
+    if (text.len == 0 || private_state_take_number(&text) != attempt)
+        return false;
+    int64_t obstacle = private_state_take_number(&text);
+    *out = obstacle >= 0 && obstacle < OBSTACLES ? (enum seed_obstacle)obstacle : OBSTACLE_DISK;
+    return true;
+}
+
+void removal_answer_store(struct record_list *records, log_offset id, broker_id broker, log_offset attempt,
+                          enum seed_obstacle obstacle)
+{
+    char key[KEY_BYTES];
+    event_set_detail(records, id, key_of("answered", broker, key),
+                     slice_str(arena_printf(records->arena, "%lld %d", (long long)attempt, obstacle)));
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the metadata says about a *removal*, which is an event of the type EVENT_RECORDS_REMOVED, and what
+// brokers report about one. docs/internals/history-trimmed.md has the protocol. These are its details:
+//
+//   cause = trim | retention
+//   shape = PARTITIONS REPLICATION-FACTOR
+//   before KEY, after KEY = VALUE                     the topic's own value of a retention key, if it had one
+//   range PARTITION = TRIMS [FROM TO]...              TO is `open` for RANGE_OPEN
+//   undo = ATTEMPT NAME                               the undo that is under way
+//   seed PARTITION = ATTEMPT BROKER EPOCH FIRST REACH END
+//   answered BROKER = ATTEMPT OBSTACLE                the broker has offered all that it can
+//   evicted BROKER = yes                              the broker has erased kept segments to free space
+//   failed = REASON                                   of the last undo
+#ifndef KRAFT_CONTROLLER_REMOVAL_H
+#define KRAFT_CONTROLLER_REMOVAL_H
+
+#include "core/controller/undo/history.h"
+#include "core/base/undo/removed_ranges.h"
+#include "core/metadata/undo/undo_rule.h"
+
+// The keys of a report's details. The first two make or extend ranges, and the last two belong to an undo.
+#define REMOVAL_TRIM "trim"         // PARTITION FROM TO
+#define REMOVAL_OPEN "open"         // PARTITION FROM
+#define REMOVAL_CLOSE "close"       // PARTITION TO
+#define REMOVAL_SEED "seed"         // PARTITION ATTEMPT FIRST REACH END
+#define REMOVAL_ANSWERED "answered" // ATTEMPT OBSTACLE
+
+#define REMOVAL_DETAILS_MAX 2000 // of a report
+
+#define RETENTION_KEYS 3
+extern const char *const retention_keys[RETENTION_KEYS];
+
+// The removals of one topic, oldest first.
+struct removals {
+    const struct image *image;
+    struct event *events;
+    int32_t count;
+};
+
+// Whether the topic is of a kind whose removed records can come back.
+bool removal_is_possible(const struct image *image, const struct image_topic *t);
+bool removal_is_trim(const struct image *image, const struct event *e);
+// Whether brokers keep what leaves a log in its ranges.
+bool removal_keeps(const struct image *image, const struct event *e);
+// The value of a retention key `when` is "before" or "after" a lowered retention; null: it was not set.
+struct slice removal_config(const struct image *image, const struct event *e, const char *when,
+                            const char *key);
+
+// The lowered retention that the topic still has; NULL none. Its ranges should be open.
+const struct event *removals_in_force(const struct removals *r);
+// The event that a trim by this principal joins; NULL none. One that has used up half its time takes no more.
+const struct event *removals_to_join(const struct removals *r, struct slice principal, time_ms now,
+                                     int64_t undo_ms);
+
+struct partition_removal {
+    int64_t trims; // that were reported
+    struct removed_ranges ranges;
+};
+struct partition_removal removal_of_partition(const struct image *image, log_offset id, partition_id index);
+void removal_store_partition(struct record_list *records, log_offset id, partition_id index,
+                             const struct partition_removal *p);
+// How many partitions the topic has or had.
+int32_t removal_partition_count(const struct image *image, const struct event *e);
+
+bool removal_is_evicted(const struct image *image, log_offset id, broker_id broker);
+void removal_mark_evicted(struct record_list *records, log_offset id, broker_id broker);
+
+// ---- the undo
+
+// Identifies the undo that waits for seeds; -1 none.
+log_offset removal_attempt(const struct image *image, const struct event *e);
+
+// A log that one broker has built from what it has kept of a partition.
+struct seed {
+    broker_id broker;
+    broker_epoch epoch;
+    log_offset first, reach; // it has the removed records of [first, reach)
+    log_offset end;          // of the log
+};
+// The best one of this attempt. False: there is none.
+bool seed_find(const struct image *image, log_offset id, partition_id index, log_offset attempt,
+               struct seed *out);
+void seed_store(struct record_list *records, log_offset id, partition_id index, log_offset attempt,
+                const struct seed *s);
+bool seed_is_whole(const struct seed *s, const struct removed_ranges *ranges);
+// Where a group goes on in the new topic that had this position in the old one.
+log_offset seed_position(const struct image *image, log_offset id, partition_id index, log_offset position);
+
+// Why a broker may be able to offer more later.
+enum seed_obstacle { OBSTACLE_NONE, OBSTACLE_ROOM, OBSTACLE_DISK, OBSTACLE_TRANSACTION, OBSTACLES };
+// False: the broker has not answered this attempt.
+bool removal_answer_find(const struct image *image, log_offset id, broker_id broker, log_offset attempt,
+                         enum seed_obstacle *out);
+void removal_answer_store(struct record_list *records, log_offset id, broker_id broker, log_offset attempt,
+                          enum seed_obstacle obstacle);
+
+#endif

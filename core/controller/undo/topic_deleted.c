@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+// Stores the event of a deleted topic, and undoes it.
+#include "core/controller/undo/topic_deleted.h"
+
+#include "core/controller/undo/positions.h"
+#include "core/controller/undo/topic_undo.h"
+#include "core/controller/loss/lost_logs.h"
+#include "core/metadata/topic_name.h"
+#include "core/metadata/undo/undo_rule.h"
+#include "core/security/authorize.h"
+
+#define EPOCH_KEY SLICE_LIT("epoch")
+#define CONFIG_PREFIX "config "
+#define IDLE_GROUPS_MAX 1000
+#define RECORDS_OF_BARE_EVENT 3
+#define DETAIL_BYTES_MAX (2U << 20) // of one request; the rest of its batch needs room too
+
+// ---- the deletion -----------------------------------------------------------------------------------------
+static void add_holder(const struct controller *c, const struct image_topic *t, partition_id index,
+                       broker_id id, struct broker_list *holders)
+{
+    if (id != LEADER_NONE && !broker_list_has(*holders, id) &&
+        log_mark_of(c->image, t, index, id) == LOG_MARK_NONE)
+        holders->ids[holders->count++] = id;
+}
+
+// The leader comes first, since it may have records that were acknowledged with acks=1. A move is cancelled,
+// unless only its new replicas are whole.
+static struct kept_partition kept_partition_of(struct controller *c, const struct image_topic *t,
+                                               partition_id index)
+{
+    const struct image_partition *p = topic_partition(t, index);
+    struct broker_list holders = broker_list_create(c->arena, p->isr_count + p->elr_count);
+    add_holder(c, t, index, p->leader, &holders);
+    for (int32_t i = 0; i < p->isr_count; i++)
+        add_holder(c, t, index, partition_isr(p)[i], &holders);
+    for (int32_t i = 0; i < p->elr_count && controller__elr_enabled(c->image); i++)
+        add_holder(c, t, index, partition_elr(p)[i], &holders);
+    struct broker_list adding = PARTITION_LIST(p, adding);
+    if (broker_list_missing(holders, adding) == 0)
+        adding.count = 0;
+    return (struct kept_partition){broker_list_minus(c->arena, PARTITION_LIST(p, replicas), adding),
+                                   broker_list_minus(c->arena, holders, adding)};
+}
+
+// The throttles of a move end with it.
+static bool is_throttle(struct slice key)
+{
+    return slice_equal_str(key, "leader.replication.throttled.replicas") ||
+           slice_equal_str(key, "follower.replication.throttled.replicas");
+}
+
+static void store_configs(struct controller *c, const struct event *e, struct record_list *records)
+{
+    const struct image_config *own = image_config(c->image, CONFIG_RESOURCE_TOPIC, e->subject);
+    for (int32_t i = 0; own && i < own->entries_count; i++) {
+        const struct image_config_entry *entry = &own->entries[i];
+        if (!is_throttle(entry->key))
+            event_set_detail(records, e->id,
+                             slice_str(arena_printf(c->arena, CONFIG_PREFIX "%.*s", SLICE_ARG(entry->key))),
+                             entry->value);
+    }
+}
+
+// Returns why the topic cannot come back, or NULL. *bytes counts the details of the request.
+static const char *store_details(struct controller *c, const struct event *e, const struct image_topic *t,
+                                 size_t *bytes, struct record_list *records)
+{
+    int32_t count = topic_partition_count(t);
+    struct kept_partition *partitions = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *partitions);
+    leader_epoch epoch = 0;
+    bool has_holder = false;
+    for (partition_id i = 0; i < count; i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        if (!p)
+            return arena_printf(c->arena, "it had no partition %d", i);
+        partitions[i] = kept_partition_of(c, t, i);
+        has_holder |= partitions[i].holders.count > 0;
+        epoch = p->epoch > epoch ? p->epoch : epoch;
+    }
+    if (!has_holder)
+        return "no replica was known to be whole";
+    uint32_t before = records->count;
+    event_set_detail(records, e->id, EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
+    store_configs(c, e, records);
+    bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);
+    size_t sum = *bytes;
+    for (uint32_t i = before; i < records->count; i++)
+        sum += records->items[i].body.config.name.len + records->items[i].body.config.value.len;
+    if (!fits || sum > DETAIL_BYTES_MAX || records->count > CONTROLLER_RECORDS_MAX)
+        return "the request deleted too much at once";
+    *bytes = sum;
+    return NULL;
+}
+
+void topic_deleted_store_events(struct controller *c, struct record_list *records)
+{
+    size_t bytes = 0;
+    uint32_t count = controller__undo_ms(c) > 0 ? records->count : 0, stored = 0;
+    for (uint32_t i = 0; i < count && stored < EVENTS_OF_TYPE_MAX; i++) {
+        uint32_t before = records->count;
+        if (records->items[i].type != METADATA_REMOVE_TOPIC ||
+            before + RECORDS_OF_BARE_EVENT > CONTROLLER_RECORDS_MAX)
+            continue;
+        const struct image_topic *t = image_topic(c->image, records->items[i].body.remove_topic.topic_id);
+        struct event e = controller__event(c, EVENT_TOPIC_DELETED, topic_id(t), topic_name(t), records);
+        event_store(records, &e);
+        const char *why = undo_obstacle(undo_facts_of(c->image, t), true);
+        why = why ? why : store_details(c, &e, t, &bytes, records);
+        if (why) {
+            record_list_cut(records, before);
+            topic_undo_rule_out(records, &e, why);
+        }
+        stored++;
+    }
+}
+
+// ---- the undo ---------------------------------------------------------------------------------------------
+static struct slice describe(struct controller *c, const struct event *e)
+{
+    return topic_undo_describe(c, e, arena_printf(c->arena, "%.*s was deleted", SLICE_ARG(e->subject)));
+}
+
+static void add_idle_groups(struct controller *c, log_offset id, struct hmap *seen, struct undo *undo)
+{
+    const struct image_topic *shards = image_topic_named(c->image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    struct positions list = {.arena = c->arena};
+    for (partition_id i = 0; shards && i < topic_partition_count(shards); i++)
+        positions_read(&list, c->image, id, i);
+    for (int32_t i = 0; i < list.count && undo->idle_groups_count < IDLE_GROUPS_MAX; i++) {
+        struct slice group = list.items[i].group;
+        if (!controller__seen(seen, group) &&
+            (!c->caller || authorize_quiet(c->caller, ACL_DESCRIBE, ACL_GROUP, group)))
+            undo->idle_groups[undo->idle_groups_count++] = arena_dup_slice(c->arena, group);
+    }
+}
+
+// Whether another topic has had the name since. A consumer knows a topic by its name, so it would go on at
+// its offset in that one, and commit it. No coordinator can tell that from an offset in the topic that is
+// back.
+static bool find_namesakes(struct controller *c, const struct event *e, struct undo *undo)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(c->image, c->arena, &count);
+    struct hmap seen;
+    hmap_init_for_peers(&seen, HMAP_SLICE);
+    undo->idle_groups = arena_alloc(c->arena, IDLE_GROUPS_MAX * sizeof *undo->idle_groups);
+    undo->advice = SLICE_LIT("stop its consumers first, or choose another name with --as. Another topic had "
+                             "this name meanwhile, and they would go on at their offsets in that one");
+    bool found = false;
+    for (const struct event *other = events; other < events + count; other++) {
+        if (other->type != EVENT_TOPIC_DELETED || other->id <= e->id ||
+            !slice_equal(other->subject, undo->name))
+            continue;
+        found = true;
+        add_idle_groups(c, other->id, &seen, undo);
+    }
+    if (found)
+        add_idle_groups(c, e->id, &seen, undo);
+    hmap_fini(&seen);
+    return found;
+}
+
+static struct refusal undo(struct controller *c, const struct event *e, struct undo *undo,
+                           struct record_list *records)
+{
+    int32_t count = 0;
+    const struct image_config_entry *details = event_details(c->image, e->id, &count);
+    struct image_config_entry *configs = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *configs);
+    struct slice epoch = event_detail(c->image, e->id, EPOCH_KEY);
+    struct kept_topic topic = {.name = e->subject,
+                               .epoch = (leader_epoch)private_state_take_number(&epoch),
+                               .configs = configs,
+                               .needs_holders = true};
+    for (int32_t i = 0; i < count; i++) {
+        configs[topic.configs_count] = details[i];
+        topic.configs_count +=
+            private_state_take_prefix(&configs[topic.configs_count].key, SLICE_LIT(CONFIG_PREFIX));
+    }
+    topic.partitions = kept_partitions_read(c->image, e->id, c->arena, &topic.partitions_count);
+    struct refusal no = topic_undo_begin(c, e, &topic, undo, records);
+    const char *missing = topic_undo_missing(c, e);
+    if (no.code == KE_NONE)
+        undo->outcome = slice_str(arena_printf(
+            c->arena,
+            "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion%s.%s%s",
+            SLICE_ARG(undo->name), SLICE_ARG(e->subject),
+            missing ? arena_printf(c->arena, ", but %s", missing) : "",
+            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : "",
+            find_namesakes(c, e, undo) ? " Another topic had this name meanwhile, so a consumer that has "
+                                         "been running since then can skip records."
+                                       : ""));
+    return no;
+}
+
+static void go_on(struct controller *c, const struct event *e, struct record_list *records)
+{
+    if (positions_are_restored(c->image, e) && topic_undo_is_through(c, e))
+        topic_undo_end(c, e, records);
+}
+
+const struct event_kind topic_deleted_kind = {.describe = describe, .undo = undo, .go_on = go_on};

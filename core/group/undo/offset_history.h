@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+// A shard's part in the history: the offsets that it hands in, and those that it puts back. Private to
+// core/group. docs/internals/history.md has the protocol.
+#ifndef KRAFT_GROUP_UNDO_OFFSET_HISTORY_H
+#define KRAFT_GROUP_UNDO_OFFSET_HISTORY_H
+
+#include "core/base/hmap.h"
+#include "core/base/logline.h"
+#include "core/controller/undo/positions.h"
+#include "core/group/undo/history_report.h"
+
+struct committed_offset;
+struct group;
+
+#define RECENT_CHANGES 16
+
+// A change that the shard has reported.
+struct recent_change {
+    uint64_t digest; // of its series and partitions
+    int64_t until;   // the shard's time up to which a repetition is not reported
+};
+
+struct offset_history {
+    struct list reports;      // struct history_report, in the order in which they are sent
+    size_t reports_bytes;     // their memory
+    bool sending;             // one more is the driver's
+    uint32_t failures;        // of reports in a row
+    struct shard_timer retry; // after one
+
+    struct recent_change recent[RECENT_CHANGES]; // by digest
+    struct log_limit warnings;                   // about changes without an event
+
+    struct hmap undos;       // event id -> struct group_undo
+    struct hmap topics;      // event id -> struct topic_event
+    struct hmap awaited;     // id of a deleted topic whose offsets stay for now -> its struct topic_event
+    struct shard_timer wait; // limits how long commits are deferred for those
+};
+
+// ---- offset_history.c
+
+void offset_history_init(struct offset_history *h);
+void offset_history_fini(struct offset_history *h);
+// Acts on the events that have changed; on all if `delta` is NULL. Call it before offsets_delete_orphans.
+// True: that has become due.
+bool offset_history_follow(struct shard *s, const struct image_delta *delta);
+
+// `o` may be NULL. The position borrows nothing from it.
+struct position offset_history_position(struct slice group, struct uuid topic, partition_id index,
+                                        const struct committed_offset *o, struct arena *arena);
+void offset_history_put_back(struct group *g, const struct image_topic *t, const struct position *p);
+
+// ---- history_report.c
+
+// `head` is the value of the first detail, and `texts` are those of positions. The report copies them.
+struct history_report *history_report_create(log_offset id, const char *key, struct slice head,
+                                             const struct slice *texts, int32_t count);
+// Sends it once all that has been written is committed. Reports of changes keep their order, and the others
+// pass them.
+void history_report_send(struct shard *s, struct history_report *r);
+bool history_reports_are_backed_up(const struct offset_history *h);
+void history_reports_free(struct offset_history *h);
+
+// ---- former_offsets.c
+
+// The offsets that a request is about to replace or delete, in the shard's scratch arena.
+struct former_offsets {
+    bool wanted;           // the cluster keeps a history
+    struct positions list; // incomplete once `bytes` is beyond POSITIONS_REPORT_BYTES_MAX
+    size_t bytes;
+    struct offsets_change change;
+};
+
+struct former_offsets former_offsets_begin(struct shard *s, const struct group *g,
+                                           enum offsets_change_kind kind);
+void former_offsets_add(struct former_offsets *f, struct uuid topic, partition_id index,
+                        const struct committed_offset *o);
+void former_offsets_add_all(struct former_offsets *f, const struct group *g);
+// After the change has been written. Reports nothing unless the group had one of these offsets.
+void former_offsets_report(struct shard *s, const struct shard_call *call, struct slice group,
+                           const struct former_offsets *f);
+
+void former_offsets_follow(struct shard *s, log_offset id, const struct event *e); // `e` NULL: it is gone
+// Whether an undo has written the group's offsets and the image does not show its end yet. They must not
+// change until then, because the next coordinator would write them again.
+bool former_offsets_are_held(struct shard *s, struct slice group);
+void former_offsets_fini(struct offset_history *h);
+
+// ---- topic_positions.c
+
+// Hands in the positions in the topics of events that the shard sees for the first time.
+void topic_positions_collect(struct shard *s, const struct event *events, int32_t count);
+// `e` is NULL if the event is gone. True: the offsets of its topic may be deleted now.
+bool topic_positions_follow(struct shard *s, log_offset id, const struct event *e);
+// Defers a commit that would replace awaited offsets, or returns the error for one that cannot wait.
+int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can_wait);
+// Like former_offsets_are_held, but only against deletions: an undo replaces no offset of a new topic.
+bool topic_positions_are_held(const struct group *g);
+void topic_positions_fini(struct offset_history *h);
+
+#endif

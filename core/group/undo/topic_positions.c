@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+// Hands the groups' positions in a topic to the topic's event, and gives them to the topic that an undo
+// creates.
+//
+// The offsets of a deleted topic are *awaited* until the image shows them in the event. They stay in the
+// shard's log for that long, where the next coordinator would find them, but no client sees them.
+//
+// The positions are written in the step that first sees the new topic, so before any request can name it.
+#include "core/base/mem.h"
+#include "core/controller/undo/kept_topic.h"
+#include "core/controller/undo/removal.h"
+#include "core/group/offsets.h"
+#include "core/metadata/release.h"
+#include "core/metadata/topic_name.h"
+
+#define DEFER_MS 1000         // longest that a commit waits for awaited offsets to go
+#define ASKED_TOPICS_MAX 1000 // unknown ones, in one question to the controller
+#define TOPIC_IDS_FROM 10     // version of OffsetFetch
+
+// An event of a topic in which this shard has positions, or whose undo it has answered.
+struct topic_event {
+    log_offset id;
+    struct uuid topic;
+    struct arena arena;        // of the next
+    struct positions unstored; // until the image shows them
+    struct uuid restored;      // the new topic that has got them; zero none
+    struct topic_event *next;  // while collecting: of the same name
+};
+
+static struct offset_history *history_of(struct shard *s)
+{
+    return &group_shard_of(s)->history;
+}
+
+static struct topic_event *create(const struct event *e)
+{
+    struct topic_event *t = mem_alloc(sizeof *t);
+    *t = (struct topic_event){.id = e->id, .topic = e->topic_id, .unstored.arena = &t->arena};
+    arena_init(&t->arena);
+    return t;
+}
+
+static void destroy(struct topic_event *t)
+{
+    arena_fini(&t->arena);
+    mem_free(t);
+}
+
+// ---- handing in
+
+// Old records have no topic id.
+static bool is_in(const struct image *image, struct slice name, const struct committed_offset *o,
+                  struct uuid topic)
+{
+    if (!uuid_is_zero(o->topic_id))
+        return uuid_equal(o->topic_id, topic);
+    const struct image_topic *now = image_topic_named(image, name);
+    return !now || uuid_equal(topic_id(now), topic);
+}
+
+static void collect_group(const struct group *g, const struct hmap *by_name)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
+        const struct topic_offsets *stored = slot->value;
+        for (struct topic_event *t = hmap_get(by_name, stored->name); t; t = t->next) {
+            struct slice group = arena_dup_slice(&t->arena, g->id);
+            for (const struct committed_offset *o = stored->items; o < stored->items + stored->count; o++)
+                if (is_in(g->shard->image, stored->name, o, t->topic))
+                    positions_add(&t->unstored,
+                                  offset_history_position(group, t->topic, o->partition, o, &t->arena));
+        }
+    }
+}
+
+static void hand_in(struct shard *s, const struct event *e, struct topic_event *t)
+{
+    struct slice *texts = NULL;
+    int32_t count = 0;
+    bool is_whole = positions_encode(&t->unstored, POSITIONS_REPORT_BYTES_MAX, &texts, &count);
+    struct slice head = slice_str(arena_printf(&s->scratch, "%d %s", s->partition, is_whole ? "" : "lost"));
+    history_report_send(s, history_report_create(t->id, REPORT_POSITIONS, head, texts, count));
+    hmap_put_u64(&history_of(s)->topics, (uint64_t)t->id, t);
+    if (e->type == EVENT_TOPIC_DELETED && release_cluster_can(s->image, CAPABILITY_HISTORY, NULL))
+        hmap_put_uuid(&history_of(s)->awaited, t->topic, t);
+}
+
+static bool is_over(const struct event *e)
+{
+    return e->state != EVENT_KEPT && e->state != EVENT_UNDOING;
+}
+
+static bool lacks_positions(const struct shard *s, const struct event *e)
+{
+    return e->type != EVENT_OFFSETS_CHANGED && !is_over(e) &&
+           !positions_are_stored(s->image, e->id, s->partition) &&
+           !positions_are_restored_by(s->image, e->id, s->partition);
+}
+
+void topic_positions_collect(struct shard *s, const struct event *events, int32_t count)
+{
+    const struct hmap *groups = &group_shard_of(s)->groups;
+    if (count == 0 || hmap_count(groups) == 0)
+        return;
+    struct topic_event **found = arena_zalloc(&s->scratch, (size_t)count * sizeof(struct topic_event *));
+    struct hmap by_name;
+    hmap_init_for_peers(&by_name, HMAP_SLICE);
+    for (int32_t i = 0; i < count; i++) {
+        if (lacks_positions(s, &events[i])) {
+            found[i] = create(&events[i]);
+            found[i]->next = hmap_put(&by_name, events[i].subject, found[i]);
+        }
+    }
+    size_t at = 0;
+    for (const struct hmap_slot *slot; hmap_count(&by_name) > 0 && (slot = hmap_next(groups, &at));)
+        collect_group(slot->value, &by_name);
+    hmap_fini(&by_name);
+    for (int32_t i = 0; i < count; i++) {
+        if (found[i] && found[i]->unstored.count > 0)
+            hand_in(s, &events[i], found[i]);
+        else if (found[i])
+            destroy(found[i]);
+    }
+}
+
+// Drops the shard's own copy. True: the offsets were awaited.
+static bool let_go(struct shard *s, struct topic_event *t)
+{
+    struct offset_history *h = history_of(s);
+    arena_fini(&t->arena);
+    arena_init(&t->arena);
+    t->unstored = (struct positions){.arena = &t->arena};
+    if (hmap_get_uuid(&h->awaited, t->topic) != t)
+        return false;
+    hmap_remove_uuid(&h->awaited, t->topic);
+    shard_resume(s, &h->awaited, KE_NONE);
+    return true;
+}
+
+static void wait_is_over(struct shard *s, struct shard_timer *timer)
+{
+    shard_resume(s, &history_of(s)->awaited, KE_COORDINATOR_LOAD_IN_PROGRESS);
+}
+
+int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can_wait)
+{
+    struct offset_history *h = history_of(s);
+    if (!can_wait)
+        return KE_COORDINATOR_LOAD_IN_PROGRESS;
+    if (!shard_timer_running(&h->wait))
+        shard_timer_start(s, &h->wait, DEFER_MS, wait_is_over);
+    shard_defer(s, call, &h->awaited);
+    return KE_NONE;
+}
+
+// ---- the undo
+
+// An offset that the new topic has is from an earlier coordinator's undo, or a commit after that.
+static void restore(struct shard *s, const struct event *e, struct topic_event *t,
+                    const struct image_topic *to)
+{
+    struct positions list = t->unstored;
+    if (list.count == 0) {
+        list.arena = &s->scratch;
+        positions_read(&list, s->image, t->id, s->partition);
+    }
+    for (struct position *p = list.items; p && p < list.items + list.count; p++) {
+        if (e->type == EVENT_RECORDS_REMOVED) { // the new topic has only a part of the offsets
+            p->offset = seed_position(s->image, e->id, p->partition, p->offset);
+            p->epoch = -1;
+        }
+        const struct group *g = group_find(s, p->group);
+        const struct committed_offset *o =
+            g ? offsets_find(hmap_get(&g->offsets, topic_name(to)), p->partition) : NULL;
+        if (!(g && g->share) && (!o || offsets_are_orphans(g, topic_name(to))))
+            offset_history_put_back(group_find_or_add(s, p->group), to, p);
+    }
+    char id[UUID_TEXT_BYTES];
+    t->restored = topic_id(to);
+    uuid_format(t->restored, id);
+    struct slice head = slice_str(arena_printf(&s->scratch, "%d %s", s->partition, id));
+    history_report_send(s, history_report_create(t->id, REPORT_RESTORED, head, NULL, 0));
+}
+
+static const struct image_topic *new_topic_of(const struct image *image, const struct event *e)
+{
+    return e->state == EVENT_UNDOING ? image_topic(image, event_new_topic(image, e->id)) : NULL;
+}
+
+bool topic_positions_follow(struct shard *s, log_offset id, const struct event *e)
+{
+    struct hmap *topics = &history_of(s)->topics;
+    struct topic_event *t = hmap_get_u64(topics, (uint64_t)id);
+    if (!e || is_over(e) ||
+        (e->state == EVENT_UNDOING && positions_are_restored_by(s->image, id, s->partition))) {
+        bool was_awaited = t && let_go(s, t);
+        if (t)
+            destroy(hmap_remove_u64(topics, (uint64_t)id));
+        return was_awaited;
+    }
+    const struct image_topic *to = new_topic_of(s->image, e);
+    bool is_stored = positions_are_stored(s->image, id, s->partition);
+    if (!t && !to && !is_stored)
+        return false;
+    if (!t)
+        hmap_put_u64(topics, (uint64_t)id, t = create(e));
+    if (to && !uuid_equal(t->restored, topic_id(to)))
+        restore(s, e, t, to);
+    return (to || is_stored) && let_go(s, t);
+}
+
+bool topic_positions_are_held(const struct group *g)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&history_of(g->shard)->topics, &at));) {
+        const struct topic_event *t = slot->value;
+        const struct image_topic *to =
+            uuid_is_zero(t->restored) ? NULL : image_topic(g->shard->image, t->restored);
+        if (to && hmap_get(&g->offsets, topic_name(to)))
+            return true;
+    }
+    return false;
+}
+
+void topic_positions_fini(struct offset_history *h)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&h->topics, &at));)
+        destroy(slot->value);
+    hmap_fini(&h->topics);
+    hmap_fini(&h->awaited);
+}
+
+// ---- an image that lags
+
+static bool has_positions(struct shard *s, struct slice group)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&history_of(s)->topics, &at));) {
+        const struct topic_event *t = slot->value;
+        for (int32_t i = 0; i < t->unstored.count; i++)
+            if (slice_compare(t->unstored.items[i].group, group) == 0)
+                return true;
+        if (positions_have_group(s->image, t->id, s->partition, group, &s->scratch))
+            return true;
+    }
+    return false;
+}
+
+const struct kp_report_history_request *group_doubt_of_fetch(struct shard *s, struct shard_call *call,
+                                                             const offset_query *in)
+{
+    if (hmap_count(&history_of(s)->topics) == 0 || call->version >= TOPIC_IDS_FROM)
+        return NULL; // an unknown id gets an error that clients retry
+    int32_t unknown = 0;
+    for (int32_t i = 0; i < in->topics_count; i++)
+        unknown += !image_topic_named(s->image, in->topics[i].name);
+    if (unknown == 0 || in->group_id.len > POSITION_GROUP_BYTES_MAX || !has_positions(s, in->group_id))
+        return NULL;
+    if (!release_cluster_can(s->image, CAPABILITY_HISTORY, NULL))
+        return NULL; // no undo can begin, and an older controller would never answer
+    struct kp_report_history_request *q = arena_alloc(call->arena, sizeof *q);
+    kp_report_history_request_init(q);
+    q->type = slice_str(event_type_name(EVENT_OFFSETS_CHANGED));
+    unknown = unknown < ASKED_TOPICS_MAX ? unknown : ASKED_TOPICS_MAX;
+    q->details = ARENA_ARRAY(call->arena, q->details, unknown);
+    for (int32_t i = 0; i < in->topics_count && q->details_count < unknown; i++) {
+        if (in->topics[i].name.len > TOPIC_NAME_BYTES_MAX || image_topic_named(s->image, in->topics[i].name))
+            continue;
+        q->details[q->details_count].key = SLICE_LIT(REPORT_ABSENT);
+        q->details[q->details_count++].value = in->topics[i].name;
+    }
+    return q->details_count > 0 ? q : NULL;
+}

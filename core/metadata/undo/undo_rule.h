@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which topics an undo can bring records of back. The history, the brokers and the previews all go by it.
+#ifndef KRAFT_METADATA_UNDO_UNDO_RULE_H
+#define KRAFT_METADATA_UNDO_UNDO_RULE_H
+
+#include "core/metadata/image.h"
+
+#define UNDO_PARTITIONS_MAX 9000 // an undo creates them in one batch, with the topic's configs
+// Beyond so many events of a type, the oldest end early. The removals of a topic that exists count as a type
+// of their own, so the routine trims of other topics take nothing from them.
+#define EVENTS_OF_TYPE_MAX 1000
+
+struct undo_facts {
+    struct slice topic;
+    int32_t partitions_count;
+    bool tiered;
+    bool copy;     // it follows a mirror, or is in a drill
+    bool mirrored; // it is a copy, or has been promoted
+};
+
+// Costs all partitions.
+struct undo_facts undo_facts_of(const struct image *image, const struct image_topic *t);
+// Does not, and so misses the remote records of a topic whose tiering is just being turned off.
+struct undo_facts undo_facts_by_configs(const struct image *image, const struct image_topic *t);
+
+// Why the topic's deletion, or else a trim or a lowered retention, is not kept; NULL if it is. The text
+// completes "This cannot be undone: ".
+const char *undo_obstacle(struct undo_facts facts, bool is_deletion);
+
+#endif

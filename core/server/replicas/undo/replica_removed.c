@@ -1,0 +1,441 @@
+// SPDX-License-Identifier: Apache-2.0
+// Follows the removals in the image, and chooses the segments that they need.
+#include "core/server/replicas/undo/replica_removed.h"
+
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/metadata/release.h"
+#include "core/server/partition/image_configs.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/undo/replica_kept.h"
+#include "core/server/scheduler/scheduler.h"
+#include "storage/undo/kept_segments.h"
+#include "storage/log/log_visit.h"
+
+#define COPIES_MAX 256 // each holds a descriptor
+
+struct known_removal {
+    log_offset id;
+    struct uuid topic;
+};
+
+struct range_end {
+    log_offset event, offset;
+    partition_id index;
+};
+
+struct waiting_copy {
+    struct list_node link;
+    struct log_dir *dir;
+    log_offset event;
+    struct uuid topic;
+    partition_id index;
+    struct segment_file segment; // without its path
+    struct vfs_file *file;       // one reference
+    struct removed_ranges ranges;
+    bool to_the_end;
+};
+
+struct replica_removed {
+    struct replica_manager *manager;
+    struct task_class *class; // NULL: nobody is woken
+    struct task *task;
+    _Atomic int64_t undo_ms;
+    bool had_removals;           // before the image that is being applied; belongs to that thread
+    struct mutex lock;           // guards the rest
+    const struct image *image;   // that is being applied, or was last; NULL before the first
+    bool is_applying;            // the former
+    bool was_asked;              // meanwhile, for the applied one
+    uint64_t version;            // rises when a removal changes
+    struct known_removal *known; // oldest first
+    size_t known_count;
+    struct hmap range_ends; // key_of() -> struct range_end
+    struct list copies;
+    unsigned copies_count;
+};
+
+static void wake(const struct replica_removed *r)
+{
+    if (r->class != NULL)
+        task_wake(r->class, r->task);
+}
+
+// ---- the history ------------------------------------------------------------------------------------------
+static uint64_t key_of(log_offset event, partition_id index)
+{
+    return ((uint64_t)event * UNDO_PARTITIONS_MAX) + (uint64_t)index;
+}
+
+// Where the removal is in the list, or belongs.
+static size_t place_of(const struct replica_removed *r, log_offset id)
+{
+    size_t low = 0, high = r->known_count;
+    while (low < high) {
+        size_t middle = low + ((high - low) / 2);
+        if (r->known[middle].id < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool is_known(const struct replica_removed *r, log_offset id)
+{
+    size_t at = place_of(r, id);
+    return at < r->known_count && r->known[at].id == id;
+}
+
+// Brings the list up to r->image for one event. False: it is no removal, and was none.
+static bool follow_event_locked(struct replica_removed *r, log_offset id)
+{
+    MUST_HOLD(&r->lock);
+    struct event e;
+    bool was_known = is_known(r, id), keeps = event_find(r->image, id, &e) && removal_keeps(r->image, &e);
+    size_t at = place_of(r, id);
+    if (was_known)
+        memmove(r->known + at, r->known + at + 1, (--r->known_count - at) * sizeof *r->known);
+    if (keeps) {
+        r->known = mem_realloc(r->known, (r->known_count + 1) * sizeof *r->known);
+        memmove(r->known + at + 1, r->known + at, (r->known_count++ - at) * sizeof *r->known);
+        r->known[at] = (struct known_removal){id, e.topic_id};
+    }
+    return was_known || keeps;
+}
+
+static void forget_range_ends(struct replica_removed *r)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->range_ends, &at)) != NULL;) {
+        const struct range_end *end = slot->value;
+        struct removed_ranges ranges = {0};
+        if (r->image != NULL && is_known(r, end->event))
+            ranges = removal_of_partition(r->image, end->event, end->index).ranges;
+        if (!removed_ranges_are_open(&ranges) || ranges.items[ranges.count - 1].from > end->offset)
+            mem_free(hmap_remove_u64(&r->range_ends, slot->key.u64));
+    }
+}
+
+void replica_removed_applying(const struct broker_env *env, const struct image *image,
+                              const struct image_delta *delta)
+{
+    struct replica_removed *r = env->removed_records;
+    struct config_chain chain =
+        image_configs(image, env->settings->config, env->settings->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    int64_t undo_ms = history_undo_ms(image, config_resolve_text(&chain, CONFIG_KIND_BROKER, UNDO_TIME_KEY));
+    atomic_store(&r->undo_ms,
+                 undo_ms > 0 && release_cluster_can(image, CAPABILITY_HISTORY, NULL) ? undo_ms : 0);
+    r->had_removals = r->known_count > 0;
+    mutex_lock(&r->lock);
+    const struct image *before = r->image;
+    r->image = image_ref(image);
+    r->is_applying = true;
+    bool has_changed = false;
+    for (int64_t i = 0; i < delta->configs_count; i++) {
+        log_offset id;
+        if (event_of_resource(delta->configs[i].type, delta->configs[i].name, &id))
+            has_changed |= follow_event_locked(r, id);
+    }
+    if (has_changed) {
+        r->version++;
+        forget_range_ends(r);
+    }
+    mutex_unlock(&r->lock);
+    image_unref(before);
+}
+
+void replica_removed_applied(const struct broker_env *env, const struct image_delta *delta)
+{
+    struct replica_removed *r = env->removed_records;
+    mutex_lock(&r->lock);
+    bool is_due = r->was_asked || ((r->had_removals || r->known_count > 0) &&
+                                   (delta->configs_count > 0 || delta->partitions_count > 0));
+    r->is_applying = r->was_asked = false;
+    mutex_unlock(&r->lock);
+    if (is_due)
+        wake(r);
+}
+
+int64_t replica_removed_undo_ms(const struct broker_env *env)
+{
+    return atomic_load(&env->removed_records->undo_ms);
+}
+
+// `topic` NULL: of all, and only from an image that has been applied.
+static struct removals find_removals(struct replica_removed *r, const struct uuid *topic)
+{
+    struct removals found = {0};
+    mutex_lock(&r->lock);
+    r->was_asked |= topic == NULL && r->is_applying;
+    if (r->image != NULL && (topic != NULL || !r->is_applying))
+        found.image = image_ref(r->image);
+    for (size_t i = 0; found.image != NULL && i < r->known_count; i++) {
+        if (topic != NULL && !uuid_equal(r->known[i].topic, *topic))
+            continue;
+        if (found.events == NULL)
+            found.events = mem_calloc(r->known_count - i, sizeof *found.events);
+        found.events[found.count++].id = r->known[i].id;
+    }
+    mutex_unlock(&r->lock);
+    for (int32_t i = 0; i < found.count; i++)
+        (void)event_find(found.image, found.events[i].id, &found.events[i]);
+    return found;
+}
+
+struct removals replica_removals_of(const struct broker_env *env, struct uuid topic)
+{
+    return find_removals(env->removed_records, &topic);
+}
+
+struct removals replica_removals_applied(const struct broker_env *env)
+{
+    return find_removals(env->removed_records, NULL);
+}
+
+void replica_removals_fini(struct removals *r)
+{
+    image_unref(r->image);
+    mem_free(r->events);
+    *r = (struct removals){0};
+}
+
+// ---- a leader's ranges ------------------------------------------------------------------------------------
+static bool is_open(const struct removals *all, const struct event *e, partition_id index)
+{
+    struct removed_ranges ranges = removal_of_partition(all->image, e->id, index).ranges;
+    return removed_ranges_are_open(&ranges);
+}
+
+// An older controller would never store the range. A replica may also become able to report it without a new
+// image, so the task is woken here too.
+bool replica_removed_awaits_range_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    if (replica_removed_undo_ms(p->env) == 0)
+        return false;
+    struct removals all = replica_removals_of(p->env, p->topic_id);
+    const struct event *in_force = removals_in_force(&all);
+    bool awaits =
+        in_force != NULL && !is_open(&all, in_force, p->index) && !log_dir_is_full(plog_dir(p->log));
+    replica_removals_fini(&all);
+    if (awaits)
+        wake(p->env->removed_records);
+    return awaits;
+}
+
+// A lowered retention may still be at work when the image has ended it. So its ranges end only once that
+// image is applied (removal_work.c).
+void replica_removed_end_ranges_locked(const struct partition *p, log_offset log_start)
+{
+    MUST_HOLD(&p->lock);
+    struct replica_removed *r = p->env->removed_records;
+    struct removals all = replica_removals_of(p->env, p->topic_id);
+    for (int32_t i = 0; i < all.count; i++) {
+        const struct event *e = &all.events[i];
+        if ((!p->deleted && !removal_is_trim(all.image, e)) || !is_open(&all, e, p->index))
+            continue;
+        struct range_end end = {e->id, log_start, p->index};
+        mutex_lock(&r->lock);
+        if (hmap_get_u64(&r->range_ends, key_of(e->id, p->index)) == NULL)
+            (void)hmap_put_u64(&r->range_ends, key_of(e->id, p->index), mem_dup(&end, sizeof end));
+        mutex_unlock(&r->lock);
+        wake(r);
+    }
+    replica_removals_fini(&all);
+}
+
+log_offset replica_removed_range_end(const struct broker_env *env, log_offset event, partition_id index)
+{
+    struct replica_removed *r = env->removed_records;
+    mutex_lock(&r->lock);
+    const struct range_end *end = hmap_get_u64(&r->range_ends, key_of(event, index));
+    log_offset offset = end != NULL ? end->offset : -1;
+    mutex_unlock(&r->lock);
+    return offset;
+}
+
+// ---- segments ---------------------------------------------------------------------------------------------
+static void report_failure(const struct broker_env *env, const struct kept_log_name *name, int err)
+{
+    if (err != 0 && err != ERR_NOTFOUND)
+        log_warn(env->log, "log", "removed records could not be kept for an undo",
+                 "log=%s-%d entry=%lld reason=%s", name->topic, name->partition, (long long)name->event,
+                 err_text(err));
+}
+
+static int queue_copy(const struct broker_env *env, struct waiting_copy copy)
+{
+    struct replica_removed *r = env->removed_records;
+    int err = env->vfs->ops->open(env->vfs, copy.segment.path, VFS_READ | VFS_BACKGROUND, &copy.file, NULL);
+    if (err != 0)
+        return err;
+    copy.segment.path = NULL;
+    mutex_lock(&r->lock);
+    bool has_room = r->copies_count < COPIES_MAX;
+    if (has_room) {
+        list_add_tail(&r->copies, &((struct waiting_copy *)mem_dup(&copy, sizeof copy))->link);
+        r->copies_count++;
+    }
+    mutex_unlock(&r->lock);
+    if (!has_room)
+        vfs_file_unref(copy.file);
+    wake(r);
+    return has_room ? 0 : ERR_BUSY;
+}
+
+// Whether the segment has removed records, or the marker of a transaction with some. Completes `copy`.
+static bool is_needed(const struct broker_env *env, struct waiting_copy *copy)
+{
+    const struct segment_file *s = &copy->segment;
+    if (removed_ranges_next(&copy->ranges, 0) >= s->end)
+        return false;
+    copy->to_the_end = segment_file_continues_transaction(env->vfs, s, removed_ranges_end(&copy->ranges));
+    return copy->to_the_end || removed_ranges_next(&copy->ranges, s->base) < s->end;
+}
+
+// The newest event that needs a doomed segment gets the file itself, so it comes last.
+static void keep_segment(const struct broker_env *env, const struct removals *all,
+                         const struct segments_owner *owner, const struct segment_file *s)
+{
+    struct waiting_copy *copies = mem_calloc((size_t)all->count, sizeof *copies);
+    int32_t last = -1;
+    for (int32_t i = 0; i < all->count; i++) {
+        struct removed_ranges ranges =
+            removal_of_partition(all->image, all->events[i].id, owner->index).ranges;
+        if (removed_ranges_are_open(&ranges))
+            ranges = removed_ranges_within(&ranges, 0, owner->log_start);
+        copies[i] = (struct waiting_copy){.dir = owner->dir,
+                                          .event = all->events[i].id,
+                                          .topic = owner->topic,
+                                          .index = owner->index,
+                                          .segment = *s,
+                                          .ranges = ranges};
+        if (is_needed(env, &copies[i]))
+            last = i;
+        else
+            copies[i].dir = NULL;
+    }
+    for (int32_t i = 0; i <= last; i++) {
+        char topic[KEPT_TOPIC_BYTES];
+        struct kept_log_name name = replica_kept_name(&all->events[i], owner->index, topic);
+        if (i == last && !s->is_live) {
+            report_failure(env, &name, kept_segment_move(owner->dir, &name, s, &copies[i].ranges));
+            replica_kept_changed(env->removed_records->manager);
+        } else if (copies[i].dir != NULL) {
+            report_failure(env, &name, queue_copy(env, copies[i]));
+        }
+    }
+    mem_free(copies);
+}
+
+void replica_removed_keep(const struct broker_env *env, struct segments_owner *owner,
+                          const struct plog_doomed *doomed)
+{
+    struct replica_removed *r = env->removed_records;
+    mutex_lock(&r->lock);
+    bool is_news = owner->seen != r->version;
+    owner->seen = r->version;
+    mutex_unlock(&r->lock);
+    if (!is_news || owner->dir == NULL || log_dir_is_offline(owner->dir) || log_dir_is_full(owner->dir))
+        return;
+    struct removals all = replica_removals_of(env, owner->topic);
+    struct segment_files files = {0};
+    if (all.count > 0)
+        segment_files_doomed(doomed, &files);
+    for (size_t i = 0; i < files.count; i++)
+        keep_segment(env, &all, owner, &files.items[i]);
+    segment_files_fini(&files);
+    replica_removals_fini(&all);
+}
+
+// broker_env.keep_removed. A restored copy may be of another history.
+static void keep_log_locked(struct partition *p, log_offset log_start)
+{
+    MUST_HOLD(&p->lock);
+    if (p->log == NULL || log_dir_is_offline(plog_dir(p->log)) || !partition_is_settled(p))
+        return;
+    struct removals all = replica_removals_of(p->env, p->topic_id);
+    struct segments_owner owner = {p->topic_id, p->index, plog_dir(p->log), log_start, 0};
+    struct segment_files files = {0};
+    char folder[LAYOUT_PATH_BYTES];
+    plog_path(p->log, folder, sizeof folder);
+    if (all.count > 0)
+        (void)segment_files_of_log(p->env->vfs, folder, p->state.high_watermark,
+                                   plog_may_be_compacted(p->log), &files);
+    for (size_t i = 0; i < files.count; i++)
+        keep_segment(p->env, &all, &owner, &files.items[i]);
+    segment_files_fini(&files);
+    replica_removals_fini(&all);
+}
+
+static struct waiting_copy *take_copy(struct replica_removed *r)
+{
+    mutex_lock(&r->lock);
+    struct list_node *first = list_first(&r->copies);
+    if (first != NULL) {
+        list_remove(first);
+        r->copies_count--;
+    }
+    mutex_unlock(&r->lock);
+    return first != NULL ? LIST_ENTRY(first, struct waiting_copy, link) : NULL;
+}
+
+static void free_copy(struct waiting_copy *copy)
+{
+    vfs_file_unref(copy->file);
+    mem_free(copy);
+}
+
+bool replica_removed_copy(const struct broker_env *env)
+{
+    struct waiting_copy *c = take_copy(env->removed_records);
+    if (c == NULL)
+        return false;
+    struct removals all = replica_removals_of(env, c->topic);
+    for (int32_t i = 0; i < all.count; i++) {
+        if (all.events[i].id != c->event || log_dir_is_offline(c->dir))
+            continue;
+        char topic[KEPT_TOPIC_BYTES];
+        struct kept_log_name name = replica_kept_name(&all.events[i], c->index, topic);
+        report_failure(env, &name,
+                       kept_segment_copy(c->dir, &name, &c->segment, c->file, &c->ranges, c->to_the_end));
+        replica_kept_changed(env->removed_records->manager);
+    }
+    replica_removals_fini(&all);
+    free_copy(c);
+    return true;
+}
+
+// ---- life -------------------------------------------------------------------------------------------------
+void replica_removed_open(struct replica_manager *m)
+{
+    struct replica_removed *r = mem_zalloc(sizeof *r);
+    r->manager = m;
+    mutex_init(&r->lock, LOCK_LEAF);
+    hmap_init(&r->range_ends, HMAP_U64);
+    list_init(&r->copies);
+    m->env->removed_records = r;
+    m->env->keep_removed = keep_log_locked;
+}
+
+void replica_removed_set_task(const struct broker_env *env, struct task_class *class, struct task *task)
+{
+    env->removed_records->class = class;
+    env->removed_records->task = task;
+}
+
+void replica_removed_close(struct replica_manager *m)
+{
+    struct replica_removed *r = m->env->removed_records;
+    for (struct waiting_copy *c; (c = take_copy(r)) != NULL;)
+        free_copy(c);
+    image_unref(r->image);
+    r->image = NULL;
+    forget_range_ends(r);
+    hmap_fini(&r->range_ends);
+    mem_free(r->known);
+    mutex_fini(&r->lock);
+    mem_free(r);
+    m->env->removed_records = NULL;
+    m->env->keep_removed = NULL;
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps the segments with records that a trim or a lowered retention has removed (removal.h).
+//
+// A segment that retention or compaction has taken out of a log is renamed into the kept log of its event
+// (kept_segments.h). Where a log is emptied or leaves, or a second event needs the segment, the file is held
+// open and copied in the background. A replica that misses a segment merely has less to offer for an undo.
+#ifndef KRAFT_SERVER_REPLICA_REMOVED_H
+#define KRAFT_SERVER_REPLICA_REMOVED_H
+
+#include "core/controller/undo/removal.h"
+#include "core/metadata/delta.h"
+
+struct broker_env;
+struct log_dir;
+struct partition;
+struct plog_doomed;
+struct replica_manager;
+struct task;
+struct task_class;
+
+// A trim can reach a follower before its event does, so doomed segments stay at least this long.
+#define REMOVED_GRACE_MS 3000
+
+// Sets env->removed_records and env->keep_removed.
+void replica_removed_open(struct replica_manager *m);
+void replica_removed_close(struct replica_manager *m);
+// The task to wake for copies, reports and undos. Before the first image.
+void replica_removed_set_task(const struct broker_env *env, struct task_class *class, struct task *task);
+
+// The thread that applies images calls these before and after each.
+void replica_removed_applying(const struct broker_env *env, const struct image *image,
+                              const struct image_delta *delta);
+void replica_removed_applied(const struct broker_env *env, const struct image_delta *delta);
+
+// ---- any thread
+
+int64_t replica_removed_undo_ms(const struct broker_env *env); // 0: a new event would not be kept
+// The removals for which brokers keep segments. Both results need replica_removals_fini. The second has those
+// of all topics, and no image while one is being applied.
+struct removals replica_removals_of(const struct broker_env *env, struct uuid topic);
+struct removals replica_removals_applied(const struct broker_env *env);
+void replica_removals_fini(struct removals *r);
+
+// Whether a leader must not apply its retention yet, because its event does not say where that begins.
+bool replica_removed_awaits_range_locked(const struct partition *p);
+// Retention has moved the leader's log start on from `log_start`, or the topic is deleted.
+void replica_removed_end_ranges_locked(const struct partition *p, log_offset log_start);
+// Where that has ended an open range, which the controller has yet to learn; -1 nowhere.
+log_offset replica_removed_range_end(const struct broker_env *env, log_offset event, partition_id index);
+
+// The replica whose segments are doomed.
+struct segments_owner {
+    struct uuid topic;
+    partition_id index;
+    struct log_dir *dir;
+    log_offset log_start;
+    uint64_t seen; // the history as of the last call; 0 before the first
+};
+// Takes the segments that an event needs, unless the history is as it was. With no lock held. Blocks.
+void replica_removed_keep(const struct broker_env *env, struct segments_owner *owner,
+                          const struct plog_doomed *doomed);
+// Makes one of the copies that wait. False: there is none. One thread at a time. Blocks.
+bool replica_removed_copy(const struct broker_env *env);
+
+#endif

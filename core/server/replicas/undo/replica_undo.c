@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+// While an image is applied: keeps the logs of deleted topics, and gives kept logs to the topic of an undo.
+#include <stdio.h>
+
+#include "core/base/mem.h"
+#include "core/controller/undo/kept_topic.h"
+#include "core/server/replicas/replica_applying.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/undo/replica_kept.h"
+#include "storage/format/partition_metadata.h"
+#include "storage/journal/journal_replay.h"
+#include "storage/undo/kept_log.h"
+#include "storage/dir/log_dir_losses.h"
+
+// ---- keeping ----------------------------------------------------------------------------------------------
+void replica_find_deletions(struct applying *a)
+{
+    hmap_init(&a->deletions, HMAP_UUID);
+    for (int64_t i = 0; i < a->delta->configs_count; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct event e;
+        if (c->before == NULL && event_of_resource(c->type, c->name, &e.id) &&
+            event_find(a->image, e.id, &e) && e.type == EVENT_TOPIC_DELETED)
+            (void)hmap_put_uuid(&a->deletions, e.topic_id, (void *)(uintptr_t)(e.id + 1));
+    }
+    hmap_init(&a->undone, HMAP_UUID);
+    for (struct private_walk w = {0};
+         hmap_count(&a->deletions) > 0 && private_state_next(a->image, PRIVATE_EVENT, &w);) {
+        log_offset id;
+        if (event_of_resource(w.at.config->type, w.at.config->name, &id))
+            (void)hmap_put_uuid(&a->undone, event_new_topic(a->image, id), a);
+    }
+}
+
+// Such a topic had records from the beginning, in kept logs that this broker may not have taken.
+static bool came_from_undo(const struct applying *a, const struct event *deletion)
+{
+    return hmap_get_uuid(&a->undone, deletion->topic_id) != NULL;
+}
+
+static bool find_deletion(const struct applying *a, struct uuid topic, struct event *out)
+{
+    uintptr_t found = (uintptr_t)hmap_get_uuid(&a->deletions, topic);
+    return found != 0 && event_find(a->image, (log_offset)found - 1, out);
+}
+
+// The controller has named the holders as of their registrations at the deletion. It has not learned of a
+// crash since, so a log that a later process cannot vouch for is in doubt.
+static log_offset former_end_of(const struct applying *a, const struct event *e, const struct log_dir *dir,
+                                log_offset end, log_offset lost_end)
+{
+    struct keeper keeper = {.epoch = -1};
+    (void)keeper_find(a->image, e->id, a->m->env->settings->id, &keeper);
+    return lost_end > 0 || kept_log_dir_has_writes_of(dir, keeper.epoch) ? lost_end : kept_log_doubt(end);
+}
+
+bool replica_keep_log(struct applying *a, struct uuid topic, struct partition_log *log, log_offset watermark,
+                      log_offset lost_end)
+{
+    struct replica_manager *m = a->m;
+    struct event e;
+    if (lost_end == LOG_LOST_WHOLE || !find_deletion(a, topic, &e) ||
+        !event_covers(a->image, &e, plog_partition(log), m->env->settings->id))
+        return false;
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(&e, plog_partition(log), text);
+    if (kept_log_exists(plog_dir(log), &name)) // the journal has replayed a part of it after a crash
+        return false;
+    log_offset former_end = former_end_of(a, &e, plog_dir(log), plog_end_offset(log), lost_end);
+    struct errmsg why = {""};
+    if (kept_log_retire(log, &name, watermark, former_end, replica_kept_process(m), &why) != 0)
+        log_warn(m->env->log, "log", "log could not be kept for an undo", "log=%s-%d reason=%s", text,
+                 name.partition, why.text);
+    return true;
+}
+
+// ---- topics that were deleted while the broker was away ---------------------------------------------------
+static bool is_stored(const struct replica_manager *m, const struct kept_log_name *name)
+{
+    char key[KEPT_TOPIC_BYTES + 16];
+    (void)snprintf(key, sizeof key, "%s-%d", name->topic, name->partition);
+    return hmap_get(&m->stored, slice_str(key)) != NULL;
+}
+
+static bool has_lost(const struct replica_manager *m, const struct kept_log_name *name)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (!replica_manager_dir_is_online(m, i) || log_dir_is_blank(m->dirs[i].dir) ||
+            log_dir_loss(m->dirs[i].dir, name->topic, name->partition) > 0)
+            return true;
+    return false;
+}
+
+static bool is_kept(const struct replica_manager *m, const struct kept_log_name *name)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (replica_manager_dir_is_online(m, i) && kept_log_exists(m->dirs[i].dir, name))
+            return true;
+    return false;
+}
+
+// A log that was never written has no directory, and neither has one that was evicted. So a missing log
+// counts as empty only if no process can have applied the deletion. `has_logs`: logs of the topic are still
+// in place.
+static void keep_empty_logs(struct applying *a, const struct event *e, bool has_logs, struct arena *arena)
+{
+    struct replica_manager *m = a->m;
+    struct log_dir *dir = m->dirs[0].dir;
+    struct keeper keeper;
+    if (e->state == EVENT_GONE || !keeper_find(a->image, e->id, m->env->settings->id, &keeper) ||
+        dir == NULL || replica_kept_has_evicted(m) || came_from_undo(a, e))
+        return;
+    bool is_unseen = keeper.was_stopped || replica_kept_is_new_event(m, keeper.epoch, e->id);
+    if (!has_logs && !(is_unseen && kept_log_dir_has_writes_of(dir, keeper.epoch)))
+        return;
+    char text[KEPT_TOPIC_BYTES];
+    int32_t count = 0;
+    const struct kept_partition *kept = kept_partitions_read(a->image, e->id, arena, &count);
+    struct kept_log_name name = replica_kept_name(e, 0, text);
+    for (; name.partition < count; name.partition++)
+        if (is_kept(m, &name))
+            return;
+    struct kept_log_offsets empty = {.former_end = former_end_of(a, e, dir, 0, 0)};
+    for (name.partition = 0; name.partition < count; name.partition++)
+        if (broker_list_has(kept[name.partition].holders, m->env->settings->id) && !is_stored(m, &name) &&
+            !has_lost(m, &name))
+            (void)kept_log_describe(dir, &name, &empty, NULL);
+}
+
+// The event proves that the topic was deleted, so a log that it does not cover need not become a stray.
+static void retire_stored(struct applying *a, struct stored_log *s)
+{
+    struct replica_manager *m = a->m;
+    struct log_dir *dir = m->dirs[s->dir].dir;
+    char topic[KEPT_TOPIC_BYTES], hex[33];
+    (void)snprintf(topic, sizeof topic, "%s", plog_topic(s->log));
+    partition_id index = plog_partition(s->log);
+    log_offset lost_end = log_dir_loss(dir, topic, index), cut_end = journal_replay_missed_end(s->log);
+    log_dir_clear_loss(dir, topic, index);
+    (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
+    a->removed = a->cleared = true;
+    if (!replica_keep_log(a, plog_topic_id(s->log), s->log, plog_high_watermark(s->log),
+                          lost_end > cut_end ? lost_end : cut_end)) {
+        int64_t bytes = (int64_t)plog_size(s->log);
+        replica_random_hex(m, hex);
+        (void)plog_delete_unsynced(s->log, hex, NULL); // a failure takes the directory offline
+        replica_doom_directory(m, dir, topic, index, hex, 0, bytes);
+    }
+    mem_free(s->name);
+    mem_free(s);
+}
+
+// A copy is an operator's, and of two logs with one name nothing tells which counts. Those become strays.
+static bool is_of_deleted_topic(const struct applying *a, const struct stored_log *s)
+{
+    if (s->twin != NULL || !replica_manager_dir_is_online(a->m, s->dir) ||
+        plog_adoption(s->log).kind == PLOG_COPIED_IN ||
+        hmap_get_uuid(&a->deletions, plog_topic_id(s->log)) == NULL)
+        return false;
+    char path[LAYOUT_PATH_BYTES];
+    struct uuid found; // an idle log has only the manifest's
+    plog_path(s->log, path, sizeof path);
+    return partition_metadata_read(a->m->env->vfs, path, &found, NULL) == 0 &&
+           uuid_equal(found, plog_topic_id(s->log));
+}
+
+void replica_keep_stored(struct applying *a)
+{
+    struct replica_manager *m = a->m;
+    struct arena arena;
+    struct hmap topics; // that have such logs
+    arena_init(&arena);
+    hmap_init(&topics, HMAP_UUID);
+    struct stored_log **found =
+        arena_alloc(&arena, (hmap_count(&m->stored) + 1) * sizeof(struct stored_log *));
+    size_t count = 0, at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&m->stored, &at)) != NULL;) {
+        struct stored_log *s = slot->value;
+        if (is_of_deleted_topic(a, s)) {
+            found[count++] = s;
+            (void)hmap_put_uuid(&topics, plog_topic_id(s->log), s);
+        }
+    }
+    int32_t events_count = 0;
+    const struct event *events = events_list(a->image, &arena, &events_count);
+    for (const struct event *e = events; e < events + events_count; e++)
+        if (e->type == EVENT_TOPIC_DELETED)
+            keep_empty_logs(a, e, hmap_get_uuid(&topics, e->topic_id) != NULL, &arena);
+    for (size_t i = 0; i < count; i++) {
+        (void)hmap_remove(&m->stored, slice_str(found[i]->name));
+        retire_stored(a, found[i]);
+    }
+    hmap_fini(&topics);
+    arena_fini(&arena);
+}
+
+static void keep_skipped_logs(struct applying *a, const struct event *e, struct log_dir *dir,
+                              struct arena *arena)
+{
+    const struct image_topic *seen = image_topic(a->delta->from, e->topic_id);
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(e, seen ? topic_partition_count(seen) : 0, text);
+    int32_t count = 0;
+    const struct kept_partition *kept = kept_partitions_read(a->image, e->id, arena, &count);
+    if (name.partition >= count || (!seen && came_from_undo(a, e)))
+        return;
+    for (; name.partition < count && !a->abandoned; name.partition++) {
+        if (!broker_list_has(kept[name.partition].holders, a->m->env->settings->id))
+            continue;
+        a->removed = true;
+        step_begin(a, dir);
+        (void)kept_log_describe(dir, &name, &(struct kept_log_offsets){0}, NULL);
+        (void)step_end(a);
+    }
+}
+
+void replica_keep_skipped(struct applying *a)
+{
+    struct replica_manager *m = a->m;
+    unsigned dir = 0;
+    while (dir < m->dirs_count && !replica_manager_dir_is_online(m, dir))
+        dir++;
+    struct arena arena;
+    arena_init(&arena);
+    size_t at = 0;
+    for (const struct hmap_slot *slot;
+         dir < m->dirs_count && (slot = hmap_next(&a->deletions, &at)) != NULL;) {
+        struct event e;
+        if (event_find(a->image, (log_offset)(uintptr_t)slot->value - 1, &e) && e.state != EVENT_GONE)
+            keep_skipped_logs(a, &e, m->dirs[dir].dir, &arena);
+        arena_reset(&arena);
+    }
+    arena_fini(&arena);
+}
+
+// ---- taking -----------------------------------------------------------------------------------------------
+static bool find_undo(const struct applying *a, const struct delta_partition *d, struct event *out)
+{
+    struct topic_origin origin;
+    return topic_origin_find(a->image, topic_id(d->topic), &origin) &&
+           event_find(a->image, origin.event, out) &&
+           uuid_equal(event_new_topic(a->image, out->id), topic_id(d->topic)) &&
+           kept_partition_is_held_by(a->image, out->id, d->index, a->m->env->settings->id);
+}
+
+bool replica_holds_kept_log(const struct applying *a, const struct delta_partition *d)
+{
+    struct event e;
+    return find_undo(a, d, &e);
+}
+
+// Descriptors or space may be short only for a moment. A directory that has failed needs a start.
+static void take_later(struct replica_manager *m, const struct delta_partition *d)
+{
+    struct untaken_log *u = mem_alloc(sizeof *u);
+    *u = (struct untaken_log){.topic_id = topic_id(d->topic), .index = d->index};
+    list_add_tail(&m->untaken, &u->link);
+    atomic_store(&m->retake_at, node_clock(m->env->node) + REPLICA_RETAKE_MS * 1000LL);
+}
+
+struct taken_log replica_take_log(struct applying *a, const struct delta_partition *d, const char *topic,
+                                  struct topic_rules *rules)
+{
+    struct replica_manager *m = a->m;
+    struct taken_log taken = {.dir = m->dirs_count, .former_end = LOG_LOST_WHOLE};
+    struct event e;
+    if (!find_undo(a, d, &e))
+        return taken;
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(&e, d->index, text);
+    struct plog_open_args args = {.topic = topic,
+                                  .partition = d->index,
+                                  .topic_id = topic_id(d->topic),
+                                  .config = rules->log,
+                                  .intact_below = -1};
+    broker_id self = m->env->settings->id;
+    bool is_needed = partition_in_isr(d->after, self) || broker_list_has(PARTITION_LIST(d->after, elr), self);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (!replica_manager_dir_is_online(m, i)) { // the replica waits for a directory that may have it
+            taken.dir = is_needed ? i : taken.dir;
+            continue;
+        }
+        struct errmsg why = {""};
+        uint64_t process = replica_kept_process(m);
+        step_begin(a, m->dirs[i].dir);
+        int err = kept_log_take(m->dirs[i].dir, &name, &args, process, &taken.log, &taken.former_end, &why);
+        bool is_still_kept =
+            err != 0 && replica_manager_dir_is_online(m, i) && kept_log_exists(m->dirs[i].dir, &name);
+        if (!step_end(a) && err == 0)
+            plog_drop(taken.log);
+        if (a->abandoned)
+            return (struct taken_log){.dir = i};
+        if (err == ERR_NOTFOUND)
+            continue;
+        if (is_still_kept)
+            take_later(m, d);
+        if (err != 0)
+            log_error(m->env->log, "log", "kept log cannot be opened yet", "log=%s-%d reason=%s", topic,
+                      d->index, why.text);
+        else
+            (void)atomic_fetch_add(&m->dirs[i].partitions, 1);
+        a->took_logs = true;
+        taken.dir = i;
+        break;
+    }
+    return taken;
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin history, and the options of undo and accept.
+#include "core/controller/undo/history.h"
+#include "tools/kraft-admin/undo/history.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+
+static void print_next_step(const json_t *row)
+{
+    static const struct view view = {.line = "{text}"};
+    const char *text = json_string_value(json_object_get(row, "next"));
+    (void)putchar('\n');
+    while (text && *text) { // a sentence on each line
+        const char *end = strstr(text, ". ");
+        size_t len = end ? (size_t)(end - text) + 1 : strlen(text);
+        json_t *line = json_pack("{s:o}", "text", admin_text(slice_of(text, len)));
+        view_print(&view, line, stdout);
+        json_decref(line);
+        text += len + (end != NULL);
+    }
+}
+
+static int show_entry(struct admin *a, const struct history *h, const char *id)
+{
+    const struct entry *e;
+    int status = history_find(a, h, id, &e);
+    if (status != ADMIN_OK)
+        return status;
+    json_t *row = history_entry_json(a, e, true);
+    if (h->gap && !e->event)
+        (void)admin_refused(a, "warning: %s, so files may be missing", h->gap);
+    if (a->json)
+        return admin_print_json(json_pack("[o]", row));
+    history_print_entry(row, stdout);
+    print_next_step(row);
+    json_decref(row);
+    return ADMIN_OK;
+}
+
+static int list(struct admin *a)
+{
+    static const struct view table = {
+        .empty = "the history is empty",
+        .columns = {
+            {"ID", "{id}"}, {"TIME", "{time|-}"}, {"WHAT", "{what}"}, {"BY", "{by|-}"}, {"UNDO", "{undo}"}}};
+    const char *id = args_value(&a->args, "id");
+    struct history h;
+    int status = history_read(a, id, &h);
+    if (status != ADMIN_OK || id)
+        return status == ADMIN_OK ? show_entry(a, &h, id) : status;
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < h.count; i++)
+        json_array_append_new(rows, history_entry_json(a, &h.entries[i], false));
+    status = admin_print(a, rows, &table);
+    if (h.gap)
+        (void)admin_refused(a, "warning: %s, so files that were set aside may be missing", h.gap);
+    if (h.facts.events.undo_ms == 0 && !a->json)
+        (void)printf("Deletions, trims and resets are not kept: %s.\n",
+                     h.has_events ? UNDO_TIME_KEY " is 0, or not every node knows it"
+                                  : "the cluster's release keeps none");
+    return status;
+}
+
+static const struct args_option list_options[] = {
+    {"id", "ID", "show this entry with its partitions, its files and its next step"}, {0}};
+static const struct args_option undo_options[] = {
+    {"id", "ID", "the entry"},
+    {"as", "NAME", "the name of the topic that comes back"},
+    {"dry-run", NULL, "say what would come back, and change nothing"},
+    MIRROR_SOURCE_OPTIONS,
+    {0}};
+static const struct args_option accept_options[] = {
+    {"id", "ID", "the entry; repeatable"},
+    {"dry-run", NULL, "show what would be erased, and change nothing"},
+    ADMIN_YES_OPTION,
+    {0}};
+
+const struct admin_verb history_verbs[] = {
+    {{.name = "history",
+      .positional = "[ID]",
+      .purpose = "list what was deleted or lost, and can be undone or accepted",
+      .options = list_options,
+      .example = "kraft-admin history\nkraft-admin history 412"},
+     list},
+    {{.name = "undo",
+      .positional = "ID",
+      .refuses_repeats = true,
+      .purpose = "bring back what an entry of the history removed",
+      .options = undo_options,
+      .details =
+          "It exits with 0 only when all is back. If --timeout passes first, the cluster goes on, and "
+          "the same command waits again. "
+          "Records that were set aside pass through this machine and its $TMPDIR, and arrive behind "
+          "newer ones; "
+          "a second run sends none twice. The tails of a failback go to the source of the mirror here.",
+      .example = "kraft-admin undo 412 --as orders-old"},
+     history_undo},
+    {{.name = "accept",
+      .positional = "ID...",
+      .purpose = "close entries of the history, and erase what is kept for them",
+      .options = accept_options,
+      .details =
+          "The letters at the end of an id change when its entry does, and the former id is then refused. "
+          "Accepting a restore lets retention run again.",
+      .example = "kraft-admin accept 412 --dry-run"},
+     history_accept},
+    {.run = NULL},
+};

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// What history, undo and accept share. Unless noted, a function returns ADMIN_OK, or an exit code after
+// printing the error. Responses and entries are in the arena of the command.
+#ifndef KRAFT_TOOLS_ADMIN_HISTORY_H
+#define KRAFT_TOOLS_ADMIN_HISTORY_H
+
+#include "core/recovery/undo/entry_text.h"
+#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/storage/batch_files.h"
+
+// ---- survey.c
+
+struct history {
+    struct entry_facts facts;
+    const struct entry *entries;
+    int32_t count;
+    const char *gap; // see entry_facts_gap
+    bool has_events; // the controller keeps them
+};
+
+// Reads all entries. If `only` is the id of a stored event, it reads no other.
+int history_read(struct admin *a, const char *only, struct history *out);
+int history_find(struct admin *a, const struct history *h, const char *id, const struct entry **out);
+// With `in_full`, it has the partitions and files too.
+json_t *history_entry_json(struct admin *a, const struct entry *e, bool in_full);
+void history_print_entry(json_t *in_full, FILE *out);
+
+// ---- aside_fetch.c
+
+// Copies of items that one broker has set aside in one directory. Start with `broker` and `directory`.
+struct fetched {
+    broker_id broker;
+    struct slice directory;
+    struct batch_files files; // close them in any case
+    char **names;             // of those
+};
+
+int aside_fetch(struct admin *a, const json_t *items, struct fetched *out); // `items` has their names
+
+// ---- the commands
+
+int history_undo(struct admin *a);
+int history_undo_files(struct admin *a, const struct history *h, const struct entry *e);
+int history_accept(struct admin *a);
+
+#endif
