@@ -4,8 +4,8 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/mirror/drill_offsets.h"
-#include "core/group/share_group.h"
-#include "core/group/streams.h"
+#include "core/group/share/share_group.h"
+#include "core/group/streams/streams.h"
 #include "core/security/authorize.h"
 
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };

@@ -2,8 +2,8 @@
 // Estimates the memory of groups and members, and refuses requests that would exceed the budget.
 #include "core/group/footprint.h"
 
-#include "core/group/share_group.h"
-#include "core/group/streams.h"
+#include "core/group/share/share_group.h"
+#include "core/group/streams/streams.h"
 
 #define MEMBER_BYTES 768             // without its strings
 #define HELD_BYTES_FREE (16LL << 10) // a held request may be this much larger than what it needs to say

@@ -7,7 +7,7 @@
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/outside_commit.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 #include "core/group/mirror/switched_offsets.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/security/authorize.h"

@@ -7,8 +7,8 @@
 #include "core/group/consumer.h"
 #include "core/group/embedded.h"
 #include "core/group/offsets.h"
-#include "core/group/share_group.h"
-#include "core/group/streams.h"
+#include "core/group/share/share_group.h"
+#include "core/group/streams/streams.h"
 #include "core/shard/printable.h"
 
 #define KINDS_MAX 24 // pairs of a state and a protocol

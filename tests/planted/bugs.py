@@ -187,7 +187,7 @@ BUGS = [
         'c->in->generation_id_or_member_epoch < 0 && (!g || group_is_empty(g))', 'g != NULL',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
     Bug('assignment-outlives-its-member', 'core/group/consumer_records.c', 'put(m->group, kind->assignment_record, m->base.id, NULL);', '', GROUPS),
-    Bug('task-has-two-active-owners', 'core/group/streams_group.c', 'TASK_ACTIVE ? 2 : 1', 'TASK_ACTIVE ? 1 : 1',
+    Bug('task-has-two-active-owners', 'core/group/streams/streams_group.c', 'TASK_ACTIVE ? 2 : 1', 'TASK_ACTIVE ? 1 : 1',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/streams-threads-come-and-go.plan'),
     Bug('upgrade-skips-target-epoch', 'core/group/migration.c', 'consumer_write_target_epoch(c);', '', GROUPS),
     Bug('idle-log-loaded-on-a-loop', 'core/server/broker/preload.c', 'partition_needs_load(p) &&', 'false &&', SIM),

@@ -6,7 +6,7 @@
 #include "core/base/mem.h"
 #include "core/group/group.h"
 #include "core/group/undo/history_report.h"
-#include "core/group/share_requests.h"
+#include "core/group/share/share_requests.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/share/end_offsets.h"
 #include "core/server/share/state_client.h"

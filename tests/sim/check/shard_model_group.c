@@ -3,8 +3,8 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/offsets.h"
-#include "core/group/share_group.h"
-#include "core/group/streams.h"
+#include "core/group/share/share_group.h"
+#include "core/group/streams/streams.h"
 #include "tests/sim/check/shard_model.h"
 
 // ---- stored state

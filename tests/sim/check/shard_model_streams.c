@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What streams groups add to the stored state and the invariants of consumer groups.
 #include "core/base/hash.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 #include "tests/sim/check/shard_model.h"
 
 void shard_model_describe_streams(const struct streams_group *c, struct strbuf *out)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // StreamsGroupDescribe: the topology, members and tasks of streams groups.
 #include "core/group/settings.h"
-#include "core/group/streams_requests.h"
+#include "core/group/streams/streams_requests.h"
 #include "core/protocol/gen/streams_group_describe_request.h"
 #include "core/server/api/group/group_describe.h"
 

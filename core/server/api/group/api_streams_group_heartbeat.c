@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // StreamsGroupHeartbeat: membership and tasks in a streams group (KIP-1071), and its internal topics.
 #include "core/group/settings.h"
-#include "core/group/streams_requests.h"
+#include "core/group/streams/streams_requests.h"
 #include "core/server/api/group/group_api.h"
 #include "core/server/controller_client/auto_topics.h"
 

@@ -3,7 +3,7 @@
 #ifndef KRAFT_SERVER_SHARE_GROUP_API_H
 #define KRAFT_SERVER_SHARE_GROUP_API_H
 
-#include "core/group/share_requests.h"
+#include "core/group/share/share_requests.h"
 #include "core/server/api/group/group_api.h"
 
 // Like group_api_items. Items also fail while share groups are turned off.

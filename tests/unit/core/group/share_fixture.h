@@ -6,7 +6,7 @@
 #ifndef KRAFT_TESTS_UNIT_GROUP_SHARE_FIXTURE_H
 #define KRAFT_TESTS_UNIT_GROUP_SHARE_FIXTURE_H
 
-#include "core/group/share_requests.h"
+#include "core/group/share/share_requests.h"
 #include "tests/unit/core/group/fixture.h"
 
 #define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, share_setup, share_teardown)

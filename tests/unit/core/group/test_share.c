@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Share groups in the group coordinator: membership, the life of their state, and administration.
-#include "core/group/share_group.h"
+#include "core/group/share/share_group.h"
 #include "core/protocol/copied_offset.h"
 #include "tests/unit/core/group/share_fixture.h"
 #include "tests/unit/test_group.h"

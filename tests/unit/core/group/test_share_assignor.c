@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The assignor of share groups: balance and stickiness for all small sizes, from random earlier assignments.
-#include "core/group/share_assignor.h"
+#include "core/group/share/share_assignor.h"
 #include "tests/unit/core/group/fixture.h"
 #include "tests/unit/test_group.h"
 

@@ -2,7 +2,7 @@
 // Streams groups: topologies, tasks and their roles, conversion, and limits. Every step is compared with a
 // replay.
 #include "core/group/footprint.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 #include "tests/unit/core/group/fixture.h"
 #include "tests/unit/test_group.h"
 

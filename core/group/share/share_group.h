@@ -4,11 +4,11 @@
 // The epochs are those of a consumer group (consumer.h). Members share partitions, so nothing is revoked: a
 // member takes its target in its next heartbeat. Only partitions whose state the share coordinator has
 // initialized are assigned; share_state.c describes that exchange.
-#ifndef KRAFT_GROUP_SHARE_GROUP_H
-#define KRAFT_GROUP_SHARE_GROUP_H
+#ifndef KRAFT_GROUP_SHARE_SHARE_GROUP_H
+#define KRAFT_GROUP_SHARE_SHARE_GROUP_H
 
 #include "core/group/roster.h"
-#include "core/group/share_requests.h"
+#include "core/group/share/share_requests.h"
 
 #define SHARE_PROTOCOL_TYPE SLICE_LIT("share")
 #define SHARE_ASSIGNOR_NAME SLICE_LIT("simple")

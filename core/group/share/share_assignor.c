@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keeps the previous assignments that fit the balance, then gives the free ones to the members that have
 // fewest.
-#include "core/group/share_assignor.h"
+#include "core/group/share/share_assignor.h"
 
 struct assigning {
     const struct share_pool *pool;

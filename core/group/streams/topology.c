@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Stores a streams topology, and derives its tasks and the partition counts of its internal topics.
-#include "core/group/topology.h"
+#include "core/group/streams/topology.h"
 
 #include <stdlib.h>
 

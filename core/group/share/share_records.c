@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes and replays the records of a share group. Each writer is followed by its reader.
 #include "core/group/footprint.h"
-#include "core/group/share_group.h"
+#include "core/group/share/share_group.h"
 #include "core/protocol/gen/share_group_current_member_assignment_value.h"
 #include "core/protocol/gen/share_group_member_metadata_value.h"
 #include "core/protocol/gen/share_group_metadata_value.h"

@@ -11,7 +11,7 @@
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/group/footprint.h"
-#include "core/group/share_group.h"
+#include "core/group/share/share_group.h"
 
 #define RETRY_MS_MIN 100
 #define RETRY_MS_MAX 6400

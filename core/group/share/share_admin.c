@@ -3,7 +3,7 @@
 //
 // A change needs an empty group. It waits for the group's action, if there is one, and then for its own.
 #include "core/group/footprint.h"
-#include "core/group/share_group.h"
+#include "core/group/share/share_group.h"
 #include "core/group/mirror/switched_offsets.h"
 #include "core/security/authorize.h"
 

@@ -2,7 +2,7 @@
 // ShareGroupHeartbeat: joining, leaving and staying in a share group.
 #include "core/config/check.h"
 #include "core/group/footprint.h"
-#include "core/group/share_group.h"
+#include "core/group/share/share_group.h"
 #include "core/security/authorize.h"
 
 #define MEMBER_ID_BYTES_MAX 36                               // a UUID as text; leaders refuse longer ids too

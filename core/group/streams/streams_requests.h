@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests about streams groups (KIP-1071) that the group coordinator answers. See group.h for the rules.
-#ifndef KRAFT_GROUP_STREAMS_REQUESTS_H
-#define KRAFT_GROUP_STREAMS_REQUESTS_H
+#ifndef KRAFT_GROUP_STREAMS_STREAMS_REQUESTS_H
+#define KRAFT_GROUP_STREAMS_STREAMS_REQUESTS_H
 
 #include "core/group/group.h"
 #include "core/protocol/gen/create_topics_request.h"

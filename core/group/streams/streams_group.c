@@ -3,7 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/group/footprint.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 
 #define PROCESS_CLAIM (1ULL << 63) // keeps claims within a process apart from those in the group
 

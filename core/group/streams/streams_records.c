@@ -5,7 +5,7 @@
 // A topology is written once, before any task, so compaction leaves it ahead of the tasks that refer to it.
 #include "core/config/check.h"
 #include "core/group/footprint.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 #include "core/protocol/gen/streams_group_current_member_assignment_value.h"
 #include "core/protocol/gen/streams_group_metadata_value.h"
 #include "core/protocol/gen/streams_group_target_assignment_member_value.h"

@@ -4,8 +4,8 @@
 // A subtopology has one task for each partition of its largest input. A changelog has as many partitions as
 // its subtopology has tasks. A repartition topic has the stated number, or else that of the largest input of
 // its writers. Co-partitioned topics must agree, which overrides that derived number.
-#ifndef KRAFT_GROUP_TOPOLOGY_H
-#define KRAFT_GROUP_TOPOLOGY_H
+#ifndef KRAFT_GROUP_STREAMS_TOPOLOGY_H
+#define KRAFT_GROUP_STREAMS_TOPOLOGY_H
 
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "core/base/hash.h"
-#include "core/group/share_assignor.h"
-#include "core/group/share_group.h"
+#include "core/group/share/share_assignor.h"
+#include "core/group/share/share_group.h"
 
 static int compare_topics(const void *a, const void *b)
 {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests about share groups (KIP-932) that the group coordinator answers, and the work that it hands to
 // the share coordinator. The rules of group.h apply.
-#ifndef KRAFT_GROUP_SHARE_REQUESTS_H
-#define KRAFT_GROUP_SHARE_REQUESTS_H
+#ifndef KRAFT_GROUP_SHARE_SHARE_REQUESTS_H
+#define KRAFT_GROUP_SHARE_SHARE_REQUESTS_H
 
 #include "core/group/partition_set.h"
 #include "core/protocol/gen/alter_share_group_offsets_request.h"

@@ -6,13 +6,13 @@
 // state stores. So every copy of a task claims that task within its process, and the active copy also claims
 // it in the whole group. Like Kafka, the coordinator assigns no warm-up tasks; it reads them as standby
 // tasks.
-#ifndef KRAFT_GROUP_STREAMS_H
-#define KRAFT_GROUP_STREAMS_H
+#ifndef KRAFT_GROUP_STREAMS_STREAMS_H
+#define KRAFT_GROUP_STREAMS_STREAMS_H
 
 #include "core/base/bytes.h"
 #include "core/group/consumer.h"
-#include "core/group/streams_requests.h"
-#include "core/group/topology.h"
+#include "core/group/streams/streams_requests.h"
+#include "core/group/streams/topology.h"
 #include "core/protocol/gen/streams_group_member_metadata_value.h"
 
 enum task_role { TASK_ACTIVE, TASK_STANDBY };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The epoch and the target assignment of a streams group.
 #include "core/group/footprint.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 
 #define QUIET_MS 500            // without a join; it ends an initial delay that no operator has set
 #define TASKS_PER_MEMBER_FREE 8 // are assigned even if the memory budget is used up

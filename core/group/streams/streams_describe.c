@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // StreamsGroupDescribe: copies a streams group's topology, members and tasks into a response.
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 #include "core/security/authorize.h"
 
 typedef struct kp_streams_group_describe_response_topic_info shown_topic;

@@ -6,7 +6,7 @@
 // at most one. Only tasks with a changelog get standbys, and no process gets two copies of a task.
 #include <stdlib.h>
 
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 
 #define NOBODY (-1)
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A share group and its members: adding, removing and timing them out.
-#include "core/group/share_group.h"
+#include "core/group/share/share_group.h"
 
 #include "core/base/mem.h"
 #include "core/group/footprint.h"

@@ -3,8 +3,8 @@
 //
 // Every partition gets the same number of members, the least with which no member is idle. The members'
 // totals differ by at most one. Within these rules, members keep what they had.
-#ifndef KRAFT_GROUP_SHARE_ASSIGNOR_H
-#define KRAFT_GROUP_SHARE_ASSIGNOR_H
+#ifndef KRAFT_GROUP_SHARE_SHARE_ASSIGNOR_H
+#define KRAFT_GROUP_SHARE_SHARE_ASSIGNOR_H
 
 #include "core/base/arena.h"
 

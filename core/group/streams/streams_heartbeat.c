@@ -6,7 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/group/footprint.h"
-#include "core/group/streams.h"
+#include "core/group/streams/streams.h"
 #include "core/security/authorize.h"
 
 #define MISSING_TAGS_FROM 1         // version whose clients know that status
