@@ -4,7 +4,7 @@
 #   from this machine       localhost:9092   SASL_SSL with SCRAM-SHA-512; trust secrets/ca.crt
 #   from other containers   kafka-1:29092    the same
 #
-# Nodes know each other by their certificates. Nobody else gets in until you add users and ACLs; see docs/security.md.
+# Nodes know each other by their certificates. Nobody else gets in until you add users and ACLs; see docs/secure/security.md.
 
 x-node: &node
   image: kraft
@@ -33,7 +33,7 @@ x-settings: &settings
   KAFKA_LISTENERS: INTERNAL://:19092,CONTROLLER://:19093,DOCKER://:29092,EXTERNAL://:9092
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INTERNAL:SSL,CONTROLLER:SSL,DOCKER:SASL_SSL,EXTERNAL:SASL_SSL
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
-  KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/syncing.md
+  KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/prepare/syncing.md
 
   KAFKA_SSL_KEYSTORE_LOCATION: /etc/kafka/secrets/node.pem
   KAFKA_SSL_TRUSTSTORE_LOCATION: /etc/kafka/secrets/ca.crt

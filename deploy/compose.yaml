@@ -36,7 +36,7 @@ x-controller: &controller
   <<: *cluster
   KAFKA_PROCESS_ROLES: controller
   KAFKA_LISTENERS: CONTROLLER://:19093
-  # From your shell, if it is set there; see docs/docker.md.
+  # From your shell, if it is set there; see docs/start/docker.md.
   KRAFT_DISK_REPLACED:
   KRAFT_AUTOPILOT_INITIAL_MODE: ${KRAFT_AUTOPILOT_INITIAL_MODE:-heal} # of a new cluster; or advise, balance
   KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: 10 # after `down` and `up`, the broker that stopped last leads everything
@@ -46,7 +46,7 @@ x-broker: &broker
   KAFKA_PROCESS_ROLES: broker
   KAFKA_LISTENERS: INTERNAL://:19092,EXTERNAL://:9092
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
-  KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/syncing.md
+  KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/prepare/syncing.md
 
 services:
   controller-1:

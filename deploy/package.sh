@@ -27,7 +27,7 @@ cd build-deb/source
 cat >debian/changelog <<END
 kraft-server ($version) ${VERSION_CODENAME:-unstable}; urgency=medium
 
-  * Built from source. See docs/upgrading.md before upgrading a cluster.
+  * Built from source. See docs/operate/upgrading.md before upgrading a cluster.
 
  -- $(sed -n 's/^Maintainer: //p' debian/control)  $(date -u -R -d "@$stamp")
 END

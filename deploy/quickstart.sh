@@ -74,7 +74,7 @@ write_config() { # write_config ID
     own=$(client_port "$1")
     for n in $(seq "$nodes"); do voters+=${voters:+,}$n@127.0.0.1:$(($(client_port "$n") + 1)); done
     cat <<EOF
-# A combined node, for trying Kraft. docs/configuration.md has every key.
+# A combined node, for trying Kraft. docs/reference/configuration.md has every key.
 process.roles=broker,controller
 node.id=$1
 listeners=PLAINTEXT://127.0.0.1:$own,CONTROLLER://127.0.0.1:$((own + 1))

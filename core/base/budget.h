@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node's budget for the memory that clients can make it hold, divided into one share for each use.
 //
-// A share only counts. Its user decides what happens at the limit; docs/limits.md has the table.
+// A share only counts. Its user decides what happens at the limit; docs/reference/limits.md has the table.
 #ifndef KRAFT_BASE_BUDGET_H
 #define KRAFT_BASE_BUDGET_H
 

@@ -13,7 +13,7 @@
 // next step  Its commands, in single quotes, must work whenever the problem is listed, and destroy nothing.
 //
 // The texts may have {count}, {node}, {topic}, {partition}, {replicas} and {mirror}; `many` the first.
-// docs/problems.md is generated from this file, and each row needs a case in tests/cluster/health/.
+// docs/repair/problems.md is generated from this file, and each row needs a case in tests/cluster/health/.
 
 // clang-format off
 PROBLEM(NO_CONTROLLER, "no_controller", CRITICAL, "quorum",

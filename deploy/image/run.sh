@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Starts a node in a container: completes the configuration, formats new directories and executes kraft-server.
 #
-# It takes the variables and mounts of other Kafka images; docs/docker.md lists them. The server reads KAFKA_* and KRAFT_*
+# It takes the variables and mounts of other Kafka images; docs/start/docker.md lists them. The server reads KAFKA_* and KRAFT_*
 # variables itself. Everything else goes into one properties file. `kraft-server --health` reads that file and the
 # environment saved beside it.
 #

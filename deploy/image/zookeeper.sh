@@ -4,7 +4,7 @@
 #
 # A lone broker becomes a combined node. Several brokers need controller.quorum.voters to become one cluster; without it
 # each would found its own, so they refuse to start.
-MANUAL='See "Files that name ZooKeeper" in docs/docker.md.'
+MANUAL='See "Files that name ZooKeeper" in docs/start/docker.md.'
 
 # wurstmeister's image takes some values from the output of commands.
 run_value_commands() {

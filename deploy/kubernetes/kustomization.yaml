@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three controllers and three brokers: kubectl apply -k deploy/kubernetes. See docs/kubernetes.md.
+# Three controllers and three brokers: kubectl apply -k deploy/kubernetes. See docs/start/kubernetes.md.
 # A test keeps these files equal to the defaults of deploy/helm/kraft.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -85,7 +85,7 @@ start_controller() {
             sleep 1
         done
         while [[ $ordinal-$kind == 0-new ]] && admin --timeout 3 topics list &>/dev/null; do
-            say_once "all controllers are empty, but the brokers have a cluster: recover its quorum (docs/container-repairs.md)"
+            say_once "all controllers are empty, but the brokers have a cluster: recover its quorum (docs/repair/container-repairs.md)"
             sleep 5
         done
         [ "$kind" != static ] || export KRAFT_DISK_REPLACED=true

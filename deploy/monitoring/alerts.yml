@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alert rules for Kraft. They need the job name and the cluster label of prometheus.yml.
-# tools/generate/alerts_manual.py makes docs/alerts.md from each description and runbook.
+# tools/generate/alerts_manual.py makes docs/repair/alerts.md from each description and runbook.
 # The runbook of a rule with the annotation "problems" is generated from their next steps, by that script's --write-rules.
 groups:
   - name: kraft
@@ -48,7 +48,7 @@ groups:
           summary: 'The cluster has {{ $value }} active controllers'
           description: There has not been exactly one active controller for 1 minute. Two active ones mean that two clusters share a `kafka_cluster` label.
           problems: no_controller
-          runbook: "Run `kraft-admin health`. For `no_controller`: Start voters until a majority runs; `kraft-admin quorum describe` shows which of them answer. See docs/recovery.md."
+          runbook: "Run `kraft-admin health`. For `no_controller`: Start voters until a majority runs; `kraft-admin quorum describe` shows which of them answer. See docs/repair/recovery.md."
 
       - alert: KraftControllerUnstable
         expr: max by (kafka_cluster) (changes(kafka_server_raftmetrics_current_epoch[5m])) > 2
@@ -67,7 +67,7 @@ groups:
           summary: '{{ $value }} registered brokers are down'
           description: A registered broker has been down for 1 minute.
           problems: broker_down
-          runbook: "Run `kraft-admin health`. For `broker_down`: Start it; `kraft-admin brokers list` says why it left. If it is gone for good, use kraft-admin brokers drain ID, and then kraft-admin brokers unregister ID. See docs/dead-broker.md."
+          runbook: "Run `kraft-admin health`. For `broker_down`: Start it; `kraft-admin brokers list` says why it left. If it is gone for good, use kraft-admin brokers drain ID, and then kraft-admin brokers unregister ID. See docs/repair/dead-broker.md."
 
       - alert: KraftOfflinePartitions
         expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1
@@ -77,7 +77,7 @@ groups:
           summary: '{{ $value }} partitions have no leader'
           description: A partition has had no leader for 30 seconds.
           problems: offline_partitions
-          runbook: "Run `kraft-admin health`. For `offline_partitions`: Start the broker that `kraft-admin partitions explain TOPIC PARTITION` names. See docs/failover.md#elections."
+          runbook: "Run `kraft-admin health`. For `offline_partitions`: Start the broker that `kraft-admin partitions explain TOPIC PARTITION` names. See docs/prepare/failover.md#elections."
 
       - alert: KraftUnderMinIsr
         expr: sum by (kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
@@ -107,7 +107,7 @@ groups:
           summary: 'The autopilot cannot heal the cluster'
           description: The autopilot has needed an operator for 5 minutes.
           problems: autopilot_blocked
-          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove that obstacle; `kraft-admin autopilot` shows all that it waits for. See docs/autopilot.md#when-it-holds-still."
+          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove that obstacle; `kraft-admin autopilot` shows all that it waits for. See docs/scale/autopilot.md#when-it-holds-still."
 
       - alert: KraftUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
@@ -116,7 +116,7 @@ groups:
           summary: 'An election may have lost records'
           description: A leader was elected that may lack records.
           problems: records_lost
-          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin history` says what happened. Bring back what is kept with kraft-admin undo ID, then close the entry with kraft-admin accept ID. See docs/undo.md#records-were-lost."
+          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin history` says what happened. Bring back what is kept with kraft-admin undo ID, then close the entry with kraft-admin accept ID. See docs/repair/undo.md#records-were-lost."
 
       - alert: KraftCommittedRecordsSetAside
         expr: kraft_log_dir_set_aside_bytes{reason="committed"} > 0
@@ -125,7 +125,7 @@ groups:
           summary: '{{ $labels.instance }} holds committed records that its leader has lost'
           description: A replica holds committed records that its leader has lost. It fires until those files are gone, as after `kraft-admin accept`.
           problems: records_lost
-          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin history` says what happened. Bring back what is kept with kraft-admin undo ID, then close the entry with kraft-admin accept ID. See docs/undo.md#records-were-lost."
+          runbook: "Run `kraft-admin health`. For `records_lost`: `kraft-admin history` says what happened. Bring back what is kept with kraft-admin undo ID, then close the entry with kraft-admin accept ID. See docs/repair/undo.md#records-were-lost."
 
       - alert: KraftUnconfirmedRecordsSetAside
         # A broker sets them aside right after its start, so the comparison must reach back over its outage.
@@ -176,7 +176,7 @@ groups:
           summary: 'A log directory of {{ $labels.instance }} has failed'
           description: A log directory has failed.
           problems: log_dir_offline
-          runbook: "Run `kraft-admin health`. For `log_dir_offline`: Repair or replace the disk, then run `kraft-admin log-dirs retry --broker ID`. See docs/disks.md."
+          runbook: "Run `kraft-admin health`. For `log_dir_offline`: Repair or replace the disk, then run `kraft-admin log-dirs retry --broker ID`. See docs/repair/disks.md."
 
       - alert: KraftReplicaDamaged
         expr: kraft_damaged_replicas > 0
@@ -186,7 +186,7 @@ groups:
           summary: '{{ $value }} replicas on {{ $labels.instance }} are damaged and not repaired'
           description: A replica has been damaged for 5 minutes.
           problems: damaged_replicas, unreadable_records
-          runbook: "Run `kraft-admin health`. For `damaged_replicas`: Do not delete the damaged files. Keep the other replicas running until it is repaired, and check the disk. See docs/damage.md. For `unreadable_records`: Do not delete the damaged files. Start every replica of the partition; if the records are gone for good, run `kraft-admin partitions give-up TOPIC PARTITION`. See docs/damage.md."
+          runbook: "Run `kraft-admin health`. For `damaged_replicas`: Do not delete the damaged files. Keep the other replicas running until it is repaired, and check the disk. See docs/repair/damage.md. For `unreadable_records`: Do not delete the damaged files. Start every replica of the partition; if the records are gone for good, run `kraft-admin partitions give-up TOPIC PARTITION`. See docs/repair/damage.md."
 
       - alert: KraftDamageFound
         # The second half catches damage that was found before the first scrape.
@@ -204,7 +204,7 @@ groups:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} refuses writes'
           description: A log directory refuses writes.
           problems: log_dir_full
-          runbook: "Run `kraft-admin health`. For `log_dir_full`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/disks.md#a-disk-is-full."
+          runbook: "Run `kraft-admin health`. For `log_dir_full`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/repair/disks.md#a-disk-is-full."
 
       - alert: KraftDiskFilling
         expr: kraft_disk_state == 1 or predict_linear(kraft_log_dir_free_bytes[30m], 4 * 3600) < 0
@@ -214,7 +214,7 @@ groups:
           summary: '{{ $labels.dir }} of {{ $labels.instance }} will soon be full'
           description: Under 10% of a disk is free, or it will be full in 4 hours.
           problems: log_dir_low
-          runbook: "Run `kraft-admin health`. For `log_dir_low`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/disks.md#a-disk-is-full."
+          runbook: "Run `kraft-admin health`. For `log_dir_low`: Free space on it or enlarge it; `kraft-admin log-dirs --broker ID` shows its largest topics. See docs/repair/disks.md#a-disk-is-full."
 
       - alert: KraftBrokerBusy
         expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.3
@@ -260,7 +260,7 @@ groups:
           summary: 'The dead letters of share group {{ printf "%q" $labels.group }} for {{ $labels.topic }} cannot be written'
           description: A share group's dead letters could not be written for 2 minutes.
           problems: dead_letters_blocked
-          runbook: "Run `kraft-admin health`. For `dead_letters_blocked`: Create or repair the dead letter topic of that group; `kraft-admin groups list` has the groups. See docs/share-groups.md#dead-letters."
+          runbook: "Run `kraft-admin health`. For `dead_letters_blocked`: Create or repair the dead letter topic of that group; `kraft-admin groups list` has the groups. See docs/develop/share-groups.md#dead-letters."
 
       - alert: KraftTopicSilent
         expr: sum by (kafka_cluster, topic) (changes(kafka_topic_partition_current_offset{topic=~"name-your-topics-here"}[10m])) == 0
@@ -279,7 +279,7 @@ groups:
           summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate'
           description: A certificate expires within 14 days, or its replacement was refused.
           problems: certificate_expiring, key_store_refused
-          runbook: "Run `kraft-admin health`. For `certificate_expiring`: Put a new one in the key store, which the node reloads by itself. See docs/tls.md#renew-certificates. For `key_store_refused`: Correct the files; the log of the node says what is wrong with them. See docs/tls.md#renew-certificates."
+          runbook: "Run `kraft-admin health`. For `certificate_expiring`: Put a new one in the key store, which the node reloads by itself. See docs/secure/tls.md#renew-certificates. For `key_store_refused`: Correct the files; the log of the node says what is wrong with them. See docs/secure/tls.md#renew-certificates."
 
       - alert: KraftOAuthKeysStale
         expr: kraft_oauth_keys == 0 or kraft_oauth_keys_age_seconds > 3 * 3600
@@ -298,7 +298,7 @@ groups:
           summary: 'Tiered storage fails on {{ $labels.instance }}'
           description: The object store, a tiered partition or the deletion of objects has had errors for 5 minutes. The disks fill up meanwhile.
           problems: store_errors, tier_failing
-          runbook: "Run `kraft-admin health`. For `store_errors`: Remove the cause that `kraft-admin tier status` names; the broker keeps trying. For `tier_failing`: Remove the cause that `kraft-admin tier status TOPIC` names; the broker keeps trying. See docs/tiered-storage.md#when-the-store-fails."
+          runbook: "Run `kraft-admin health`. For `store_errors`: Remove the cause that `kraft-admin tier status` names; the broker keeps trying. For `tier_failing`: Remove the cause that `kraft-admin tier status TOPIC` names; the broker keeps trying. See docs/scale/tiered-storage.md#when-the-store-fails."
 
       - alert: KraftMirrorStopped
         expr: sum by (kafka_cluster, mirror) (kraft_mirror_stopped_partitions) > 0
@@ -307,7 +307,7 @@ groups:
           summary: 'Mirror {{ $labels.mirror }} has stopped in {{ $value }} partitions'
           description: A mirrored partition has stopped.
           problems: mirror_stopped
-          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the source has created the topic again, save the copy's records and delete the topic here; otherwise run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`, which sets those records aside. See docs/mirror-copies.md#a-partition-has-stopped."
+          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the source has created the topic again, save the copy's records and delete the topic here; otherwise run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`, which sets those records aside. See docs/prepare/mirror-copies.md#a-partition-has-stopped."
 
       - alert: KraftMirrorLagging
         expr: max by (kafka_cluster, mirror) (kraft_mirror_lag_seconds) > 60 or max by (kafka_cluster, mirror) (kraft_mirror_problems) > 0
@@ -326,7 +326,7 @@ groups:
           summary: 'The old source of mirror {{ $labels.mirror }} has {{ $value }} records that this cluster lacks'
           description: The old source of a promoted mirror has records that this cluster lacks.
           problems: mirror_source_ahead
-          runbook: "Run `kraft-admin health`. For `mirror_source_ahead`: Stop the producers of the old source, then see `kraft-admin mirror reverse --help`. See docs/lost-site.md."
+          runbook: "Run `kraft-admin health`. For `mirror_source_ahead`: Stop the producers of the old source, then see `kraft-admin mirror reverse --help`. See docs/repair/lost-site.md."
 
       - alert: KraftMirrorWritableTwice
         expr: kraft_mirror_writable_twice_topics > 0
@@ -335,7 +335,7 @@ groups:
           summary: '{{ $value }} topics of mirror {{ $labels.mirror }} can be written in both clusters'
           description: A promoted topic and its original both take writes, so they drift apart.
           problems: mirror_writable_twice
-          runbook: "Run `kraft-admin health`. For `mirror_writable_twice`: Send all clients to one cluster; `kraft-admin mirror reverse MIRROR --dry-run` shows what the old source would set aside to follow this one. See docs/lost-site.md."
+          runbook: "Run `kraft-admin health`. For `mirror_writable_twice`: Send all clients to one cluster; `kraft-admin mirror reverse MIRROR --dry-run` shows what the old source would set aside to follow this one. See docs/repair/lost-site.md."
 
       - alert: KraftMirrorWritableNowhere
         expr: kraft_mirror_writable_nowhere_topics > 0
@@ -344,7 +344,7 @@ groups:
           summary: '{{ $value }} topics of mirror {{ $labels.mirror }} may be read-only in both clusters'
           description: A switch has made topics read-only, and the other cluster has not taken them over or does not answer.
           problems: mirror_writable_nowhere
-          runbook: "Run `kraft-admin health`. For `mirror_writable_nowhere`: Remove the cause that `kraft-admin mirror status MIRROR` names; if the other cluster is lost, promote the mirror by force. See docs/mirror-switches.md#when-a-switch-does-not-finish."
+          runbook: "Run `kraft-admin health`. For `mirror_writable_nowhere`: Remove the cause that `kraft-admin mirror status MIRROR` names; if the other cluster is lost, promote the mirror by force. See docs/prepare/mirror-switches.md#when-a-switch-does-not-finish."
 
       - alert: KraftTopicNeedUnmet
         expr: kraft_log_unmet_topics > 0

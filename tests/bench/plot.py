@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Draws docs/benchmarks.svg from the rows of docs/benchmarks.md that end in a factor, such as "2.5×"."""
+"""Draws docs/images/benchmarks.svg from the rows of docs/trust/benchmarks.md that end in a factor, such as "2.5×"."""
 import html
 import math
 import re
@@ -15,7 +15,7 @@ def write_svg(name, height, title, elements):
             '<!-- SPDX-License-Identifier: Apache-2.0 -->',
             '<rect width="100%" height="100%" fill="white"/>',
             f'<text x="12" y="22" font-size="14" font-weight="bold">{title}</text>']
-    (DOCS / name).write_text('\n'.join([*head, *elements, '</svg>\n']))
+    (DOCS / 'images' / name).write_text('\n'.join([*head, *elements, '</svg>\n']))
 
 
 def draw_factors(page):
@@ -33,4 +33,4 @@ def draw_factors(page):
 
 
 if __name__ == '__main__':
-    draw_factors((DOCS / 'benchmarks.md').read_text())
+    draw_factors((DOCS / 'trust/benchmarks.md').read_text())

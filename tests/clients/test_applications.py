@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Flink job and the Debezium connector of docs/applications.md run as printed, while each broker and the application are killed."""
+"""The Flink job and the Debezium connector of docs/develop/applications.md run as printed, while each broker and the application are killed."""
 import contextlib
 import json
 import os

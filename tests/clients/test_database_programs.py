@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs of docs/exactly-once.md run as printed against PostgreSQL, and are killed before each of their steps."""
+"""The programs of docs/develop/exactly-once.md run as printed against PostgreSQL, and are killed before each of their steps."""
 import contextlib
 import os
 import re
@@ -17,7 +17,7 @@ import replicated
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
-PAGE = Path(kraft.TOP, 'docs/exactly-once.md').read_text()
+PAGE = Path(kraft.TOP, 'docs/develop/exactly-once.md').read_text()
 TABLES, = re.findall(r'^```sql\n(.*?)^```', PAGE, re.M | re.S)
 CONSUMER, PRODUCER = re.findall(r'^```python\n(.*?)^```', PAGE, re.M | re.S)
 SETTINGS = {**consumers.SETTINGS, 'transaction.state.log.num.partitions': 1,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs of docs/clients.md run as printed, also on the oldest libraries that the page names."""
+"""The programs of docs/develop/clients.md run as printed, also on the oldest libraries that the page names."""
 import re
 import shutil
 import subprocess
@@ -12,7 +12,7 @@ import consumers
 import kafka
 import kraft
 
-PAGE = Path(kraft.TOP, 'docs/clients.md')
+PAGE = Path(kraft.TOP, 'docs/develop/clients.md')
 INSTALLED = Path(kraft.BUILD, 'client-libraries')
 POM = '''<project><modelVersion>4.0.0</modelVersion><groupId>kraft</groupId><artifactId>billing</artifactId><version>1</version>
 <dependencies><dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>%s</version>

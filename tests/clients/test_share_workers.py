@@ -57,7 +57,7 @@ def is_drained(address, group, partitions):
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_the_worker_of_the_manual(cluster, background, tmp_path):
-    page = Path(kraft.TOP, 'docs/share-groups.md').read_text()
+    page = Path(kraft.TOP, 'docs/develop/share-groups.md').read_text()
     (tmp_path / 'mailer.py').write_text(re.search(r'^```python\n(.*?)^```', page, re.M | re.S)[1])
     command, node = python_command(tmp_path / 'mailer.py'), cluster.single(extra=SETTINGS)
     subprocess.run(['bash', '-ec', re.search(r'^```sh\n(.*?)^```', page, re.M | re.S)[1]], check=True, timeout=60,

@@ -51,14 +51,20 @@ class Example(NamedTuple):
         return lines + [figure for figure in figures if not (re.search(figure, real) and re.search(figure, self.output))]
 
 
+def page_path(name):
+    """The page NAME.md of the guide or the reference."""
+    (path,) = [path for path in Path(kraft.TOP, 'docs').glob(f'*/{name}.md') if path.parent.name != 'internals']
+    return path
+
+
 class Page:
-    """The examples of docs/NAME.md, which a test runs in their order. As a context manager, it checks that none is left.
+    """The examples of the page NAME.md, which a test runs in their order. As a context manager, it checks that none is left.
 
     `names` maps text of the page's commands, such as a path, to what stands for it here. They run in the cluster's directory."""
 
     def __init__(self, name, cluster, bootstrap, names=None):
         self.name, self.folder, self.names = name, Path(cluster.root), names or {}
-        self.text = Path(kraft.TOP, 'docs', f'{name}.md').read_text()
+        self.text = page_path(name).read_text()
         self.env = {'PATH': f'{Path(kraft.tool("kraft-admin")).parent}:{os.environ["PATH"]}', 'HOME': cluster.root,
                     'KRAFT_BOOTSTRAP_SERVER': bootstrap, 'id': cluster.cluster_id}
         self.left = [Example(*example) for block in self.blocks('console')

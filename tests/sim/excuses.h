@@ -2,7 +2,8 @@
 // The limits of Kraft that a checker may accept, and the count of what a run has checked.
 //
 // A checker that finds a fault either fails, or names an excuse in whose scope the fault lies. The table in
-// check/excuses.c describes each one, and names the row of docs/data-loss.md that tells users of it.
+// check/excuses.c describes each one, and names the row of docs/reference/data-loss.md that tells users of
+// it.
 #ifndef KRAFT_SIM_EXCUSES_H
 #define KRAFT_SIM_EXCUSES_H
 
@@ -66,7 +67,7 @@ struct excuse_row {
     const char *cause;
     const char *scope;
     const char *ends;
-    const char *row; // how its row in docs/data-loss.md begins
+    const char *row; // how its row in docs/reference/data-loss.md begins
     bool is_loss;    // of committed data by faults; a plan that keeps the promises never has it
 };
 extern const struct excuse_row excuse_table[EXCUSES];

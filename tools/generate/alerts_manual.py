@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Prints docs/alerts.md from the alert rules, and with --write-rules copies the problems' next steps into the rules' runbooks."""
+"""Prints docs/repair/alerts.md from the alert rules, and with --write-rules copies the problems' next steps into the rules' runbooks."""
 import argparse
 import re
 import sys
@@ -12,9 +12,9 @@ RULES = Path(__file__).resolve().parents[2] / 'deploy/monitoring/alerts.yml'
 SEPARATOR = '- alert: '
 INTRO = '''# Alerts
 
-<!-- Generated: tools/generate/alerts_manual.py > docs/alerts.md -->
+<!-- Generated: tools/generate/alerts_manual.py > docs/repair/alerts.md -->
 
-`deploy/monitoring/alerts.yml` has these rules [for Prometheus](monitoring.md#prometheus-and-grafana). Critical alerts are in bold.
+`deploy/monitoring/alerts.yml` has these rules [for Prometheus](../operate/monitoring.md#prometheus-and-grafana). Critical alerts are in bold.
 If an alert links to a [problem](problems.md), run `kraft-admin health` and follow that problem's next step. The alert's `runbook` repeats the step.
 
 | Alert | When | What to do |

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Writes docs/commands/ from the option tables of the built programs, so that the manual and --help never disagree."""
+"""Writes docs/reference/commands/ from the option tables of the built programs, so that the manual and --help never disagree."""
 import argparse
 import re
 import subprocess
@@ -26,7 +26,7 @@ def pages(build: Path) -> dict[str, str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--build', type=Path, default=TOP / 'build', help='the build directory (default: build)')
-    parser.add_argument('--to', type=Path, default=TOP / 'docs/commands', help='the folder to write (default: docs/commands)')
+    parser.add_argument('--to', type=Path, default=TOP / 'docs/reference/commands', help='the folder to write (default: docs/reference/commands)')
     options = parser.parse_args()
     try:
         written = pages(options.build)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Prints docs/configuration.md from the table of keys, so that manual and server never disagree.
+// Prints docs/reference/configuration.md from the table of keys, so that manual and server never disagree.
 #include <stdio.h>
 #include <string.h>
 
@@ -71,7 +71,7 @@ static const struct {
 static const char intro[] =
     "# Configuration\n"
     "\n"
-    "<!-- Generated from core/config: build/tools/config-manual > docs/configuration.md -->\n"
+    "<!-- Generated from core/config: build/tools/config-manual > docs/reference/configuration.md -->\n"
     "\n"
     "Kraft reads Kafka's `server.properties` with Kafka's keys. Environment variables override the file,\n"
     "and `--override key=value` overrides both. `kraft-server --check-config FILE` validates the result.\n"
@@ -109,7 +109,8 @@ static const char rules[] =
     "with `--broker`. Nodes can share a file nonetheless, and a value for `--all-brokers` reaches both "
     "roles.\n"
     "\n"
-    "The keys `kraft.mirror.NAME.KEY` are the [credentials of mirrors](mirroring.md#keep-a-standby).\n"
+    "The keys `kraft.mirror.NAME.KEY` are the [credentials of "
+    "mirrors](../prepare/mirroring.md#keep-a-standby).\n"
     "\n"
     "## Config providers\n"
     "\n"
@@ -280,7 +281,7 @@ int main(void)
     for (size_t i = 0; i < COUNT(common); i++) {
         print_row(broker_key(common[i]));
     }
-    puts("\nListeners are open to everyone until you [secure them](security.md).");
+    puts("\nListeners are open to everyone until you [secure them](../secure/security.md).");
     fputs(rules, stdout);
     size_t covered = 0;
     for (size_t i = 0; i < COUNT(subjects); i++) {

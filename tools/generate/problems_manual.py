@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Prints docs/problems.md from the table of problems, so that the page and the programs give the same advice."""
+"""Prints docs/repair/problems.md from the table of problems, so that the page and the programs give the same advice."""
 import re
 import sys
 from pathlib import Path
@@ -9,7 +9,7 @@ from typing import NamedTuple
 TABLE = Path(__file__).resolve().parents[2] / 'core/health/problem_list.h'
 INTRO = '''# Problems
 
-<!-- Generated: tools/generate/problems_manual.py > docs/problems.md -->
+<!-- Generated: tools/generate/problems_manual.py > docs/repair/problems.md -->
 
 [`kraft-admin health`](troubleshooting.md), the console, the metric `kraft_problems` and the log identify problems by these codes, which never change.
 `health` fills in the real names, and the [alerts](alerts.md) repeat the next steps. A linked code leads to a longer procedure.'''
@@ -21,25 +21,25 @@ SECTIONS = {
 NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR', '{replicas}': 'N'}
 # The pages of the guide that have a longer procedure, each with its problems.
 PROCEDURES = {
-    'recovery.md': 'no_controller',
-    'dead-broker.md': 'broker_down',
-    'controllers.md': 'voter_behind quorum_shrunk',
-    'failover.md#elections': 'offline_partitions',
-    'undo.md#records-were-lost': 'records_lost',
-    'damage.md': 'unreadable_records damaged_replicas coordinator_not_loading',
-    'disks.md': 'log_dir_offline log_dir_replaced',
-    'disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
-    'backup.md#restore': 'restore_unfinished',
-    'recovery-reference.md#restoring-copies-of-directories': 'restore_set_aside restore_unconfirmed commit_beyond_end',
-    'limits.md#memory-budget': 'memory_full memory_low',
-    'tls.md#renew-certificates': 'certificate_expired certificate_expiring key_store_refused',
-    'tiered-storage.md#when-the-store-fails': 'store_failing remote_segments_missing tier_failing',
-    'transactions.md#when-committed-reads-stall': 'transaction_hanging transaction_blocking',
-    'share-groups.md#dead-letters': 'dead_letters_blocked',
-    'autopilot.md#when-it-holds-still': 'autopilot_blocked',
-    'lost-site.md': 'mirror_writable_twice mirror_source_ahead',
-    'mirror-switches.md#when-a-switch-does-not-finish': 'mirror_writable_nowhere',
-    'mirror-copies.md#a-partition-has-stopped': 'mirror_stopped',
+    'repair/recovery.md': 'no_controller',
+    'repair/dead-broker.md': 'broker_down',
+    'scale/controllers.md': 'voter_behind quorum_shrunk',
+    'prepare/failover.md#elections': 'offline_partitions',
+    'repair/undo.md#records-were-lost': 'records_lost',
+    'repair/damage.md': 'unreadable_records damaged_replicas coordinator_not_loading',
+    'repair/disks.md': 'log_dir_offline log_dir_replaced',
+    'repair/disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
+    'prepare/backup.md#restore': 'restore_unfinished',
+    'reference/recovery-reference.md#restoring-copies-of-directories': 'restore_set_aside restore_unconfirmed commit_beyond_end',
+    'reference/limits.md#memory-budget': 'memory_full memory_low',
+    'secure/tls.md#renew-certificates': 'certificate_expired certificate_expiring key_store_refused',
+    'scale/tiered-storage.md#when-the-store-fails': 'store_failing remote_segments_missing tier_failing',
+    'develop/transactions.md#when-committed-reads-stall': 'transaction_hanging transaction_blocking',
+    'develop/share-groups.md#dead-letters': 'dead_letters_blocked',
+    'scale/autopilot.md#when-it-holds-still': 'autopilot_blocked',
+    'repair/lost-site.md': 'mirror_writable_twice mirror_source_ahead',
+    'prepare/mirror-switches.md#when-a-switch-does-not-finish': 'mirror_writable_nowhere',
+    'prepare/mirror-copies.md#a-partition-has-stopped': 'mirror_stopped',
 }
 
 
@@ -83,7 +83,7 @@ def main() -> None:
             if problem.severity == severity:
                 names_node = '{node}' in problem.one and '{detail}' not in problem.one
                 page = procedure(problem.code)
-                code = f'[`{problem.code}`]({page})' if page else f'`{problem.code}`'
+                code = f'[`{problem.code}`](../{page})' if page else f'`{problem.code}`'
                 print(f'| {code} | {sentence(problem.one if names_node else problem.many)} | {sentence(problem.next_step)} |')
 
 

@@ -296,7 +296,7 @@ int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg
             err_prefix(
                 msg,
                 "no quorum was founded, but some brokers may already refuse the old one. Run the command "
-                "again, or see docs/recovery.md for how to abandon a recovery. Broker %d",
+                "again, or see docs/repair/recovery.md for how to abandon a recovery. Broker %d",
                 node->id);
         survey__free_copy(now);
     }

@@ -167,7 +167,7 @@ static void answer(const struct peers *p, pid_t owner)
             warn_ms = now_ms() + WARN_EVERY_MS;
             (void)fprintf(stderr,
                           "kraft: the broker at %s also names %s, but is not part of this node's cluster. "
-                          "Several brokers need KAFKA_CONTROLLER_QUORUM_VOTERS; see docs/docker.md.\n",
+                          "Several brokers need KAFKA_CONTROLLER_QUORUM_VOTERS; see docs/start/docker.md.\n",
                           m.broker, p->key);
         }
     }

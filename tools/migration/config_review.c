@@ -31,7 +31,7 @@ static const struct finding_kind mechanism = {
     "sasl.enabled.mechanisms."};
 static const struct finding_kind two_phase = {
     FINDING_NOTE, "two-phase-commit",
-    "No released client uses it. To commit together with a database, see docs/exactly-once.md."};
+    "No released client uses it. To commit together with a database, see docs/develop/exactly-once.md."};
 static const struct finding_kind tiering = {
     FINDING_WARNING, "tiered-storage",
     "Kraft has a remote tier of its own. It does not read Kafka's objects or load its plug-ins."};

@@ -197,7 +197,8 @@ static const char *first_advice(const struct entry *e)
         return "The leader has these offsets, and the files go first when room is short, so you need not "
                "act. ";
     case ENTRY_RECOPIED:
-        return "The old files may have records that the source has lost; see docs/mirror-reference.md. ";
+        return "The old files may have records that the source has lost; see "
+               "docs/reference/mirror-reference.md. ";
     case ENTRY_UNUSED:
         return "To restore a backup, stop all brokers of the partition and copy it in again. ";
     case ENTRY_STRAY:
@@ -241,7 +242,7 @@ static const char *advise(const struct entry *e, struct arena *arena)
                       e->type == ENTRY_TAIL ? "writable cluster lacks," : "logs lack,");
     else if (entry_holds_cleanup(e) && first_loss(e))
         strbuf_add_str(&text, "The directories that you moved away may have the lost records; see "
-                              "docs/recovery-reference.md. ");
+                              "docs/reference/recovery-reference.md. ");
     else if (is_loss)
         strbuf_add_str(&text, "If no replica and no disk has the records, ");
     else if (e->type != ENTRY_NEW_DISK)

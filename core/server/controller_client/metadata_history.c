@@ -173,7 +173,7 @@ static __attribute__((noreturn)) void refuse_to_start(const struct metadata_hist
 {
     node_stop(h->opts.node,
               "the quorum lost committed records that this broker has acted on: %s. To keep them, see "
-              "kraft-format recover and restore in docs/recovery.md. To give them up and set their "
+              "kraft-format recover and restore in docs/repair/recovery.md. To give them up and set their "
               "topics' logs aside, %sstart once with --override " ACCEPT_KEY "=true",
               difference, before_consent);
 }
@@ -186,7 +186,7 @@ static __attribute__((noreturn)) void refuse_unknown_topic(const struct metadata
               "%s, and this broker cannot tell whether it was deleted. If it was, start once with "
               "--override " ACCEPT_KEY
               "=true, which sets the logs of all unknown topics aside. If not, the quorum lost committed "
-              "records: see docs/recovery.md",
+              "records: see docs/repair/recovery.md",
               difference);
 }
 

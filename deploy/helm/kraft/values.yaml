@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# With these defaults, a release named kraft equals deploy/kubernetes. See docs/kubernetes.md.
+# With these defaults, a release named kraft equals deploy/kubernetes. See docs/start/kubernetes.md.
 image:
   repository: kraft # the image in your registry
   tag: "" # default: the chart's appVersion; in quotes if it looks like a number
@@ -23,7 +23,7 @@ update:
   strategy: RollingUpdate # or OnDelete: a pod changes only when you delete it
 
 # Pods that wait instead of starting their node, so that you can repair their volumes, such as [kraft-controller-0].
-# A change restarts no pod. See docs/container-repairs.md.
+# A change restarts no pod. See docs/repair/container-repairs.md.
 hold: []
 
 controllers:
@@ -61,7 +61,7 @@ brokers:
   volumes: []
   volumeMounts: []
 
-# Each broker takes its host's zone as its rack, and serves the consumers of that zone. See docs/zones.md.
+# Each broker takes its host's zone as its rack, and serves the consumers of that zone. See docs/prepare/zones.md.
 zones:
   enabled: false # needs serviceAccount.create or serviceAccount.name
   label: topology.kubernetes.io/zone # of the hosts

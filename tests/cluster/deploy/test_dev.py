@@ -75,7 +75,7 @@ def test_groups_transactions_queues_and_the_console_are_ready(temporary):
 
 
 def test_the_files_of_production_are_fitted_to_it_and_apply_stays_strict(capfd):
-    own, strimzi = re.findall(r'```yaml\n(.*?)```', Path(kraft.TOP, 'docs/apply.md').read_text(), re.S)
+    own, strimzi = re.findall(r'```yaml\n(.*?)```', Path(kraft.TOP, 'docs/operate/apply.md').read_text(), re.S)
     Path('cluster.yaml').write_text(own)
     Path('strimzi.yaml').write_text(strimzi.replace('orders', 'prices'))
     Path('more.yaml').write_text(
@@ -170,7 +170,7 @@ def test_three_nodes_outlive_one(temporary):
 
 
 def test_the_fixture_of_the_manual_works(temporary):
-    example, = re.findall(r'## In pytest\n.*?```python\n(.*?)```', Path(kraft.TOP, 'docs/development.md').read_text(), re.S)
+    example, = re.findall(r'## In pytest\n.*?```python\n(.*?)```', Path(kraft.TOP, 'docs/develop/development.md').read_text(), re.S)
     Path('test_example.py').write_text(example)
     environment = {**os.environ, 'PATH': f'{Path(COMMAND[0]).parent}:{os.environ["PATH"]}', 'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'}
     done = subprocess.run([sys.executable, '-m', 'pytest', 'test_example.py'], env=environment, stdout=subprocess.PIPE, text=True, timeout=100, check=False)

@@ -108,7 +108,7 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
 
 
 def test_the_commands_of_the_autopilot_page_fill_a_new_broker_and_replace_a_killed_one(compose):
-    with open(os.path.join(kraft.TOP, 'docs/autopilot.md')) as page:
+    with open(os.path.join(kraft.TOP, 'docs/scale/autopilot.md')) as page:
         function, *commands = page.read().split('```sh\n')[1].split('```')[0].splitlines()
     adding = next(i for i, command in enumerate(commands) if 'kill' in command)
 
@@ -223,7 +223,7 @@ def test_one_node_keeps_its_data_over_down_and_up(compose, tmp_path, name):
 def test_the_commands_of_the_security_page_lock_a_cluster(compose, tmp_path):
     shutil.copytree(DEPLOY, tmp_path / 'deploy', ignore=shutil.ignore_patterns('secrets'))
     compose.file = tmp_path / 'deploy/compose.secure.yaml'
-    with open(os.path.join(kraft.TOP, 'docs/security.md')) as page:
+    with open(os.path.join(kraft.TOP, 'docs/secure/security.md')) as page:
         script = ''.join(block.split('```')[0] for block in page.read().split('```sh')[1:])
     done = subprocess.run(['sh', '-c', script], cwd=tmp_path, env=os.environ | {'COMPOSE_PROJECT_NAME': f'kraft-test-{os.getpid()}'},
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)

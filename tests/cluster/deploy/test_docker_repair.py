@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
 
 def test_the_commands_of_the_manual_recover_a_lost_quorum(compose):  # noqa: F811
     project = f'kraft-test-{os.getpid()}'
-    commands = Path(kraft.TOP, 'docs/container-repairs.md').read_text().split('## Recover a lost quorum with compose')[1].split('```')[1]
+    commands = Path(kraft.TOP, 'docs/repair/container-repairs.md').read_text().split('## Recover a lost quorum with compose')[1].split('```')[1]
     lines = [f'{i}\n' for i in range(1000)]
     compose.up()
     compose.admin('kafka-1', 'topics', 'create', 'orders', '--partitions', '12')

@@ -237,7 +237,7 @@ def test_bad_values_stop_no_write_and_the_manual_recovers_a_lost_quorum(start, n
         kubectl('delete', 'pvc', '--wait=false', *(f'data-kraft-controller-{n}' for n in range(3)))
         kubectl('delete', 'pod', '--now', '-l', 'role=controller')
         await_log('recover its quorum')
-        steps = Path(kraft.TOP, 'docs/container-repairs.md').read_text().split('## Recover a lost quorum on Kubernetes')[1].split('\n## ')[0]
+        steps = Path(kraft.TOP, 'docs/repair/container-repairs.md').read_text().split('## Recover a lost quorum on Kubernetes')[1].split('\n## ')[0]
         for command in re.findall(r'^ +(?:\$ )?((?:helm|kubectl) .*)', steps, re.M):
             step(command)
             release.node.run('sh', '-c', f'cd {kraft.TOP} && {command}')

@@ -47,7 +47,7 @@ def test_no_link_is_dead():
 
 def test_the_index_lists_every_page():
     """The reference of kraft-admin lists its own pages."""
-    listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'commands/kraft-admin.md') for path, _ in re.findall(LINK, index.read_text())}
+    listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'reference/commands/kraft-admin.md') for path, _ in re.findall(LINK, index.read_text())}
     assert [page.name for page in MANUAL if page != INDEX and page.resolve() not in listed] == []
 
 
@@ -60,8 +60,8 @@ def test_the_pages_and_headings_that_released_programs_name_exist():
 
 
 def test_the_pages_that_the_alert_rules_name_exist():
-    named = re.findall(r'docs/([\w-]+\.md)#?([\w-]*)', (TOP / 'deploy/monitoring/alerts.yml').read_text())
-    assert ('dead-broker.md', '') in named
+    named = re.findall(r'docs/([\w/-]+\.md)#?([\w-]*)', (TOP / 'deploy/monitoring/alerts.yml').read_text())
+    assert ('repair/dead-broker.md', '') in named
     assert [(page, anchor) for page, anchor in named if anchor not in anchors(DOCS / page) | {''}] == []
 
 
@@ -74,7 +74,7 @@ def test_an_alert_warns_of_the_step_that_would_make_it_worse(alert, warning):
 
 def earlier_releases_in(text):
     """The versions below the first heading of the release notes, with or without a patch level. A time or a size is no version."""
-    _, *earlier = re.findall(r'^## (\d+\.\d+)', (DOCS / 'releases.md').read_text(), re.M)
+    _, *earlier = re.findall(r'^## (\d+\.\d+)', (DOCS / 'reference/releases.md').read_text(), re.M)
     return re.findall(rf'(?<![\d.])(?:{"|".join(map(re.escape, earlier))})(?:\.\d+)?(?!\.?\d| ?(?:m?s|[kMG]B)\b)', text)
 
 
@@ -86,8 +86,8 @@ def test_only_the_upgrade_page_names_an_earlier_release():
 
 
 @pytest.mark.parametrize(('term', 'name'), [
-    ('disaster recovery', 'lost-site.md'), ('high availability', 'failover.md'), ('mTLS', 'tls.md'), ('mutual TLS', 'tls.md'),
-    ('RBAC', 'authorization.md'), ('port-forward', 'console.md'), ('uninstall', 'install.md')])
+    ('disaster recovery', 'repair/lost-site.md'), ('high availability', 'prepare/failover.md'), ('mTLS', 'secure/tls.md'), ('mutual TLS', 'secure/tls.md'),
+    ('RBAC', 'secure/authorization.md'), ('port-forward', 'records/console.md'), ('uninstall', 'start/install.md')])
 def test_a_term_of_the_field_leads_to_its_page(term, name):
     """The first line of the index that has the term links to the page, which has it before its second section."""
     line = next(line for line in INDEX.read_text().splitlines() if term.lower() in line.lower())
@@ -96,7 +96,7 @@ def test_a_term_of_the_field_leads_to_its_page(term, name):
 
 
 def test_the_index_gives_each_page_of_the_guide_a_line():
-    lines = re.findall(r'^- \[.+\]\(([\w-]+\.md)\): \w', INDEX.read_text(), re.M)
+    lines = re.findall(r'^- \[.+\]\(\w+/([\w-]+\.md)\): \w', INDEX.read_text(), re.M)
     assert sorted(lines) == sorted({page.name for page in guide()} - {'README.md'})
 
 
@@ -133,7 +133,7 @@ def test_source_files_that_the_internals_name_exist():
 def test_a_generated_page_follows_its_source(name):
     """The generator of the alerts' page also fails if a rule's runbook differs from the next steps of its problems."""
     page = subprocess.run([sys.executable, TOP / f'tools/generate/{name}_manual.py'], stdout=subprocess.PIPE, text=True, check=True).stdout
-    assert (DOCS / f'{name}.md').read_text() == page
+    assert examples.page_path(name).read_text() == page
 
 
 @functools.cache
@@ -147,15 +147,15 @@ def test_the_command_reference_follows_the_option_tables(tmp_path):
     def pages(folder):
         return {page.name: page.read_text() for page in folder.iterdir()}
     subprocess.run([sys.executable, TOP / 'tools/generate/commands_manual.py', '--build', kraft.BUILD, '--to', tmp_path], check=True)
-    assert pages(DOCS / 'commands') == pages(tmp_path)
+    assert pages(DOCS / 'reference/commands') == pages(tmp_path)
 
 
 @pytest.mark.parametrize('program', ['kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server'])
 def test_the_reference_has_each_command_with_the_options_defaults_and_examples_of_its_help(program):
     def plain(text):
         return re.sub(r'[\s`\\|]', '', text)
-    sections = [section for page in DOCS.glob('commands/*.md') for section in page.read_text().split('\n## ')]
-    common = (DOCS / f'commands/{program}.md').read_text().split('\n## Common options')[1]
+    sections = [section for page in DOCS.glob('reference/commands/*.md') for section in page.read_text().split('\n## ')]
+    common = (DOCS / f'reference/commands/{program}.md').read_text().split('\n## Common options')[1]
     commands = re.findall(r'^  ([a-z][a-z-]*(?: [a-z-]+)?)  ', help_of(program), re.M) or ['']
     assert commands != [''] or program == 'kraft-server'
     for command in commands:
@@ -170,7 +170,7 @@ def test_the_reference_has_each_command_with_the_options_defaults_and_examples_o
 def test_the_readme_and_the_release_notes_have_this_version():
     version = re.search(r"version: '(.*)'", (TOP / 'meson.build').read_text())[1]
     assert f'version {version}' in (TOP / 'README.md').read_text()
-    assert f'\n## {version}\n' in (DOCS / 'releases.md').read_text()
+    assert f'\n## {version}\n' in (DOCS / 'reference/releases.md').read_text()
 
 
 def test_every_command_and_option_exists():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Testcontainers' Kafka modules start the image with the lines of docs/development.md, and so does its CI service."""
+"""Testcontainers' Kafka modules start the image with the lines of docs/develop/development.md, and so does its CI service."""
 import os
 import re
 import shutil
@@ -14,7 +14,7 @@ import image
 import kafka
 import kraft
 
-PAGE = Path(kraft.TOP, 'docs/development.md')
+PAGE = Path(kraft.TOP, 'docs/develop/development.md')
 PROGRAMS = Path(__file__).parent / 'testcontainers'
 INSTALLED = Path(kraft.BUILD, 'testcontainers')
 IMAGE = 'kraft:0.6.0'

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Running clusters of Apache Kafka become Kraft and go back, as docs/migrating.md describes. `pytest -s` shows the pauses."""
+"""Running clusters of Apache Kafka become Kraft and go back, as docs/start/migrating.md describes. `pytest -s` shows the pauses."""
 import collections
 import contextlib
 import itertools

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The pauses that docs/failover.md promises, and the plans that hold a cluster to them.
+// The pauses that docs/prepare/failover.md promises, and the plans that hold a cluster to them.
 #ifndef KRAFT_SIM_PLAN_PAUSES_H
 #define KRAFT_SIM_PLAN_PAUSES_H
 

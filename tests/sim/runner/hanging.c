@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The operator aborts the transactions that a loss has left hanging, as docs/transactions.md says.
+// The operator aborts the transactions that a loss has left hanging, as docs/develop/transactions.md says.
 //
 // It leaves any other open transaction alone, so that one which nothing ends fails the run.
 #include "storage/log/log_impl.h"

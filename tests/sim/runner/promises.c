@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Holds the faults of a plan that keeps the promises to what docs/data-loss.md says is survived.
+// Holds the faults of a plan that keeps the promises to what docs/reference/data-loss.md says is survived.
 //
 // Power cuts and failed calls cost nothing where every topic syncs. Otherwise only one broker at a time may
 // lose data, and only while each of its partitions has another whole replica. It is the *victim* until its

@@ -5,7 +5,7 @@ foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_sim = executable('test_sim', sources, override_options: test_options,
-  c_args: '-DFAILOVER_PAGE="@0@"'.format(meson.project_source_root() / 'docs/failover.md'),
+  c_args: '-DFAILOVER_PAGE="@0@"'.format(meson.project_source_root() / 'docs/prepare/failover.md'),
   dependencies: [test_group_dep, sim_runner_dep, raft_cluster_dep])
 foreach group : groups
   test('sim ' + group.replace('_', ' '), test_sim, args: group, suite: 'quick')
@@ -30,7 +30,7 @@ foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_sim_check = executable('test_sim_check', sources, override_options: test_options,
-  c_args: '-DDATA_LOSS_PAGE="@0@"'.format(meson.project_source_root() / 'docs/data-loss.md'),
+  c_args: '-DDATA_LOSS_PAGE="@0@"'.format(meson.project_source_root() / 'docs/reference/data-loss.md'),
   dependencies: [test_group_dep, sim_check_dep, raft_room_dep])
 foreach group : groups
   test('sim ' + group.replace('_', ' '), test_sim_check, args: group, suite: 'quick',

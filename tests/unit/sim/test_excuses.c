@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The table of excuses and docs/data-loss.md name the same limits.
+// The table of excuses and docs/reference/data-loss.md name the same limits.
 #include "tests/unit/sim/check_fixture.h"
 #include "tests/unit/test_group.h"
 

@@ -13,7 +13,7 @@ endforeach
 
 test('tools/format', python, args: ['-B', files('test_format.py'), kraft_format], suite: 'quick')
 test('docs/configuration', find_program('sh'), args: ['-c', '$MESON_EXE_WRAPPER "$0" | diff - "$1"', config_manual,
-  files('../../../docs/configuration.md')], suite: 'quick')
+  files('../../../docs/reference/configuration.md')], suite: 'quick')
 foreach name, table : {'pools': [pools_manual, 'threads.md'], 'restrictions': [restrictions_manual, 'replication.md']}
   test('docs/' + name, find_program('sh'), args: ['-c', '[ "$($MESON_EXE_WRAPPER "$0")" = "$(sed -n "/^<!-- Generated/,/^$/p" "$1")" ]',
     table[0], files('../../../docs/internals/' + table[1])], suite: 'quick')

@@ -33,7 +33,7 @@
 {{- $live := lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $app "-" $role) | dig "spec" "template" "spec" "topologySpreadConstraints" list }}
 {{- $new := include "kraft.spread" (dict "root" $ "role" $role "values" $values) }}
 {{- if and $required (contains "minDomains" $new) (not (contains "minDomains" (toJson $live))) (lt (len (uniq $zones)) (min 3 (len $zones))) }}
-{{- fail (printf "the %ss are in the zones %s, so zones.spread=required would leave one pending: keep zones.spread=preferred until they span three (see docs/zones.md)" $role (join ", " $zones)) }}
+{{- fail (printf "the %ss are in the zones %s, so zones.spread=required would leave one pending: keep zones.spread=preferred until they span three (see docs/prepare/zones.md)" $role (join ", " $zones)) }}
 {{- end }}
 {{- end }}
 {{- $name := printf "%s.%s.zones" $app .Release.Namespace }}
