@@ -17,6 +17,25 @@ TOP = Path(kraft.TOP)
 DOCS = TOP / 'docs'
 INDEX = DOCS / 'README.md'
 MANUAL = [TOP / 'README.md', TOP / 'SECURITY.md', TOP / 'CONTRIBUTING.md', *sorted(DOCS.glob('**/*.md'))]
+FORWARDS = [page for page in DOCS.glob('*.md') if page.name not in ('README.md', 'architecture.md')]
+# What the programs, alert rules and deployment files of a release name as docs/NAME.md, with the headings.
+RELEASED_PATHS = {
+    'autopilot': 'when-it-holds-still',
+    'data-loss': 'losses-are-listed-until-you-confirm-them',
+    'disks': 'a-disk-is-full',
+    'docker': 'files-that-name-zookeeper',
+    'failover': 'elections',
+    'kubernetes': 'add-brokers',
+    'mirror-copies': 'a-partition-has-stopped',
+    'mirror-switches': 'when-a-switch-does-not-finish',
+    'operations': 'set-up replace-a-controller replace-a-disk make-a-static-quorum-dynamic alerts',
+    'share-groups': 'dead-letters',
+    'tiered-storage': 'when-the-store-fails',
+    'tls': 'renew-certificates',
+    'undo': 'records-were-lost',
+} | dict.fromkeys([
+    'alerts', 'backup', 'configuration', 'container-repairs', 'damage', 'dead-broker', 'exactly-once', 'install', 'lost-site', 'migrating',
+    'mirror-reference', 'recovery', 'recovery-reference', 'security', 'syncing', 'upgrading', 'zones'], '')
 PAGE_WORDS_MAX = 1500
 LINK = r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)'
 
@@ -48,15 +67,20 @@ def test_no_link_is_dead():
 def test_the_index_lists_every_page():
     """The reference of kraft-admin lists its own pages."""
     listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'reference/commands/kraft-admin.md') for path, _ in re.findall(LINK, index.read_text())}
-    assert [page.name for page in MANUAL if page != INDEX and page.resolve() not in listed] == []
+    assert [page.name for page in MANUAL if page not in (INDEX, *FORWARDS) and page.resolve() not in listed] == []
 
 
-def test_the_pages_and_headings_that_released_programs_name_exist():
-    named = {'operations': {'set-up', 'replace-a-controller', 'replace-a-disk', 'make-a-static-quorum-dynamic', 'alerts'},
-             'docker': {'files-that-name-zookeeper'}, 'kubernetes': {'add-brokers'}, 'data-loss': {'losses-are-listed-until-you-confirm-them'}}
-    pages = 'alerts backup configuration container-repairs exactly-once install migrating recovery security syncing upgrading zones'
-    named |= {page: set() for page in pages.split()}
-    assert {page: headings & anchors(DOCS / f'{page}.md') for page, headings in named.items()} == named
+def test_the_pages_and_headings_that_released_programs_name_lead_to_their_pages():
+    assert {page.stem: anchors(page) for page in FORWARDS} == {name: set(headings.split()) for name, headings in RELEASED_PATHS.items()}
+    for page in FORWARDS:
+        assert DOCS / re.search(LINK, page.read_text())[1] == examples.page_path(page.stem)
+
+
+def test_the_pages_that_the_source_names_exist():
+    files = [path for folder in ('core', 'deploy', 'net', 'raft', 'storage', 'tools') for path in (TOP / folder).rglob('*') if path.is_file()]
+    named = {name.decode() for path in files for name in re.findall(rb'\bdocs/[\w/-]+\.md', path.read_bytes())}
+    assert len(named) > 20
+    assert [name for name in named if not (TOP / name).exists()] == []
 
 
 def test_the_pages_that_the_alert_rules_name_exist():

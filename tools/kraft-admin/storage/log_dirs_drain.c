@@ -127,7 +127,7 @@ static void warn_of_metadata(struct admin *a, const struct disks *d, const struc
         (void)admin_refused(
             a,
             "warning: %s also holds the metadata log, which stays there. Before you remove the disk, "
-            "see \"Replace a disk\" in docs/operate/operations.md.",
+            "see docs/repair/disks.md.",
             disk->path);
 }
 
