@@ -153,6 +153,14 @@ def test_source_files_that_the_internals_name_exist():
     assert [name for name in named if not any(str(path).endswith(f'/{name}') for path in sources)] == []
 
 
+def test_the_table_of_features_has_all_their_folders():
+    rows = re.findall(r'^\|[^|]*\| `(\w+)/` \|([^|]*\|[^|]*)\|', (DOCS / 'architecture.md').read_text(), re.M)
+    assert len(rows) > 10
+    for name, layers in rows:
+        found = {str(path.parent.relative_to(TOP)) for top in ('core', 'net', 'raft', 'storage', 'tools') for path in (TOP / top).rglob(name)}
+        assert found == set(re.findall(r'`(.+?)`', layers)), name
+
+
 @pytest.mark.parametrize('name', ['alerts', 'problems'])
 def test_a_generated_page_follows_its_source(name):
     """The generator of the alerts' page also fails if a rule's runbook differs from the next steps of its problems."""
