@@ -16,13 +16,14 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 BUILD = os.environ.get('KRAFT_BUILD', os.path.join(TOP, 'build'))
 SHARED = os.environ.get('KRAFT_SHARED', os.path.join(TOP, '..', 'shared'))  # what was recorded from Apache Kafka
 HOST = '127.0.0.1'
+STORED_PORTS = range(17100, 17120)  # the clusters in tests/releases/ have these in their metadata
 SANITIZED = any(k in os.environ for k in ('ASAN_OPTIONS', 'TSAN_OPTIONS'))  # memory is then not measured
 
 
 def port_range():
     """Parallel test workers take turns through disjoint ranges, so a stopped node finds its port free when it restarts."""
     worker = int(os.environ.get('PYTEST_XDIST_WORKER', 'gw0')[2:])
-    ports = range(15000 + worker, 29000, int(os.environ.get('PYTEST_XDIST_WORKER_COUNT', 1)))
+    ports = [port for port in range(15000 + worker, 29000, int(os.environ.get('PYTEST_XDIST_WORKER_COUNT', 1))) if port not in STORED_PORTS]
     return itertools.cycle(random.SystemRandom().sample(ports, len(ports)))
 
 

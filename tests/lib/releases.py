@@ -1,48 +1,77 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs of earlier releases, for tests of upgrades and mixed clusters.
+"""The table of earlier releases, and their programs, for tests of stored data, upgrades and mixed clusters.
 
-As a program, this builds them from the git history: those whose commits are named, or all. No test builds one."""
+As a program, this builds them from the git history: those that are named, the last one, or all. No test builds one."""
 import os
 import shutil
 import subprocess
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 import kraft
 
-FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE = 'cb9acf6', 'ba40852', '63702d9', 'fd9a88e', '6e8dfe0'
-# Each release's variable can name a folder that has its programs already.
-VARIABLES = {FIRST_RELEASE: 'KRAFT_OLD_TOOLS', SECOND_RELEASE: 'KRAFT_PREVIOUS_TOOLS', THIRD_RELEASE: 'KRAFT_0_2_TOOLS',
-             FOURTH_RELEASE: 'KRAFT_0_3_TOOLS', FIFTH_RELEASE: 'KRAFT_0_4_TOOLS'}
+
+@dataclass(frozen=True)
+class Release:
+    name: str  # its version, and its folder in tests/releases/
+    commit: str
+    level: int  # in core/metadata/release.h
+    variable: str  # can name a folder that has its programs already
+
+    def __str__(self) -> str:
+        return self.name
+
+    @property
+    def stored(self) -> Path:
+        return Path(kraft.TOP, 'tests/releases', self.name)
+
+    @property
+    def tools(self) -> Path:
+        return Path(os.environ.get(self.variable) or Path(kraft.BUILD, 'releases', self.commit))
+
+
+# Oldest first. Two releases call themselves 0.1.0.
+RELEASES = [
+    Release('0.1.0-first', 'cb9acf6', 0, 'KRAFT_OLD_TOOLS'),
+    Release('0.1.0-second', 'ba40852', 2, 'KRAFT_PREVIOUS_TOOLS'),
+    Release('0.2.0', '63702d9', 3, 'KRAFT_0_2_TOOLS'),
+    Release('0.3.0', 'fd9a88e', 4, 'KRAFT_0_3_TOOLS'),
+    Release('0.4.0', '6e8dfe0', 5, 'KRAFT_0_4_TOOLS'),
+    Release('0.5.0', 'dd266fb', 6, 'KRAFT_0_5_TOOLS'),
+]
+LAST = RELEASES[-1]
+BY_NAME = {release.name: release for release in RELEASES}
 PROGRAMS = ['kraft-server', 'kraft-format', 'kraft-admin']
 
 
-def folder_of(commit):
-    return Path(os.environ.get(VARIABLES[commit]) or Path(kraft.BUILD, 'releases', commit))
+def since(name: str) -> list[Release]:
+    """This release and all later ones."""
+    return RELEASES[RELEASES.index(BY_NAME[name]):]
 
 
-def release_tools(commit):
+def release_tools(name: str) -> Path:
     """The folder with an earlier release's programs."""
-    folder = folder_of(commit)
-    assert folder.is_dir(), (f'{folder} is missing: run `python3 tests/lib/releases.py {commit}`. '
-                             'A test that needs an earlier release must be marked slow or extended.')
+    folder = BY_NAME[name].tools
+    assert folder.is_dir(), (f'{folder} is missing: run `python3 tests/lib/releases.py {name}`. '
+                             'A test that needs an earlier release must be marked nightly or extended; slow is enough for the last release.')
     return folder
 
 
-def restart_as(node, program):
+def restart_as(node: kraft.Node, program: str | Path) -> None:
     node.stop()
     node.program = program
     node.start()
 
 
-def build(commit):
+def build(release: Release) -> None:
     """The folder appears in one step, so an interrupted build leaves none."""
-    folder = folder_of(commit)
-    if VARIABLES[commit] in os.environ or folder.is_dir():
+    folder = release.tools
+    if release.variable in os.environ or folder.is_dir():
         return
-    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', commit], capture_output=True, check=False)
+    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', release.commit], capture_output=True, check=False)
     if archive.returncode:
-        sys.exit(f'Commit {commit} is not in this checkout. Run git fetch --unshallow, or set {VARIABLES[commit]} to a folder with its programs.')
+        sys.exit(f'Commit {release.commit} is not in this checkout. Run git fetch --unshallow, or set {release.variable} to a folder with its programs.')
     source = folder.with_suffix('.source')
     shutil.rmtree(source, ignore_errors=True)
     (source / 'programs').mkdir(parents=True)
@@ -55,8 +84,17 @@ def build(commit):
     shutil.rmtree(source)
 
 
+def main(arguments: list[str]) -> None:
+    choices = {'--last': LAST, **BY_NAME, **{release.commit: release for release in RELEASES}}
+    if arguments == ['--last-commit']:
+        print(LAST.commit)
+    elif set(arguments) <= set(choices):
+        for argument in arguments or BY_NAME:
+            build(choices[argument])
+    else:
+        known = ''.join(f'\n  {release.commit}  {release.name}' for release in RELEASES)
+        sys.exit(f'usage: python3 tests/lib/releases.py [--last | COMMIT | VERSION]...\n       python3 tests/lib/releases.py --last-commit\nreleases:{known}')
+
+
 if __name__ == '__main__':
-    if not set(sys.argv[1:]) <= set(VARIABLES):
-        sys.exit(f'usage: python3 tests/lib/releases.py [{"|".join(VARIABLES)}]...')
-    for release in sys.argv[1:] or VARIABLES:
-        build(release)
+    main(sys.argv[1:])

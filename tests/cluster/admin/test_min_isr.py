@@ -47,7 +47,7 @@ def write_during_the_copy(brokers):
 
 def start_with_an_older_broker(cluster):
     brokers = replicated.start(cluster, brokers=2, extra=OPEN)
-    releases.restart_as(brokers[11], releases.release_tools(releases.FOURTH_RELEASE) / 'kraft-server')
+    releases.restart_as(brokers[11], releases.release_tools('0.3.0') / 'kraft-server')
     return brokers
 
 
@@ -84,7 +84,7 @@ def test_a_minimum_above_the_isr_is_announced(cluster, tmp_path):
     brokers.produce('t', wire.batch([b'still']))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_beside_an_older_broker_the_minimum_is_raised_after_the_copy_and_all_else_before(cluster):
     brokers = start_with_an_older_broker(cluster)
     create_slow_topic(brokers, {})
@@ -105,7 +105,7 @@ def test_beside_an_older_broker_the_minimum_is_raised_after_the_copy_and_all_els
     kraft.wait_for('the minimum', lambda: own_minimum(brokers, 'altered') == '2')
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_beside_an_older_broker_a_pause_is_announced_and_the_minimum_never_lowered_unasked(cluster, tmp_path):
     """A run that is killed could not put it back."""
     brokers = start_with_an_older_broker(cluster)

@@ -19,20 +19,19 @@ import certificates
 import chart
 import kraft
 import kubelet
-from releases import FOURTH_RELEASE, THIRD_RELEASE, release_tools
+from releases import BY_NAME, release_tools
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
 WAIT_SECONDS_MAX = 3
 PATIENCE = 600
 VERSION = re.search(r'appVersion: (.*)', Path(chart.CHART, 'Chart.yaml').read_text())[1]
-RELEASES = {'0.2.0': THIRD_RELEASE, '0.3.0': FOURTH_RELEASE}
 ZONE = 'topology.kubernetes.io/zone'
 
 
 @pytest.fixture(scope='module')
 def earlier(request):
-    """The commit of the release that a test starts from."""
-    return RELEASES[getattr(request, 'param', '0.2.0')]
+    """The release that a test starts from."""
+    return BY_NAME[getattr(request, 'param', '0.2.0')]
 
 
 @pytest.fixture(scope='module')
@@ -40,9 +39,9 @@ def previous(earlier, tmp_path_factory):
     """That release's tree."""
     kubelet.search_path()
     tree = tmp_path_factory.mktemp('previous')
-    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier, 'deploy', 'LICENSE'], capture_output=True)
+    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier.commit, 'deploy', 'LICENSE'], capture_output=True)
     if archive.returncode:
-        pytest.skip(f'commit {earlier} is not in this checkout')
+        pytest.skip(f'commit {earlier.commit} is not in this checkout')
     subprocess.run(['tar', '-x'], cwd=tree, input=archive.stdout, check=True)
     return tree
 
@@ -55,7 +54,7 @@ def new_image(tmp_path_factory):
 
 @pytest.fixture(scope='module')
 def images(earlier, previous, new_image, tmp_path_factory):
-    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(earlier))
+    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(earlier.name))
     return [old, new_image]
 
 

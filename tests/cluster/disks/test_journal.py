@@ -197,8 +197,8 @@ def test_flush_ms_is_served_by_the_journal(cluster, disk):
     assert values(brokers, 'timed') == [b'in the journal']
 
 
-def third_release(node):
-    node.program = releases.release_tools(releases.FOURTH_RELEASE) / 'kraft-server'
+def release_0_3(node):
+    node.program = releases.release_tools('0.3.0') / 'kraft-server'
 
 
 def apache_kafka(node):
@@ -233,7 +233,7 @@ def run_other(cluster, disk, software, end):
     return node, had
 
 
-OTHERS = pytest.mark.parametrize('software', [pytest.param(third_release, marks=pytest.mark.slow), pytest.param(apache_kafka, marks=pytest.mark.extended)])
+OTHERS = pytest.mark.parametrize('software', [pytest.param(release_0_3, marks=pytest.mark.nightly), pytest.param(apache_kafka, marks=pytest.mark.extended)])
 
 
 @OTHERS
@@ -253,10 +253,10 @@ def test_records_that_other_software_has_displaced_are_set_aside_and_offered(clu
     assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'1', b'2']
 
 
-@pytest.mark.slow
-def test_the_journal_of_the_last_release_is_replayed(cluster, disk):
+@pytest.mark.nightly
+def test_the_journal_of_0_4_is_replayed(cluster, disk):
     node = cluster.add(1, extra=SMALL)
-    node.data, node.program = f'{disk.path}/data', releases.release_tools(releases.FIFTH_RELEASE) / 'kraft-server'
+    node.data, node.program = f'{disk.path}/data', releases.release_tools('0.4.0') / 'kraft-server'
     node.format(cluster.cluster_id, '--standalone')
     brokers = replicated.Brokers([node.start()])
     brokers.create_topic('t', [[1]], {'flush.messages': 1})

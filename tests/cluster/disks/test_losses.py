@@ -302,11 +302,11 @@ def test_a_start_reports_the_stored_truncation_of_its_own_topic(cluster):
     kraft.wait_for('the end of the report', lambda: not stored.exists())
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_release_0_4_drops_a_stored_truncation(cluster):
     node, brokers = one_node(cluster)
     stored = store_a_truncation(node)
-    node.program = str(releases.release_tools(releases.FIFTH_RELEASE) / 'kraft-server')
+    node.program = str(releases.release_tools('0.4.0') / 'kraft-server')
     node.start()
     kraft.wait_for('the removal of the file', lambda: not stored.exists())
     brokers.produce('t', wire.batch())

@@ -418,11 +418,11 @@ def test_copies_on_one_broker_after_the_other_are_set_aside(cluster):
     site.check_that_it_goes_on(SINCE)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize('count', [1, 2])
 def test_a_copy_under_a_controller_of_0_3(cluster, monkeypatch, count):
     """An only replica leads with it and tells the next controller. Beside a whole replica it gives way as a lost log."""
-    previous = releases.release_tools(releases.FOURTH_RELEASE)
+    previous = releases.release_tools('0.3.0')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         site = Site(cluster, count)

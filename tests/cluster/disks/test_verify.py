@@ -13,7 +13,7 @@ import pytest
 import replicated
 import wire
 from monitoring import Metrics, problems, rows, until
-from releases import SECOND_RELEASE, release_tools
+from releases import release_tools
 from verifying import BATCHES, batch, fill, flip, overwrite, segments, verify
 
 BROKER = 4
@@ -153,7 +153,7 @@ def test_a_broker_of_an_older_release_is_named(cluster):
     new = monitoring.single(cluster, replicated.SETTINGS)
     old = cluster.add(2, roles='broker', bootstrap=new.bootstrap, extra=replicated.SETTINGS)
     old.format(cluster.cluster_id, '--no-initial-controllers')
-    old.program = release_tools(SECOND_RELEASE) / 'kraft-server'
+    old.program = release_tools('0.1.0-second') / 'kraft-server'
     pair = replicated.Brokers([new, old.start()])
     pair.create_topic('t', [[1], [2]])
     done = verify(new)

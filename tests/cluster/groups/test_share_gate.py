@@ -5,14 +5,14 @@ import kraft
 import pytest
 import quorum
 import replicated
-from releases import SECOND_RELEASE, release_tools, restart_as
+from releases import release_tools, restart_as
 from share_member import ShareMember
 
 
 @pytest.mark.extended
 @pytest.mark.timeout(600)
 def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, monkeypatch):
-    previous = release_tools(SECOND_RELEASE)
+    previous = release_tools('0.1.0-second')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)

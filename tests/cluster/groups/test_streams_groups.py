@@ -12,7 +12,7 @@ import quorum
 import replicated
 import viewing
 import wire
-from releases import THIRD_RELEASE, release_tools, restart_as
+from releases import release_tools, restart_as
 from streams_member import MISSING_INTERNAL, MISSING_SOURCE, StreamsMember, word_count
 
 TOPIC_DENIED = 29
@@ -101,7 +101,7 @@ def test_internal_topics_are_created_with_the_rights_of_the_member(cluster):
 @pytest.mark.extended
 @pytest.mark.timeout(600)
 def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, monkeypatch):
-    previous = release_tools(THIRD_RELEASE)
+    previous = release_tools('0.2.0')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)

@@ -20,10 +20,12 @@ CASES = []
 WAIT_SECONDS = 100  # a mirror is late after a minute
 
 
-def case(*codes, slow=True):
+def case(*codes, slow=True, nightly=False):
     """Registers a function that produces all these problems at once. Its parameters are fixtures."""
+    marks = [pytest.mark.nightly] if nightly else [pytest.mark.slow] if slow else []
+
     def register(function):
-        CASES.append(pytest.param(function, codes, id=function.__name__, marks=[pytest.mark.slow] if slow else []))
+        CASES.append(pytest.param(function, codes, id=function.__name__, marks=marks))
         return function
     return register
 

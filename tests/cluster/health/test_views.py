@@ -50,9 +50,9 @@ def test_every_view_has_a_problem_of_a_broker_and_one_of_the_cluster(cluster):
     assert node.log_tail(1000).count('found a problem') == 2
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_an_older_controller_and_its_broker_are_still_checked(cluster):
-    previous = releases.release_tools(releases.FOURTH_RELEASE)
+    previous = releases.release_tools('0.3.0')
     old = cluster.add(1, extra=dict(replicated.SETTINGS))
     old.format(cluster.cluster_id, '--standalone')
     old.program = previous / 'kraft-server'
@@ -70,12 +70,12 @@ def test_an_older_controller_and_its_broker_are_still_checked(cluster):
     until('the console', lambda: '2 replicas are damaged and have no good copy' in monitoring.problems(new))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_older_brokers_cannot_vouch_for_a_new_controller(cluster):
     controller = cluster.add(1, roles='controller')
     controller.format(cluster.cluster_id, '--standalone')
     old = add_broker(cluster, controller.start(), 2)
-    old.program = releases.release_tools(releases.FOURTH_RELEASE) / 'kraft-server'
+    old.program = releases.release_tools('0.3.0') / 'kraft-server'
     shown = kraft.admin(old.start().address, 'health').stdout
     assert shown.startswith('healthy as far as checked: ') and 'not checked: lost records' in shown
     assert not health(old)['complete']

@@ -10,7 +10,7 @@ import monitoring
 import pytest
 import sites
 import wire
-from releases import FIFTH_RELEASE, release_tools
+from releases import release_tools
 from sites import keyed, until, wait_equal
 from test_mirror_failbacks import mirrored, undo
 
@@ -238,8 +238,9 @@ def test_a_partition_that_cannot_be_compared_is_not_cut_and_holds_up_no_other(ea
     assert west.values('unread') == ['both']
 
 
+@pytest.mark.nightly
 def test_a_source_of_0_4_that_differs_is_left_as_it_is(west, cluster, monkeypatch, tmp_path):
-    previous, tool = release_tools(FIFTH_RELEASE), kraft.tool
+    previous, tool = release_tools('0.4.0'), kraft.tool
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name) if name == 'kraft-server' else tool(name))
         east = sites.Site([cluster.single(extra=dict(sites.SINGLE))])

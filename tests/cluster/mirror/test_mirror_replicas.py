@@ -16,7 +16,7 @@ import sites
 import txn_wire
 import verifying
 import wire
-from releases import THIRD_RELEASE, release_tools
+from releases import release_tools
 from sites import until, wait_equal
 
 pytestmark = pytest.mark.slow
@@ -224,7 +224,7 @@ def test_an_unclean_election_at_the_source_stops_only_that_partition(east, west,
 @pytest.mark.extended
 @pytest.mark.timeout(900)
 def test_a_broker_of_an_earlier_release_never_leads_a_mirrored_partition(east, cluster):
-    old_server = str(release_tools(THIRD_RELEASE) / 'kraft-server')
+    old_server = str(release_tools('0.2.0') / 'kraft-server')
     brokers = replicated.start(cluster, 2, extra={'default.replication.factor': 2})
     mixed, old, new_server = sites.Site(brokers.nodes), brokers[12], brokers[12].program
     east.create_topic('gate', [ALL])

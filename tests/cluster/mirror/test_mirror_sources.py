@@ -14,7 +14,7 @@ import replicated
 import sites
 import wire
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
-from releases import FOURTH_RELEASE, release_tools
+from releases import release_tools
 from sites import until, wait_equal
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
@@ -120,7 +120,7 @@ def test_a_follower_with_a_small_disk_leaves_room_and_catches_up_when_the_source
 
 
 def test_a_standby_of_0_3_is_upgraded_and_takes_over_from_a_source_that_is_not(cluster):
-    old_server = str(release_tools(FOURTH_RELEASE) / 'kraft-server')
+    old_server = str(release_tools('0.3.0') / 'kraft-server')
 
     def old_site(owner):
         node = owner.add(1, extra=dict(sites.SINGLE))

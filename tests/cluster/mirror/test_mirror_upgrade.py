@@ -8,7 +8,7 @@ import replicated
 import sites
 import txn_wire
 import wire
-from releases import FIFTH_RELEASE, FOURTH_RELEASE, release_tools, restart_as
+from releases import release_tools, restart_as
 from sites import until, wait_equal
 
 NAMES = ('running', 'paused', 'promoted', 'halfway', 'undone')
@@ -18,9 +18,9 @@ def upgrade(site, program=None):
     restart_as(site[1], program or kraft.tool('kraft-server'))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_the_mirrors_of_0_3_go_on(cluster, monkeypatch):
-    previous = release_tools(FOURTH_RELEASE)
+    previous = release_tools('0.3.0')
     with kraft.Cluster() as other:
         with monkeypatch.context() as patch:
             patch.setattr(kraft, 'tool', lambda name: str(previous / name))
@@ -81,7 +81,7 @@ def force_and_fail_back(source, standby, values):
 @pytest.mark.extended
 @pytest.mark.parametrize('old', ['east', 'west', 'each in turn'])
 def test_a_site_of_0_4_takes_part_in_promotions_failbacks_and_going_home(cluster, monkeypatch, old):
-    previous = release_tools(FIFTH_RELEASE)
+    previous = release_tools('0.4.0')
     with kraft.Cluster() as other:
         with monkeypatch.context() as patch:
             patch.setattr(kraft, 'tool', lambda name: str(previous / name))
@@ -121,7 +121,7 @@ def test_a_site_in_the_middle_of_its_upgrade_from_0_4_fails_back(cluster, old):
         west.mirror('t', east)
         wait_equal(east, west, 't')
         force_and_fail_back(east, west, values)
-        restart_as(west[11] if old == 'broker' else cluster.nodes[0], str(release_tools(FIFTH_RELEASE) / 'kraft-server'))
+        restart_as(west[11] if old == 'broker' else cluster.nodes[0], str(release_tools('0.4.0') / 'kraft-server'))
         wait_equal(west, east, 't')
         for source, standby in ((west, east), (east, west), (west, east)):
             force_and_fail_back(source, standby, values)

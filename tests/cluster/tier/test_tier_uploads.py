@@ -16,7 +16,7 @@ import remote_wire
 import replicated
 import wire
 from foreign import as_left_by_kafka, contents
-from releases import THIRD_RELEASE, release_tools
+from releases import release_tools
 
 TIERED = {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1024, 'retention.ms': -1}
 KAFKA_STORAGE_ERROR = 56
@@ -345,10 +345,10 @@ def test_an_empty_mount_point_is_not_used_until_it_is_adopted(cluster, tmp_path)
     kraft.wait_for('the loss', lambda: 'old-0: the store has lost the manifest' in health(node))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(600)
 def test_a_tier_of_0_2_gives_its_identity_only_to_the_store_that_has_its_objects(cluster, tmp_path, monkeypatch):
-    store, previous = tmp_path / 'store', release_tools(THIRD_RELEASE)
+    store, previous = tmp_path / 'store', release_tools('0.2.0')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         brokers = replicated.start(cluster, 1, extra=settings(store))

@@ -412,7 +412,7 @@ def test_a_successor_that_vanishes_holds_up_no_other_voter_and_a_later_controlle
 
 @pytest.mark.extended
 def test_an_upgraded_cluster_only_advises(cluster):
-    tools = releases.release_tools(releases.THIRD_RELEASE)
+    tools = releases.release_tools('0.2.0')
     controller = cluster.add(1, roles='controller', extra=dict(replicated.SETTINGS))
     controller.write_config()
     subprocess.run([tools / 'kraft-format', 'format', '-t', cluster.cluster_id, '-c', controller.config, '--standalone'], check=True)

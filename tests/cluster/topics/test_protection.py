@@ -10,7 +10,7 @@ import viewing
 import wire
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
-from releases import FIFTH_RELEASE, release_tools, restart_as
+from releases import release_tools, restart_as
 
 DAY = 86_400_000
 KEY = 'kraft.protected'
@@ -106,11 +106,11 @@ def test_the_console_shows_it_and_explains_its_refusals(brokers):
             assert answer['error'] == 'POLICY_VIOLATION' and lift_advice('clicked') in answer['message'], answer
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_an_older_node_starts_on_a_protected_topic_and_closes_the_gate(cluster):
     brokers = replicated.start(cluster, brokers=1)
     protect(brokers, 'kept')
-    old = release_tools(FIFTH_RELEASE) / 'kraft-server'
+    old = release_tools('0.4.0') / 'kraft-server'
     restart_as(brokers[11], old)
     assert 'Broker 11 runs an older Kraft release, which cannot protect topics' in admin(brokers, f'topics create new -c {KEY}=true', check=False).stderr
     assert 'is protected' in admin(brokers, 'topics delete kept', check=False).stderr

@@ -64,10 +64,10 @@ def test_what_a_broker_sets_aside_while_it_accepts_older_metadata_stays(cluster)
     assert strays(away) == ['doubted']
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize('commit', [releases.THIRD_RELEASE, releases.FOURTH_RELEASE])
-def test_after_an_unclean_election_by_an_older_controller_only_the_last_copy_stays(cluster, commit):
-    older = releases.release_tools(commit) / 'kraft-server'
+@pytest.mark.nightly
+@pytest.mark.parametrize('release', ['0.2.0', '0.3.0'])
+def test_after_an_unclean_election_by_an_older_controller_only_the_last_copy_stays(cluster, release):
+    older = releases.release_tools(release) / 'kraft-server'
     brokers = replicated.start(cluster, brokers=3, extra=QUICK)
     controller, = brokers.controllers
     for topic in 'held', 'last':

@@ -250,13 +250,13 @@ def test_the_replaced_commands_are_not_listed():
         assert tool(*command.split(), '--help').startswith(f'kraft-admin {command}: ')
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_release_0_4_has_its_losses_listed_and_accepted(cluster):
     node, brokers = test_losses.one_node(cluster)
     node.stop()
     keep_as_a_stray(node, 1)
     test_losses.cut_the_log(node.start())
-    node.program = str(releases.release_tools(releases.FIFTH_RELEASE) / 'kraft-server')
+    node.program = str(releases.release_tools('0.4.0') / 'kraft-server')
     node.start()
     brokers.produce('t', wire.batch([b'later']))
     entry = entry_that(node, 'lost at least 2 records')

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The directories of earlier releases open whole, and their clusters can be upgraded one node at a time."""
+"""The directories of earlier releases open whole, and their clusters can be upgraded one node at a time.
+
+The stored clusters have fixed ports, so all tests that start one belong in this file."""
 import contextlib
-import hashlib
 import json
 import os
 import re
@@ -11,97 +12,70 @@ from pathlib import Path
 
 import confluent_kafka
 import pytest
-from confluent_kafka.admin import AdminClient
 
 import kraft
-import monitoring
 import quorum
 import replicated
 import sasl
 import sites
 import steady_load
+import stored
 import test_tokens
 import verifying
 import wire
 from kraft import start_all
-from releases import FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
+from releases import BY_NAME, LAST, RELEASES, release_tools, restart_as, since
+from stored import committed_offsets, read
 
-STORED = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kraft'
-STORED_THIRD = STORED.with_name(f'kraft-{THIRD_RELEASE}')
-STORED_FOURTH = STORED.with_name(f'kraft-{FOURTH_RELEASE}')
-STORED_FIFTH = STORED.with_name(f'kraft-{FIFTH_RELEASE}')
+FIRST = RELEASES[0]
+LARGE = Path(kraft.SHARED, 'dirs', 'kraft')  # clusters of the first release that are too large for the repository
 ELR = 'eligible.leader.replicas.version=1'
 
 
-def read(bootstrap, starts):
-    """{(topic, partition): [(offset, key, value, headers)]} from the given offsets to the end."""
-    consumer = confluent_kafka.Consumer({'bootstrap.servers': bootstrap, 'group.id': 'unused', 'enable.auto.commit': False,
-                                         'enable.partition.eof': True, 'auto.offset.reset': 'error', 'fetch.wait.max.ms': 10})
-    consumer.assign([confluent_kafka.TopicPartition(*place, offset) for place, offset in starts.items()])
-    records, unfinished = {place: [] for place in starts}, set(starts)
-    while unfinished:
-        m = consumer.poll(30)
-        assert m is not None, unfinished
-        if m.error():
-            assert m.error().code() == confluent_kafka.KafkaError._PARTITION_EOF, m.error()
-            unfinished.discard((m.topic(), m.partition()))
-        else:
-            records[m.topic(), m.partition()].append((m.offset(), m.key(), m.value(), m.headers()))
-    consumer.close()
-    return records
+def test_each_stored_release_has_its_row():
+    assert {path.parent.name for path in FIRST.stored.parent.glob('*/*.tar.xz')} == set(BY_NAME)
 
 
-def unpack(cluster, name, folder=STORED, options=()):
-    subprocess.run(['tar', '-C', cluster.root, *options, '-xf', folder / f'{name}.tar.zst'], check=True)
-    for number, home in enumerate(sorted(Path(cluster.root, name).glob('node*')), 1):
-        node = cluster.add(number, port=17100 + number if name in ('trio', 'state') else None)  # their ports are fixed
-        text = (home / 'server.properties').read_text().replace('@DIR@', str(home))
-        text = text.replace('@PORT1@', str(node.port)).replace('@CPORT1@', str(node.controller_port))
-        Path(node.config).write_text(text + '\nlog.cleaner.enable=false\n')
+@pytest.mark.parametrize('release', RELEASES, ids=str)
+def test_no_stored_file_has_a_path_of_the_machine_that_made_it(release):
+    assert stored.machine_paths(b'\0\x13/tmp/kraft-x/node1\0') == {b'/tmp/kraft-x/node1'}
+    for path in release.stored.iterdir():
+        found = stored.machine_paths(stored.content_of(path))
+        assert not found, path
 
 
-@pytest.mark.skipif(not STORED.is_dir(), reason=f'{STORED} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('name', ['clean', 'killed', 'trio'])
-def test_stored_directories_open_whole(cluster, name):
-    unpack(cluster, name)
+@pytest.mark.parametrize('folder', [
+    pytest.param(FIRST.stored, id=FIRST.name),
+    pytest.param(LARGE, id='large', marks=pytest.mark.skipif(not LARGE.is_dir(), reason=f'{LARGE} is missing; set KRAFT_SHARED'))])
+def test_stored_directories_open_whole(cluster, folder, name):
+    archive, = folder.glob(f'{name}.tar.*')
+    stored.unpack(cluster, archive)
     start_all(cluster.nodes)
-    brokers = replicated.Brokers(cluster.nodes)
-    topics = json.loads((STORED / f'{name}.json').read_text())['topics']
+    brokers = sites.Site(cluster.nodes)
+    topics = json.loads((folder / f'{name}.json').read_text())['topics']
     expected = {(topic, int(index)): row for topic, rows in topics.items() for index, row in rows.items()}
+    stored.wait_readable(brokers, expected)
     found = read(brokers.bootstrap, {place: row[0] for place, row in expected.items()})
     for (topic, index), (_, end, count, digest) in expected.items():
-        records = found[topic, index]
-        assert len(records) == count, (topic, index)
-        assert hashlib.sha256(''.join(map(repr, records)).encode()).hexdigest()[:32] == digest, (topic, index)
+        assert stored.partition_summary(found[topic, index]) == [count, digest], (topic, index)
         assert brokers.produce(topic, wire.batch(records=wire.record(0, b'v', b'k')), index) == end
     configured = next(topic for topic in topics if topic.endswith('.keep-long'))
     assert '5000000' in kraft.admin(brokers.bootstrap, 'configs', 'describe', '--topic', configured).stdout
 
 
-def committed_offsets(bootstrap, group):
-    admin = AdminClient({'bootstrap.servers': bootstrap, 'log_level': 0})
-    answer = admin.list_consumer_group_offsets([confluent_kafka.ConsumerGroupTopicPartitions(group)])[group].result(30)
-    return sorted([p.topic, p.partition, p.offset] for p in answer.topic_partitions)
-
-
-def assert_serves_state(brokers, stored):
+def assert_serves_state(brokers, folder):
     """The cluster shows what the folder's state.json lists, and its own topics take writes."""
-    expected = json.loads((stored / 'state.json').read_text())
+    expected = json.loads((folder / 'state.json').read_text())
 
     def admin(*args):
         return kraft.admin(brokers.bootstrap, *args, '--output', 'json').stdout
 
     kraft.wait_for('abort of the open transaction', lambda: 'CompleteAbort' in admin('txn', 'list') and 'Ongoing' not in admin('txn', 'list'), step=0.1)
-    for topic, (count, digest) in expected['topics'].items():
-        layout = replicated.partitions(brokers[1], topic)
-        for index, partition in enumerate(layout):
+    for topic, summary in expected['topics'].items():
+        for index, partition in enumerate(replicated.partitions(brokers[1], topic)):
             brokers.wait_isr(topic, partition.replicas, index)
-        found = read(brokers.bootstrap, {(topic, index): confluent_kafka.OFFSET_BEGINNING for index in range(len(layout))})
-        rows = [(index, *record[:3]) for (_, index), records in found.items() for record in records]
-        if topic == 'compacted':
-            rows = list({row[2]: row for row in rows}.values())
-        assert len(rows) == count, topic
-        assert hashlib.sha256(repr(sorted(rows)).encode()).hexdigest()[:32] == digest, topic
+        assert stored.topic_summary(brokers, topic) == summary, topic
         if topic != 'mirrored':
             brokers.produce(topic, wire.batch(records=wire.record(0, b'v', b'k')))
     assert {group: committed_offsets(brokers.bootstrap, group) for group in expected['offsets']} == expected['offsets']
@@ -111,15 +85,6 @@ def assert_serves_state(brokers, stored):
     assert [row['broker'] for row in json.loads(admin('brokers', 'list')) if row['drained']] == [4]
     if 'queue' in expected:
         assert sorted(row['committed_offset'] for row in json.loads(admin('groups', 'describe', 'queue'))['partitions']) == expected['queue']
-
-
-@pytest.mark.skipif(not STORED_THIRD.is_dir(), reason=f'{STORED_THIRD} is missing; set KRAFT_SHARED')
-@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
-def test_a_later_releases_directories_open_whole(cluster, release):
-    stored = STORED.with_name(f'kraft-{release}')
-    unpack(cluster, 'state', stored)
-    start_all(cluster.nodes)
-    assert_serves_state(replicated.Brokers(cluster.nodes), stored)
 
 
 def ask(site, *command):
@@ -133,29 +98,56 @@ def assert_has_autopilot_and_mirror(site):
     assert site.try_to_write('mirrored') == wire.POLICY_VIOLATION
 
 
-@pytest.mark.skipif(not STORED_FOURTH.is_dir(), reason=f'{STORED_FOURTH} is missing; set KRAFT_SHARED')
-@pytest.mark.parametrize('attributes', ['xattrs', 'no-xattrs'])
-def test_the_directories_of_0_3_open_whole(cluster, attributes):
-    unpack(cluster, 'state', STORED_FOURTH, [f'--{attributes}'])
-    if attributes == 'xattrs' and not any(os.listxattr(path) for path in Path(cluster.root).rglob('*.log')):
-        pytest.skip(f'{cluster.root} does not keep extended attributes')
-    start_all(cluster.nodes)
-    site = sites.Site(cluster.nodes)
-    assert_serves_state(site, STORED_FOURTH)
-    assert_has_autopilot_and_mirror(site)
-
-
-@pytest.mark.skipif(not STORED_FIFTH.is_dir(), reason=f'{STORED_FIFTH} is missing; set KRAFT_SHARED')
-def test_the_directories_of_0_4_open_whole(cluster):
-    """The records of the topic "journaled" exist only in journals. A loss and a restore wait for their confirmation."""
-    unpack(cluster, 'state', STORED_FIFTH, ['--xattrs'])
-    assert {path.stat().st_size for path in Path(cluster.root).glob('state/*/data/journaled-*/*.log')} == {0}
-    start_all(cluster.nodes)
-    site = sites.Site(cluster.nodes)
-    assert_serves_state(site, STORED_FIFTH)
-    assert_has_autopilot_and_mirror(site)
+def assert_has_unconfirmed_loss_and_restore(site):
     assert [(row['topic'], row['cause']) for row in ask(site, 'losses') if row['topic'] in ('lost', 'journaled')] == [('lost', 'log_lost')]
     assert [(row['topic'], row['partition'], row['state']) for row in ask(site, 'restores')] == [('restored', 0, 'held')]
+
+
+@pytest.mark.parametrize(('release', 'attributes'), [*((release, 'xattrs') for release in RELEASES[1:]), (BY_NAME['0.3.0'], 'no-xattrs')], ids=str)
+def test_a_later_releases_directories_open_whole(cluster, release, attributes):
+    """Only 0.3.0 is tried with and without the extended attributes of its segments."""
+    stored.unpack(cluster, release.stored / 'state.tar.xz', f'--{attributes}')
+    if (release.name, attributes) == ('0.3.0', 'xattrs') and not any(os.listxattr(path) for path in Path(cluster.root).rglob('*.log')):
+        pytest.skip(f'{cluster.root} does not keep extended attributes')
+    if release in since('0.4.0'):  # the records of this topic exist only in journals
+        assert {path.stat().st_size for path in Path(cluster.root).glob('state/*/data/journaled-*/*.log')} == {0}
+    start_all(cluster.nodes)
+    site = sites.Site(cluster.nodes)
+    assert_serves_state(site, release.stored)
+    if release in since('0.3.0'):
+        assert_has_autopilot_and_mirror(site)
+    if release in since('0.4.0'):
+        assert_has_unconfirmed_loss_and_restore(site)
+    if release in since('0.5.0'):
+        assert 'is protected' in site.admin('topics', 'delete', 'plain', check=False).stderr
+
+
+@pytest.mark.parametrize('release', since('0.5.0'), ids=str)
+def test_a_releases_history_undoes_and_its_backup_restores(cluster, release):
+    expected = json.loads((release.stored / 'brought-back.json').read_text())
+    stored.unpack(cluster, release.stored / 'state.tar.xz', '--xattrs')
+    start_all(cluster.nodes)
+    site = sites.Site(cluster.nodes)
+    for index, partition in enumerate(replicated.partitions(site[1], 'trimmed')):
+        site.wait_isr('trimmed', partition.replicas, index)
+    assert stored.topic_summary(site, 'trimmed')[0] == 0
+
+    def assert_has_records_of(original, topic):
+        site.wait_topic(topic)
+        assert stored.topic_summary(site, topic) == expected[original], topic
+
+    entries = {entry['subject']: entry['id'] for entry in ask(site, 'history') if entry['type'] != 'set_aside'}
+    for topic in 'deleted', 'trimmed':  # in the cluster of 0.5.0, another topic has taken the name "deleted"
+        site.admin('undo', entries[topic], '--as', f'{topic}-undone')
+        assert_has_records_of(topic, f'{topic}-undone')
+    offsets = json.loads((release.stored / 'state.json').read_text())['offsets']
+    for group in offsets:  # a restore refuses a group that has members
+        assert committed_offsets(site.bootstrap, group) == offsets[group]
+        site.admin('groups', 'remove-members', group, '--all', check=False)  # their sessions may have ended
+    site.admin('backup', 'restore', Path(cluster.root, 'state/node1/backup'), 'plain', '--as', 'from-backup')
+    assert_has_records_of('plain', 'from-backup')
+    for group, rows in offsets.items():
+        assert committed_offsets(site.bootstrap, group) == [['from-backup', *row[1:]] for row in rows] + rows
 
 
 def is_accepted(command, option):
@@ -165,25 +157,13 @@ def is_accepted(command, option):
     return 'unknown option: --nonsense' in done.stderr
 
 
-@pytest.mark.skipif(not STORED_FIFTH.is_dir(), reason=f'{STORED_FIFTH} is missing; set KRAFT_SHARED')
-@pytest.mark.parametrize('stored', [STORED_FOURTH, STORED_FIFTH], ids=['0.3.0', '0.4.0'])
-def test_everything_that_a_release_offered_is_still_there(cluster, stored):
-    """The list of 0.3.0 includes all that 0.2.0 offered."""
-    surface = json.loads((stored / 'surface.json').read_text())
-    offered = {}
+@pytest.mark.parametrize('release', since('0.2.0'), ids=str)
+def test_everything_that_a_release_offered_is_still_there(cluster, release):
+    surface = json.loads((release.stored / 'surface.json').read_text())
+    offered = stored.names_of_a_node(cluster, surface['routes'])
     for command in (name for name in surface if name.startswith('kraft-')):
-        program, *words = command.split()
-        text = subprocess.run([kraft.tool(program), *words, '--help'], capture_output=True, text=True, check=True).stdout
-        offered[command] = re.findall(r'--?[\w-]+', text)
+        offered[command] = re.findall(r'--?[\w-]+', stored.help_of(command))
         offered[command] += [option for option in surface[command] if option not in offered[command] and is_accepted(command, option)]
-    node = monitoring.single(cluster)
-    kraft.admin(node.address, 'topics', 'create', 't')
-    monitoring.commit([node], 'g', 't', 0)
-    for kind, name in ('broker', '1'), ('topic', 't'), ('group', 'g'):
-        offered[f'{kind} keys'] = [row['key'] for row in ask(sites.Site([node]), 'configs', 'describe', f'--{kind}', name, '--all')]
-    offered['api versions'] = [f'{key} v{version}' for key, low, high in kraft.api_versions(node.port) for version in range(low, high + 1)]
-    offered['routes'] = [route for route in surface['routes'] if monitoring.status(node.http_port, route) not in (None, 404)]
-    offered['metrics'] = re.findall(r'^# TYPE (\S+)', monitoring.request(node.http_port, '/metrics').text, re.M)
     assert [(kind, name) for kind, names in surface.items() for name in names if name not in offered[kind]] == []
 
 
@@ -205,7 +185,7 @@ def test_a_removed_controller_can_be_unregistered(cluster):
 
 @pytest.fixture(scope='module')
 def old_tools():
-    return release_tools(FIRST_RELEASE)
+    return release_tools(FIRST.name)
 
 
 def create_replicated(node, topic):
@@ -385,12 +365,17 @@ def restart_under_load(brokers, steps, after_restart=lambda step: None):
         assert committed_offsets(brokers.bootstrap, group) == ends
 
 
-@pytest.mark.slow
+def upgrades_from(releases):
+    """CI builds only the last release."""
+    return pytest.mark.parametrize('release', [
+        pytest.param(release, id=release.name, marks=pytest.mark.slow if release == LAST else pytest.mark.nightly) for release in releases])
+
+
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
+@upgrades_from(release for release in RELEASES[1:] if release not in since('0.3.0'))
 def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
     """The first node goes back once."""
-    previous = release_tools(release)
+    previous = release_tools(release.name)
     old, new = previous / 'kraft-server', kraft.tool('kraft-server')
     brokers = start_three(format_three(cluster, monkeypatch, previous))
     restart_under_load(brokers, [(1, new), (1, old), (1, new), (2, new), (3, new)])
@@ -432,12 +417,11 @@ def source():
         yield cluster
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(('release', 'version', 'level'), [(FOURTH_RELEASE, '0.3.0', 4), (FIFTH_RELEASE, '0.4.0', 5)], ids=['0.3.0', '0.4.0'])
-def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release, version, level):
+@upgrades_from(since('0.3.0'))
+def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release):
     """Tokens, a mirror and the autopilot work after every restart, whichever release has the active controller."""
-    previous = release_tools(release)
+    previous = release_tools(release.name)
     old, new = previous / 'kraft-server', kraft.tool('kraft-server')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
@@ -470,14 +454,14 @@ def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release, version
         for topic in 'events', 'copy':
             assert_each_leads_one(west, topic)
         upgraded = all(node.program == new for node in nodes)
-        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > level) == upgraded)
+        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > release.level) == upgraded)
         current = kraft.admin(west.bootstrap, '--version').stdout.split()[1]
-        releases = [current if node.program == new else version for node in nodes]
+        releases = [current if node.program == new else release.name for node in nodes]
         for node in nodes:
             told = releases
             if set(releases) == {'0.3.0'}:  # such a node does not tell, and the tool has no other to ask
                 told = [None] * 3
-            elif node.program != new and version != '0.3.0':  # it has no name for a later release
+            elif node.program != new and release.name != '0.3.0':  # it has no name for a later release
                 told = ['newer' if name == current else name for name in releases]
             sites.until('the releases', lambda: [row['release'] for row in ask(sites.Site([node]), 'cluster')['nodes']] == told)
         for controller in {node.program: node for node in nodes}.values():
@@ -493,10 +477,10 @@ def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release, version
     restart_under_load(west, [(1, new), (2, new), (3, new), (1, old), (2, old), (3, old)], after_restart)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(600)
-def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
-    previous = release_tools(THIRD_RELEASE)
+def test_replicas_of_this_release_and_0_2_repair_each_other(cluster):
+    previous = release_tools('0.2.0')
     (controller,), (old, new) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
     controller.program = old.program = previous / 'kraft-server'
     start_all([controller, old, new])
@@ -519,10 +503,10 @@ def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
                                          for topic, log in logs.items() for node in (old, new)), 90)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(900)
 def test_health_hears_the_controller_although_the_bootstrap_broker_is_older(cluster):
-    old = release_tools(FOURTH_RELEASE) / 'kraft-server'
+    old = release_tools('0.3.0') / 'kraft-server'
     brokers = replicated.start(cluster, brokers=2)
     restart_as(brokers[11], old)
     for node in brokers.nodes:
