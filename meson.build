@@ -20,8 +20,8 @@ elif host_machine.cpu_family() == 'aarch64' and cc.get_define('__ARM_FEATURE_CRC
   add_project_arguments('-march=armv8-a+crc', language: 'c') # optional in ARMv8.0, but servers and Raspberry Pis have it
 endif
 
-if get_option('fuzzing') # every room tells the fuzzer where it has been
-  add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
+if get_option('fuzzing') # every room tells the fuzzer where it has been, and stops it at undefined behaviour
+  add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=all', language: 'c')
   add_project_link_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
