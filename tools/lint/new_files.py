@@ -74,9 +74,6 @@ def tidy_checks(files: list[str], build: Path, since: str) -> list[Check]:
     inputs, changed = inputs_of_objects(build), changed_since(since, build)
     # A source that several targets share is listed once for each of them; one check is enough.
     compiled = {(build / entry['file']).resolve(): entry for entry in json.loads((build / 'compile_commands.json').read_text())}
-    database = build / 'clang-tidy'
-    database.mkdir(exist_ok=True)
-    (database / 'compile_commands.json').write_text(json.dumps(list(compiled.values())))
     version = subprocess.run(['clang-tidy', '--version'], check=True, capture_output=True, text=True).stdout
     linter = [line for line in version.splitlines() if 'version' in line] + [digest(TOP / '.clang-tidy'), digest(Path(__file__))]
     new_headers = {os.path.relpath(TOP / f, build): f for f in files if f.endswith('.h')}
@@ -89,6 +86,9 @@ def tidy_checks(files: list[str], build: Path, since: str) -> list[Check]:
         headers = [new_headers[name] for name in read if name in new_headers] if read else list(new_headers.values())
         facts = [linter, entry['command'], headers, [(name, digest(build / name)) for name in read]]
         fingerprint = hashlib.sha256(json.dumps(facts).encode()).hexdigest() if read else None
+        database = build / 'clang-tidy' / f  # one of its own: reading that of the whole build takes a fifth of a check's time
+        database.mkdir(parents=True, exist_ok=True)
+        (database / 'compile_commands.json').write_text(json.dumps([entry]))
         command = ['clang-tidy', '--quiet', '-p', str(database), f'--header-filter={"|".join(headers)}', f]
         checks.append(Check(command, fingerprint, [build / name for name in read]))
     return checks
