@@ -136,7 +136,7 @@ build_here() {
     say "2. Build (the first time, about three minutes on two cores)"
     mkdir -p build
     if [ ! -f build/build.ninja ]; then
-        meson setup build >build/setup.log 2>&1 || { tail -20 build/setup.log >&2; die "meson failed (see above)"; }
+        CFLAGS="-g1 ${CFLAGS:-}" meson setup build >build/setup.log 2>&1 || { tail -20 build/setup.log >&2; die "meson failed (see above)"; }
     fi
     bin=$top/build/tools
     compile && return

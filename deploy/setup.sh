@@ -124,14 +124,12 @@ packages=$(printf '%s\n' "$table" | awk '{ print $1 }')
 case $1 in
 package) packages="$packages debhelper" ;;
 arm64) packages="$packages gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user-static kcat zstd" ;;
-basic-test | test | extended)
-    packages="$packages kcat zstd e2fsprogs strace iproute2 python3-venv git nftables openssl util-linux faketime jq busybox
-      protobuf-compiler libprotobuf-dev krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit"
-    ;;
+basic-test | test | extended) packages="$packages kcat zstd e2fsprogs strace iproute2 python3-venv git nftables openssl util-linux faketime jq" ;;
 esac
 case $1 in
 test | extended)
-    packages="$packages ccache clang clang-tidy valgrind default-jdk-headless maven"
+    packages="$packages ccache clang clang-tidy valgrind default-jdk-headless maven busybox
+      protobuf-compiler libprotobuf-dev krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit"
     have initdb || packages="$packages postgresql"
     have go || packages="$packages golang-go"
     ;;

@@ -26,7 +26,7 @@ make_sysroot() {
 [ -e "$out/sysroot.ini" ] || make_sysroot
 [ -e "$out/meson/build.ninja" ] || meson setup "$out/meson" --cross-file "$out/sysroot.ini" --cross-file deploy/arm64/cross.ini "$@"
 ninja -C "$out/meson"
-meson test -C "$out/meson" --suite quick --no-rebuild --print-errorlogs --timeout-multiplier 30
+meson test -C "$out/meson" --suite quick --suite slow --no-rebuild --print-errorlogs --timeout-multiplier 30
 
 mkdir -p "$out/tools"
 for program in kraft-{server,format,admin,dump}; do

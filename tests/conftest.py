@@ -31,9 +31,9 @@ def pytest_xdist_setupnodes(specs):
 
 
 def pytest_collection_modifyitems(items):
-    """Slow and extended tests get a longer time limit."""
+    """Slow, nightly and extended tests get a longer time limit."""
     for item in items:
-        if (item.get_closest_marker('slow') or item.get_closest_marker('extended')) and not item.get_closest_marker('timeout'):
+        if any(map(item.get_closest_marker, ('slow', 'nightly', 'extended'))) and not item.get_closest_marker('timeout'):
             item.add_marker(pytest.mark.timeout(600))
 
 

@@ -2,11 +2,20 @@
 # SPDX-License-Identifier: Apache-2.0
 # Installs what the tests need, builds Kraft and runs its tests. Safe to run again.
 #
-#   tests/run.sh                  the quick unit, simulator, cluster and client tests; needs no git history
-#   tests/run.sh --quick          quick unit tests and one node with kcat
-#   tests/run.sh --all            what CI runs: also long tests, upgrades, Java clients, lints, sanitizers and fuzzing
-#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, more seeds, all planted bugs
-#   tests/run.sh --fresh MINUTES  only the simulator, with random seeds: its modes share the minutes (KRAFT_SEED sets the first seed)
+#   tests/run.sh                      shows that each part works: quick unit tests, the simulator, and clusters of real processes
+#   tests/run.sh --quick              the same unit tests, and one node with kcat
+#   tests/run.sh --all                what CI runs: also most process tests, fixed seeds, lints, sanitizers and an upgrade from the last release
+#   tests/run.sh --nightly [PART]...  all that CI leaves out, or these parts of it:
+#       models      the long unit tests, and many more seeds of the models
+#       seeds       the simulator's other fixed seeds
+#       processes   the other slow tests on real processes
+#       upgrades    the tests that run the programs of older releases
+#       sanitizers  the slow unit tests under ASan, and the simulator's trace under gcc, ASan and Clang
+#       fuzz        each fuzzer for 15 seconds
+#       planted     every planted bug
+#       optional    client matrices, Docker, Apache Kafka and object stores
+#   tests/run.sh --extended           the parts models, optional and planted, and the lints
+#   tests/run.sh --fresh MINUTES      only the simulator, with random seeds: its modes share the minutes (KRAFT_SEED sets the first seed)
 #
 # Each stage prints its result and its seconds. The full output is in build/test-logs/STAGE.log.
 set -u
@@ -14,40 +23,69 @@ cd "$(dirname "$0")/.." || exit 1
 logs=$PWD/build/test-logs
 python=$PWD/build/test-venv/bin/python
 sim=tests/sim/runner/sim_run
-last_release=6e8dfe0
-upgraded_releases=(ba40852 63702d9 fd9a88e "$last_release") # the first release is needed only by --extended
+nightly_parts=(models seeds processes upgrades sanitizers fuzz planted optional)
 [ ! -d ../shared/vectors ] || export KRAFT_SHARED=${KRAFT_SHARED:-$PWD/../shared}
 
-# The modes of the simulator: the stage's name, its number of fixed seeds in --all, and its options.
+# The modes of the simulator: the stage's name, the last fixed seed of CI and that of the nightly run, and the options.
 sim_modes=(
-    'sim            400'
-    'sim-break      100 --break'
-    'sim-replicated  60 --replicated'
-    'sim-share       20 --share --faults-ms 15000'
-    'sim-tiered      30 --tiered'
-    'sim-autopilot   15 --autopilot --faults-ms 15000'
-    'sim-mirror      20 --mirror --faults-ms 15000'
-    'sim-mistakes    20 --mistakes --faults-ms 30000'
-    'sim-synced      50 --synced --faults-ms 12000'
-    'sim-pauses     182 --pauses'
-    'sim-recover     20 --fault recover,crash,cut'
-    'sim-copy        30 --fault copy,crash,power,cut --faults-ms 20000'
+    'sim            100 400'
+    'sim-break       25 100 --break'
+    'sim-replicated  15  60 --replicated'
+    'sim-share        5  20 --share --faults-ms 15000'
+    'sim-tiered       8  30 --tiered'
+    'sim-autopilot    4  15 --autopilot --faults-ms 15000'
+    'sim-mirror       5  20 --mirror --faults-ms 15000'
+    'sim-mistakes     5  20 --mistakes --faults-ms 30000'
+    'sim-synced      13  50 --synced --faults-ms 12000'
+    'sim-pauses      91 182 --pauses'
+    'sim-recover      5  20 --fault recover,crash,cut'
+    'sim-copy         8  30 --fault copy,crash,power,cut --faults-ms 20000'
+)
+
+# Without an option, the unmarked tests of these files run: one or two for each part of the product.
+first_tests=(
+    tests/cluster/controllers/test_{forming,static_voters}.py
+    tests/cluster/topics/test_{replication,scaling,compaction}.py
+    tests/cluster/failover/test_failover.py
+    tests/cluster/upgrading/test_upgrade.py
+    tests/cluster/groups/test_{group_coordinator,transactions,share_fetch}.py
+    tests/cluster/disks/test_repair.py
+    tests/cluster/security/test_{acls,tls_cluster}.py
+    tests/cluster/undo/test_history.py
+    tests/cluster/admin/test_backup.py
+    tests/cluster/mirror/test_mirror_kinds.py
+    tests/cluster/tier/test_tier_uploads.py
+    tests/cluster/monitoring/test_{metrics,console_cluster}.py
+    tests/clients/test_{smoke,confluent}.py
+)
+
+# CI runs the slow tests of these folders and files, and the nightly run those of all others.
+slow_in_ci=(
+    tests/cluster/failover
+    tests/cluster/upgrading/test_upgrade.py
 )
 
 mode=${1:-default}
 case $#:$mode in
 0:default | 1:--quick | 1:--all | 1:--extended) ;;
 2:--fresh) [[ $2 =~ ^[1-9][0-9]*$ ]] || { echo "tests: --fresh needs a whole number of minutes" >&2; exit 2; } ;;
-1:-h | 1:--help) sed -n '3,11s/^# \{0,1\}//p' tests/run.sh; exit 0 ;;
+*:--nightly)
+    for part in "${@:2}"; do
+        printf '%s\n' "${nightly_parts[@]}" | grep -qxFe "$part" ||
+            { echo "tests: --nightly has no part '$part'; choose from: ${nightly_parts[*]}" >&2; exit 2; }
+    done
+    [ $# -eq 1 ] || nightly_parts=("${@:2}")
+    ;;
+1:-h | 1:--help) sed -n '3,/^set /s/^# \{0,1\}//p' tests/run.sh; exit 0 ;;
 *) echo "tests: cannot understand '$*'; see tests/run.sh --help" >&2; exit 2 ;;
 esac
 
 # ---- packages, and a parent that kills whatever this script leaves behind
 
 if [ -z "${TEST_REAPER:-}" ]; then
-    case $mode in
-    --extended) deploy/setup.sh extended ;;
-    --all) deploy/setup.sh test ;;
+    case $mode:${nightly_parts[*]} in
+    --extended:* | --nightly:*optional*) deploy/setup.sh extended ;;
+    --all:* | --nightly:*) deploy/setup.sh test ;;
     *) deploy/setup.sh basic-test ;;
     esac || exit 1
     TEST_REAPER=yes exec /usr/bin/python3 tests/lib/reaper.py tests/run.sh "$@"
@@ -62,6 +100,7 @@ counts() {
         /^Ok: +[0-9]/ { ok = $NF; bad = skip = 0 }
         /^(Fail|Timeout|Unexpected Pass): +[0-9]/ { bad += $NF }
         /^Skipped: +[0-9]/ { skip = $NF }
+        /^Skipped case: / { skip++ }
         /^[0-9]+ (passed|failed|skipped|error).* in [0-9.]+s/ {
             ok = bad = skip = 0
             for (i = 2; i <= NF; i++) {
@@ -116,11 +155,11 @@ finish() {
 export CCACHE_DEPEND=1
 clang="$(command -v ccache) clang"
 
-configure() { [ -f "$1/build.ninja" ] || meson setup "$@"; }
-configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false --optimization=1; }
+configure() { [ -f "$1/build.ninja" ] || CFLAGS="-g1 ${CFLAGS:-}" meson setup "$@"; } # line numbers alone compile faster
+configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false --optimization=g; }
 
 build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
-build_fuzzers() { CC=$clang configure_sanitized build-fuzz -Dc_args=-g1 -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers; }
+build_fuzzers() { CC=$clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers; }
 build_clang_sim() { CC=$clang configure build-clang -Dwerror=false -Ddebug=false --optimization=1 && ninja -C build-clang "$sim"; }
 
 build_asan() { # checks that never return compile faster
@@ -128,7 +167,7 @@ build_asan() { # checks that never return compile faster
 }
 
 build_tsan() { # only the server and the programs of the suite "threads"
-    configure_sanitized build-tsan -Dc_args=-g1 -Db_sanitize=thread && ninja -C build-tsan build.ninja || return
+    configure_sanitized build-tsan -Db_sanitize=thread && ninja -C build-tsan build.ninja || return
     meson introspect build-tsan --tests | "$python" -c 'import json, os, sys
 for t in json.load(sys.stdin):
     if "kraft:threads" in t["suite"]: print(os.path.relpath(t["cmd"][0], "build-tsan"))' | xargs ninja -C build-tsan tools/kraft-server
@@ -138,7 +177,7 @@ python_packages() { # python_packages REQUIREMENTS-FILE
     local installed=build/test-venv/${1//\//-}
     cmp -s "$1" "$installed" && return
     [ -x build/test-venv/bin/pip ] || /usr/bin/python3 -m venv build/test-venv || return
-    "$python" -m pip install -q --disable-pip-version-check -r "$1" && cp "$1" "$installed"
+    "$python" -m pip install -q --no-compile --disable-pip-version-check -r "$1" && cp "$1" "$installed"
 }
 
 # MinIO and Garage are not in Debian. Without micromamba, their tests use those on the PATH or are skipped.
@@ -149,12 +188,28 @@ s3_servers() {
 
 # ---- tests
 
-unit() { meson test -C "$1" --suite "$2" "${@:3}" --no-rebuild --print-errorlogs --timeout-multiplier 10; }
+# unit BUILD OPTION...: meson counts a program as passed even if it skips cases, so those are listed after its summary.
+unit() {
+    local status=0
+    meson test -C "$@" --no-rebuild --print-errorlogs --timeout-multiplier 10 || status=$?
+    awk '/^\[ RUN +\] / { name = $NF } /^\[  SKIPPED \] / && $NF == name { print "Skipped case: " name; name = "" }' "$1/meson-logs/testlog.txt"
+    return "$status"
+}
+
+sanitized() {
+    ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1 "$@"
+}
+
 check_format() { git ls-files '*.c' '*.h' | xargs build/test-venv/bin/clang-format --dry-run -Werror; }
 
 pytest() {
     KRAFT_BUILD=$PWD/build KRAFT_SEED=${KRAFT_SEED:-7} "$python" -m pytest -q --no-header -p no:cacheprovider -rfEs --durations=40 "$@"
 }
+
+# processes WORKERS MARKERS PATH...: a file stays with one worker, because its tests may share a node or fixed ports.
+processes() { pytest -n "$1" --dist loadfile -m "$2" "${@:3}"; }
+unmarked='not slow and not nightly and not extended'
+slow='slow and not nightly and not extended'
 
 fuzz() { # fuzz NAME
     local dirs=("build-fuzz/corpus/$1" "build-fuzz/tests/fuzz/corpus/$1")
@@ -168,11 +223,13 @@ fuzz_all() {
     basename -s .c tests/fuzz/fuzz_*.c | sed 's/^fuzz_//' | logs=$logs xargs -n 1 -P "$(nproc)" bash -c 'fuzz "$0"'
 }
 
-sim_fixed_seeds() {
-    local row words
+sim_fixed_seeds() { # sim_fixed_seeds ci|nightly
+    local row words range
     for row in "${sim_modes[@]}"; do
         read -ra words <<<"$row"
-        stage "${words[0]}" timeout 1800 "build/$sim" --quiet "${words[@]:2}" --first 1 --seeds "${words[1]}"
+        range=(--first 1 --seeds "${words[1]}")
+        [ "$1" = ci ] || range=(--first $((words[1] + 1)) --seeds $((words[2] - words[1])))
+        stage "${words[0]}" timeout 1800 "build/$sim" --quiet "${words[@]:3}" "${range[@]}"
     done
 }
 
@@ -183,41 +240,40 @@ sim_fresh_seeds() { # sim_fresh_seeds FIRST-SEED MINUTES
         read -ra words <<<"$row"
         plans=$logs/${words[0]}-plans
         mkdir -p "$plans"
-        stage "${words[0]}" "build/$sim" --quiet "${words[@]:2}" --first "$1" --minutes "$minutes" --shrink=60 --out "$plans"
+        stage "${words[0]}" "build/$sim" --quiet "${words[@]:3}" --first "$1" --minutes "$minutes" --shrink=60 --out "$plans"
     done
 }
+
+# ---- the first level and CI
 
 # The stages that keep the processor busy. They yield it to the process tests, which mostly wait for clocks.
 processor_stages() {
     # The lowest priority would starve a newcomer's run beside other programs.
     renice -n "$([ "$mode" = --all ] && echo 19 || echo 5)" -p "$BASHPID" >/dev/null
     stage build-tests ninja -C build || return 0
-    MALLOC_PERTURB_=165 stage unit unit build quick
+    MALLOC_PERTURB_=165 stage unit unit build --suite quick
     [ "$mode" = --all ] || return 0
     stage format check_format
-    stage lint-new-files "$python" tools/lint/new_files.py --since "$last_release"
-    MALLOC_PERTURB_=0 stage unit-long unit build long # filling freed memory would take up to half of the time
-    sim_fixed_seeds
-    stage planted-bugs timeout 1800 "$python" tests/planted/run.py --quick
-    export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1
-    stage build-asan build_asan && stage asan unit build-asan quick --no-suite lint
-    stage build-tsan build_tsan && stage tsan unit build-tsan threads
-    unset ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
-    stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh build build build-asan build-clang
-    stage build-fuzzers build_fuzzers && stage fuzz fuzz_all
+    stage planted-rows "$python" tests/planted/run.py --check
+    MALLOC_PERTURB_=165 stage unit-slow unit build --suite slow
+    MALLOC_PERTURB_=0 stage sim-corpus unit build --suite corpus
+    sim_fixed_seeds ci
+    stage lint-new-files "$python" tools/lint/new_files.py
+    stage build-asan build_asan && stage asan sanitized unit build-asan --suite quick
+    stage build-tsan build_tsan && stage tsan sanitized unit build-tsan --suite threads
     return 0
 }
 
-# CI runs a newcomer's tests before it builds the earlier releases, so that one of them which needs a release fails there too.
 process_stages() {
-    if [ "$mode" = --quick ]; then
-        stage processes pytest tests/clients/test_smoke.py
-        return 0
-    fi
-    stage processes pytest tests/cluster tests/clients -n 4 --dist loadfile -m 'not slow and not extended'
-    [ "$mode" = --all ] || return 0
-    stage releases "$python" tests/lib/releases.py "${upgraded_releases[@]}"
-    stage processes-slow pytest tests/cluster tests/clients -n 2 --dist loadfile -m 'slow and not extended'
+    case $mode in
+    --quick) stage processes pytest tests/clients/test_smoke.py ;;
+    default) stage processes processes 3 "$unmarked" "${first_tests[@]}" ;;
+    --all) # the release is built afterwards, so that an unmarked test which needs it fails here too
+        stage processes processes 4 "$unmarked" tests/cluster tests/clients
+        stage last-release "$python" tests/lib/releases.py --last
+        stage processes-slow processes 2 "$slow" "${slow_in_ci[@]}"
+        ;;
+    esac
     return 0
 }
 
@@ -226,6 +282,43 @@ side_by_side() { # each side records its own failures, and fails only if it is k
     (processor_stages) || stage processor-side false
     wait $! || stage process-side false
 }
+
+# ---- the parts of the nightly run
+
+nightly_models() { MALLOC_PERTURB_=0 stage unit-long unit build --suite long --suite extended; } # filling freed memory would double the time
+nightly_seeds() { sim_fixed_seeds nightly; }
+nightly_fuzz() { stage build-fuzzers build_fuzzers && stage fuzz sanitized fuzz_all; }
+nightly_planted() { stage planted-bugs "$python" tests/planted/run.py; }
+
+nightly_processes() {
+    stage last-release "$python" tests/lib/releases.py --last
+    stage processes-slow processes 3 "$slow" tests/cluster tests/clients "${slow_in_ci[@]/#/--ignore=}"
+}
+
+nightly_upgrades() {
+    stage releases "$python" tests/lib/releases.py
+    stage upgrades processes 2 'nightly and not extended' tests/cluster tests/clients
+}
+
+nightly_sanitizers() {
+    stage build-asan build_asan || return
+    stage asan-slow sanitized unit build-asan --suite slow --no-suite lint
+    stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh build build build-asan build-clang
+}
+
+nightly_optional() {
+    stage releases "$python" tests/lib/releases.py
+    stage s3-servers s3_servers
+    stage extended pytest tests/cluster tests/clients -m extended
+}
+
+nightly() { # nightly PART...
+    local part
+    stage build-tests ninja -C build || return
+    for part; do "nightly_$part"; done
+}
+
+# ---- the run
 
 rm -rf "$logs/running"
 mkdir -p "$logs/running"
@@ -243,14 +336,10 @@ case $mode in
     KRAFT_TSAN_SERVER=$PWD/build-tsan/tools/kraft-server stage tsan-cluster pytest tests/cluster/limits/test_races.py
     stage request-cost "$python" tests/bench/guard.py
     ;;
+--nightly) nightly "${nightly_parts[@]}" ;;
 --extended)
-    stage build-tests ninja -C build || finish
-    MALLOC_PERTURB_=0 stage unit-extended unit build extended
     stage lint-new-files "$python" tools/lint/new_files.py
-    stage releases "$python" tests/lib/releases.py
-    stage s3-servers s3_servers
-    stage extended pytest tests/cluster tests/clients -m extended
-    stage planted-bugs "$python" tests/planted/run.py
+    nightly models optional planted
     ;;
 --fresh)
     seed=${KRAFT_SEED:-$((RANDOM * 32768 + RANDOM + 100000))}

@@ -86,14 +86,12 @@ def build(release: Release) -> None:
 
 def main(arguments: list[str]) -> None:
     choices = {'--last': LAST, **BY_NAME, **{release.commit: release for release in RELEASES}}
-    if arguments == ['--last-commit']:
-        print(LAST.commit)
-    elif set(arguments) <= set(choices):
+    if set(arguments) <= set(choices):
         for argument in arguments or BY_NAME:
             build(choices[argument])
     else:
         known = ''.join(f'\n  {release.commit}  {release.name}' for release in RELEASES)
-        sys.exit(f'usage: python3 tests/lib/releases.py [--last | COMMIT | VERSION]...\n       python3 tests/lib/releases.py --last-commit\nreleases:{known}')
+        sys.exit(f'usage: python3 tests/lib/releases.py [--last | COMMIT | VERSION]...\nreleases:{known}')
 
 
 if __name__ == '__main__':

@@ -110,10 +110,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('names', nargs='*', metavar='NAME', help='plant only these bugs (default: all)')
     parser.add_argument('--quick', action='store_true', help='check the text of every row, but plant only a fixed handful')
+    parser.add_argument('--check', action='store_true', help='check the text of every row, and plant nothing')
     parser.add_argument('--build', type=Path, default=TOP / 'build', help='build directory (default: build)')
     args = parser.parse_args()
     known = {bug.name for bug in BUGS}
-    chosen = set(args.names or (QUICK if args.quick else known))
+    chosen = set() if args.check else set(args.names or (QUICK if args.quick else known))
     if chosen - known:
         parser.error(f'not in tests/planted/bugs.py: {", ".join(sorted(chosen - known))}')
     if not (args.build / 'build.ninja').is_file():

@@ -7,4 +7,4 @@ custom_target('lint',
   build_always_stale: true)
 
 # This one reads the whole tree, which takes too long for every build.
-test('lint symbols', python, args: files('symbols.py'), suite: ['quick', 'lint'])
+test('lint symbols', python, args: files('symbols.py'), suite: ['slow', 'lint'])

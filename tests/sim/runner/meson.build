@@ -8,7 +8,7 @@ sim_runner_dep = declare_dependency(link_with: sim_runner_lib, include_directori
 sim_run = executable('sim_run', 'main.c', include_directories: root_inc, dependencies: [sim_runner_dep])
 test('sim seeds', sim_run, args: ['--seeds', '8', '--first', '1', '--quiet'], suite: 'quick', timeout: 120)
 corpus = meson.project_source_root() / 'tests/sim/corpus'
-test('sim corpus', sim_run, args: ['--corpus', corpus], suite: ['long', 'corpus'], timeout: 240, priority: 1)
+test('sim corpus', sim_run, args: ['--corpus', corpus], suite: 'corpus', timeout: 240, priority: 1)
 # A plan for each part of the product, so that the sanitizers see them all.
 foreach plan : ['clones-are-refused', 'copy-of-the-same-size-with-later-epochs', 'drill-over-uncommitted-copies', 'group-changes-protocol',
     'last-copy-is-truncated', 'old-voters-return', 'repairs-that-wait-for-each-other', 'tier-without-a-leader', 'transactions-over-failovers']

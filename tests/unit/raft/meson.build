@@ -24,20 +24,21 @@ foreach group : groups
 endforeach
 test_raft = executable('test_raft', sources, override_options: test_options,
   dependencies: [test_group_dep, raft_cluster_dep])
+slow = ['returning', 'rules']
 foreach group : groups
-  test('raft ' + group, test_raft, args: group, suite: 'quick')
+  test('raft ' + group, test_raft, args: group, suite: group in slow ? 'slow' : 'quick')
 endforeach
 test('raft repairs', test_raft, args: 'repairs', suite: 'long', timeout: 120)
 
 test('raft random', test_raft, args: ['random', 'all', '1', '1'], suite: 'long', timeout: 180)
 foreach seed : [['members', '1081'], ['heavy', '886003009'], # a change given up by a leader that hands over kept memory
                 ['dynamic3', '1002']] # a snapshot was fetched when the term of its offer was over
-  test('raft random ' + seed[0] + ' ' + seed[1], test_raft, args: ['random', seed, '1'], suite: 'quick')
+  test('raft random ' + seed[0] + ' ' + seed[1], test_raft, args: ['random', seed, '1'], suite: 'slow')
 endforeach
-test('raft random alone', test_raft, args: ['random', 'alone', '2', '8'], suite: 'quick')
-test('raft random strangers', test_raft, args: ['random', 'strangers', '2', '8'], suite: 'quick')
+test('raft random alone', test_raft, args: ['random', 'alone', '2', '8'], suite: 'slow')
+test('raft random strangers', test_raft, args: ['random', 'strangers', '2', '8'], suite: 'slow')
 test('raft random returns', test_raft, args: ['random', 'returns', '2', '20'], suite: 'long')
-test('raft random late', test_raft, args: ['random', 'late', '2', '8'], suite: 'quick')
+test('raft random late', test_raft, args: ['random', 'late', '2', '8'], suite: 'slow')
 test('raft random turns', test_raft, args: ['random', 'turns', '2', '8'], suite: 'long')
 test('raft random upgrade', test_raft, args: ['random', 'upgrade', '2', '8'], suite: 'long')
 test('raft random kafka', test_raft, args: ['random', 'kafka', '2', '6'], suite: 'long', timeout: 180)
@@ -49,7 +50,7 @@ endforeach
 raft_model = executable('raft_model', files('model_list.c', 'model_log.c', 'model_member.c'), include_directories: root_inc,
   implicit_include_directories: false, link_with: [model_runner_lib, model_caught_lib], dependencies: raft_cluster_dep)
 foreach m : [['log', '150', '2500'], ['member', '40', '700']]
-  test('raft_model ' + m[0], raft_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')
+  test('raft_model ' + m[0], raft_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'slow')
   test('raft_model ' + m[0] + ' long', raft_model, args: ['--model', m[0], '--seeds', m[2], '--first', '1000'],
     suite: 'extended', timeout: 600)
 endforeach

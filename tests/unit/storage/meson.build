@@ -48,8 +48,9 @@ foreach group : groups
 endforeach
 test_storage = executable('test_storage', sources, override_options: test_options,
   dependencies: [test_group_dep, storage_fixture_dep, jansson_dep])
+slow = ['compaction', 'compaction_pairs', 'model']
 foreach group : groups
-  test('storage_' + group, test_storage, args: group, suite: 'quick')
+  test('storage_' + group, test_storage, args: group, suite: group in slow ? 'slow' : 'quick')
 endforeach
 test('storage_model_long', test_storage, args: ['model', '--long'], suite: 'long', timeout: 600)
 

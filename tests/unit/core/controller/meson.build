@@ -39,6 +39,7 @@ foreach group : groups
 endforeach
 test_controller = executable('test_controller', sources, override_options: test_options,
   dependencies: [test_group_dep, autopilot_dep, jansson_dep])
+slow = ['autopilot', 'autopilot_model', 'autopilot_moves', 'random']
 foreach group : groups
-  test('controller_' + group, test_controller, args: group, suite: 'quick')
+  test('controller_' + group, test_controller, args: group, suite: group in slow ? 'slow' : 'quick')
 endforeach

@@ -20,6 +20,7 @@ foreach group : groups
 endforeach
 test_group = executable('test_group', sources, override_options: test_options,
   dependencies: [test_group_dep, group_dep, shard_model_dep, jansson_dep])
+slow = ['churn']
 foreach group : groups
-  test('group_' + group, test_group, args: group, suite: 'quick', workdir: meson.project_source_root())
+  test('group_' + group, test_group, args: group, suite: group in slow ? 'slow' : 'quick', workdir: meson.project_source_root())
 endforeach

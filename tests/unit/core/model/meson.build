@@ -7,7 +7,7 @@ core_model = executable('core_model',
   dependencies: [server_fixture_dep, controller_dep, cmocka_dep])
 foreach m : [['brokers', '200', '5000'], ['produce', '100', '1500'], ['answers', '30', '400'], ['stops', '30', '400'],
     ['observers', '30', '400'], ['replicas', '200', '5000']]
-  test('core_model ' + m[0], core_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')
+  test('core_model ' + m[0], core_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'slow')
   test('core_model ' + m[0] + ' long', core_model, args: ['--model', m[0], '--seeds', m[2], '--first', '1000'],
     suite: 'extended', timeout: 600)
 endforeach

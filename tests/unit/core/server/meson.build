@@ -58,8 +58,9 @@ foreach group : groups
 endforeach
 test_server = executable('test_server', sources, override_options: test_options,
   dependencies: [test_group_dep, server_fixture_dep, vectors_dep])
+slow = ['follower_backlog', 'tier_clones', 'tier_replicas']
 foreach group : groups
-  test('server_' + group, test_server, args: group, suite: 'quick')
+  test('server_' + group, test_server, args: group, suite: group in slow ? 'slow' : 'quick')
 endforeach
 
 # Their fixture stands in for the share coordinator and the writer of dead letters.
