@@ -61,7 +61,10 @@ first_tests=(
 
 # CI runs the slow tests of these folders and files, and the nightly run those of all others.
 slow_in_ci=(
-    tests/cluster/failover
+    tests/cluster/{disks,groups,health,manual,undo}
+    tests/cluster/failover/test_{closed_ports,failure_detector,network,one_broker_per_id,silent_nodes}.py
+    tests/cluster/topics/test_{autopilot,scaling}.py
+    tests/clients/test_exactly_once.py
     tests/cluster/upgrading/test_upgrade.py
 )
 
