@@ -225,6 +225,7 @@ void conn_bury(struct node_loop *l)
     while ((n = list_pop(&now)) != NULL) {
         struct node_conn *c = LIST_ENTRY(n, struct node_conn, dirty_link);
         c->state = CONN_GONE;
+        dial_forget(c);
         if (c->ops && c->ops->closed)
             c->ops->closed(c, c->reason);
         conn_release(c);

@@ -6,9 +6,14 @@
 // 2. Each address gets a share of the remaining time. Addresses that recently timed out are tried last.
 //    The result is ERR_REFUSED only if all of them refused, because callers take that for a dead process.
 // 3. `done` is called from a task, never from inside node_dial.
+//
+// While the lookup is late or fails, the dial tries the name's last addresses and goes on asking. Other
+// addresses replace them at once. Another node may have the old address by now, so they also end a connection
+// that was made to it.
 #include "net/world.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -17,9 +22,20 @@
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "net/known_names.h"
+
+enum dial_state {
+    DIAL_STARTING,
+    DIAL_RESOLVING,   // waits for a lookup
+    DIAL_GUESSING,    // tries the last addresses meanwhile
+    DIAL_MISSED,      // those have failed, and the lookup may yet bring others
+    DIAL_CONNECTING,  // tries addresses that are current
+    DIAL_UNCONFIRMED, // answered with a connection to a last address; waits for a lookup
+    DIAL_ENDED,
+};
 
 struct net_dial {
-    struct list_node link;      // in loop.dials until answered
+    struct list_node link;      // in loop.dials until it has ended
     struct node_loop *loop;     // where it runs
     struct node_dial d;         // what was asked; host is a copy
     char *host;                 // the copy
@@ -28,8 +44,10 @@ struct net_dial {
     struct node_timer attempt;  // the current address's share of it
     mono_us deadline;           // when `timer` fires; UINT64_MAX if never
     bool queued;                // `task` is posted
-    bool resolving;             // waits for dial_resolved
-    bool answered;              // `done` was called
+    enum dial_state state;      // see there
+    struct node_timer lookup;   // runs until one has succeeded
+    mono_us patience;           // until then, other addresses are worth waiting for
+    struct node_conn *conn;     // in DIAL_UNCONFIRMED
     struct addresses addresses; // of the name
     unsigned next;              // index of the next one to try
     int fd;                     // connecting socket; -1: none
@@ -57,16 +75,32 @@ static void stop_polling(struct net_dial *d)
     d->poll = NULL;
 }
 
-// Calls `done`. Afterwards the dial is gone, or goes when its posted task runs.
+// Afterwards the dial is gone, or goes when its posted task runs.
+static void end(struct net_dial *d)
+{
+    d->state = DIAL_ENDED;
+    node_timer_stop(d->loop, &d->lookup);
+    list_remove(&d->link);
+    if (d->conn)
+        d->conn->dial = NULL;
+    if (!d->queued)
+        dial_free(d);
+}
+
+void dial_forget(struct node_conn *c)
+{
+    if (c->dial)
+        end(c->dial);
+}
+
+// Calls `done`, and may end the dial.
 static void answer(struct net_dial *d, int err)
 {
     struct node_loop *l = d->loop;
     struct node *n = l->node;
-    MUST(!d->answered);
+    MUST(d->state < DIAL_UNCONFIRMED);
     loop_touch(l);
-    d->answered = true;
     node_timer_stop(l, &d->timer);
-    list_remove(&d->link);
     node_timer_stop(l, &d->attempt);
     stop_polling(d);
     struct node_conn *c = NULL;
@@ -94,8 +128,13 @@ static void answer(struct net_dial *d, int err)
     d->d.done(c, err, d->d.data);
     if (c)
         conn_start(c);
-    if (!d->queued)
-        dial_free(d);
+    if (c && d->state == DIAL_GUESSING) {
+        d->state = DIAL_UNCONFIRMED;
+        d->conn = c;
+        c->dial = d;
+    } else {
+        end(d);
+    }
 }
 
 static void note_failure(struct net_dial *d, int errno_value)
@@ -111,6 +150,11 @@ static void note_failure(struct net_dial *d, int errno_value)
         d->err = err;
         d->no_way = no_way;
     }
+}
+
+static int failure_of(const struct net_dial *d)
+{
+    return d->err ? d->err : ERR_RESOLVE;
 }
 
 static void try_next(struct net_dial *d);
@@ -197,7 +241,10 @@ static void try_next(struct net_dial *d)
         (void)close(d->fd);
         d->fd = -1;
     }
-    answer(d, d->err ? d->err : ERR_RESOLVE);
+    if (d->state == DIAL_GUESSING && node_now(d->loop) < d->patience)
+        d->state = DIAL_MISSED;
+    else
+        answer(d, failure_of(d));
 }
 
 static int by_bytes(const void *a, const void *b)
@@ -211,7 +258,13 @@ static void connect_to(struct net_dial *d, const struct addresses *found)
     if (d->d.address > 0 || d->d.exact) // name servers rotate their answers
         qsort(all.items, all.count, sizeof *all.items, by_bytes);
     unsigned count = d->d.exact ? d->d.address < all.count : all.count;
-    d->resolving = false;
+    node_timer_stop(d->loop, &d->attempt);
+    stop_polling(d);
+    if (d->fd >= 0)
+        (void)close(d->fd);
+    d->fd = -1;
+    d->err = 0;
+    d->addresses.count = d->next = 0;
     for (int silent = 0; silent <= 1; silent++)
         for (unsigned i = 0; i < count; i++) {
             union address a = all.items[(d->d.address + i) % all.count];
@@ -222,23 +275,100 @@ static void connect_to(struct net_dial *d, const struct addresses *found)
     try_next(d);
 }
 
+static bool has_address_in_use(const struct net_dial *d, const struct addresses *found)
+{
+    union address used = d->addresses.items[d->next - 1];
+    address_set_port(&used, 0);
+    for (unsigned i = 0; i < found->count; i++)
+        if (address_equal(&used, &found->items[i]))
+            return true;
+    return false;
+}
+
+static void lookup_succeeded(struct net_dial *d, const struct addresses *found)
+{
+    if (d->state == DIAL_UNCONFIRMED) {
+        if (!has_address_in_use(d, found))
+            conn_fail(d->conn, ERR_RESET);
+        end(d);
+        return;
+    }
+    bool goes_on = d->state == DIAL_GUESSING && found->count == 1 && d->addresses.count == 1 &&
+                   has_address_in_use(d, found);
+    node_timer_stop(d->loop, &d->lookup);
+    d->state = DIAL_CONNECTING;
+    if (!goes_on)
+        connect_to(d, found);
+}
+
+// False if no address is known.
+static bool guess(struct net_dial *d)
+{
+    struct addresses last;
+    if (!known_names_get(d->loop->node, d->host, &last))
+        return false;
+    d->state = DIAL_GUESSING;
+    connect_to(d, &last);
+    return true;
+}
+
+static void lookup_failed(struct net_dial *d, int error)
+{
+    mono_us soon = node_now(d->loop) + NET_WITHDRAWN_MS * 1000ULL;
+    if (d->state != DIAL_UNCONFIRMED && error == EAI_NONAME && soon < d->deadline) {
+        d->deadline = soon;
+        node_timer_start(d->loop, &d->timer, NET_WITHDRAWN_MS);
+    }
+    d->patience = 0;
+    if (d->state == DIAL_MISSED || (d->state == DIAL_RESOLVING && !guess(d)))
+        answer(d, failure_of(d));
+}
+
 void dial_resolved(struct node_loop *l, const char *host, const struct addresses *found)
 {
     LIST_FOR_EACH_SAFE(it, &l->dials) // a callback may add dials but never removes one
     {
         struct net_dial *d = LIST_ENTRY(it, struct net_dial, link);
-        if (d->resolving && strcmp(d->host, host) == 0)
-            connect_to(d, found);
-        else if (d->resolving)
-            resolver_start(l, d->host, 1); // it may have found all threads busy
+        if (d->state == DIAL_STARTING || d->state == DIAL_CONNECTING)
+            continue;
+        if (strcmp(d->host, host) != 0) {
+            if (d->state == DIAL_RESOLVING)
+                resolver_start(l, d->host, 1); // it may have found all threads busy
+        } else if (found->count > 0) {
+            lookup_succeeded(d, found);
+        } else {
+            lookup_failed(d, found->error);
+        }
     }
+}
+
+static void on_lookup_late(struct node_timer *t)
+{
+    struct net_dial *d = LIST_ENTRY(t, struct net_dial, lookup);
+    node_timer_start(d->loop, t, d->state == DIAL_UNCONFIRMED ? NET_LOOKUP_LOST_MS : NET_LOOKUP_AGAIN_MS);
+    resolver_start(d->loop, d->host, 1);
+    if (d->state == DIAL_RESOLVING)
+        (void)guess(d);
+    else if (d->state == DIAL_MISSED && node_now(d->loop) >= d->patience)
+        answer(d, failure_of(d));
+}
+
+// The times count from the first lookup without an answer, so only the first dials of an outage wait.
+static void look_up(struct net_dial *d)
+{
+    mono_us since = known_names_ask(d->loop->node, d->host), now = node_now(d->loop);
+    mono_us late = since + NET_LOOKUP_LATE_MS * 1000ULL;
+    d->state = DIAL_RESOLVING;
+    d->patience = since + NET_LOOKUP_LOST_MS * 1000ULL;
+    resolver_start(d->loop, d->host, NET_LOOKUPS_OF_NAME);
+    node_timer_start(d->loop, &d->lookup, NET_LOOKUP_PROMPT_MS + (late > now ? (late - now) / 1000 : 0));
 }
 
 static void begin(struct node_task *t)
 {
     struct net_dial *d = LIST_ENTRY(t, struct net_dial, task);
     d->queued = false;
-    if (d->answered) {
+    if (d->state == DIAL_ENDED) {
         dial_free(d);
         return;
     }
@@ -247,17 +377,17 @@ static void begin(struct node_task *t)
         return;
     }
     struct addresses found;
-    d->resolving = !resolve(d->host, true, &found);
-    if (d->resolving)
-        resolver_start(d->loop, d->host, NET_LOOKUPS_OF_NAME);
-    else
+    d->state = DIAL_CONNECTING;
+    if (resolve(d->host, true, &found))
         connect_to(d, &found);
+    else
+        look_up(d);
 }
 
 static void on_timeout(struct node_timer *t)
 {
     struct net_dial *d = LIST_ENTRY(t, struct net_dial, timer);
-    if (d->resolving)
+    if (d->state >= DIAL_RESOLVING && d->state <= DIAL_MISSED)
         resolver_warn(d->loop->node, d->host, "no answer from the name server yet");
     answer(d, ERR_TIMEOUT);
 }
@@ -274,6 +404,7 @@ void node_dial(struct node_loop *l, const struct node_dial *ask)
     d->fd = -1;
     d->timer.fire = on_timeout;
     d->attempt.fire = on_attempt_timeout;
+    d->lookup.fire = on_lookup_late;
     d->deadline = ask->timeout_ms ? node_now(l) + ask->timeout_ms * 1000ull : UINT64_MAX;
     d->task.run = begin;
     list_add_tail(&l->dials, &d->link);
@@ -289,7 +420,9 @@ void dial_cancel_all(struct node_loop *l)
     resolver_abandon(l);
     while ((n = list_first(&l->dials)) != NULL) {
         struct net_dial *d = LIST_ENTRY(n, struct net_dial, link);
-        MUST(!d->answered);
-        answer(d, ERR_CANCELED);
+        if (d->state == DIAL_UNCONFIRMED)
+            end(d);
+        else
+            answer(d, ERR_CANCELED);
     }
 }

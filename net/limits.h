@@ -41,10 +41,18 @@
 #define NET_SHUTDOWN_MS_MAX 10000  // posted tasks and jobs get this long at the end
 #define NET_LOOKUPS_OF_NAME 2      // by one loop at once: a lost packet must not hold up the next dial
 #define NET_LOOKUPS_MAX 32         // by one loop at once; each has a thread
-#define NET_ADDRESSES_MAX 16       // used of one name
-#define NET_CONNECT_MS_MAX 2000    // for one address while others are untried; covers one lost SYN
-#define NET_SILENT_ADDRESSES 16    // remembered by a loop and tried last
-#define NET_WARNED_NAMES 32        // unresolved names that are logged in one period ...
+#define NET_NAMES_MAX 4096         // whose last addresses a node keeps
+#define NET_LOOKUP_PROMPT_MS 10    // that every dial gives a name server, which may have recovered
+#define NET_LOOKUP_LATE_MS 100     // then a dial tries the name's last addresses
+#define NET_LOOKUP_LOST_MS 1000    // then it no longer waits for others if those fail
+#define NET_LOOKUP_AGAIN_MS 250    // between lookups, while a dial tries the last addresses
+#define NET_WITHDRAWN_MS                                                                                     \
+    300 // for the last addresses of a name that the name server denies; it is likely gone
+#define NET_NAME_FRESH_MS 30000       // then net_keep_name looks it up again
+#define NET_ADDRESSES_MAX 16          // used of one name
+#define NET_CONNECT_MS_MAX 2000       // for one address while others are untried; covers one lost SYN
+#define NET_SILENT_ADDRESSES 16       // remembered by a loop and tried last
+#define NET_WARNED_NAMES 32           // unresolved names that are logged in one period ...
 #define NET_NAME_WARN_US 30000000ull  // ... of this length
 #define NET_NAME_GRACE_US 10000000ull // after the start, in which a missing name is no warning yet
 #define NET_LOG_LINES 5               // of one kind in a period ...

@@ -28,6 +28,7 @@ net_lib = static_library('net', files(
     'loop.c',
     'node.c',
     'pool.c',
+    'known_names.c',
     'resolver.c',
     'transport_plain.c',
     'transport_tls.c',

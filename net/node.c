@@ -4,6 +4,7 @@
 // The end: listeners close; each loop closes its connections and cancels its dials; then the main thread
 // waits until no posted task and no job is left; then loops and pools end. Whatever a task posts meanwhile is
 // run, too.
+#include "net/known_names.h"
 #include "net/world.h"
 
 #include <errno.h>
@@ -220,6 +221,7 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
         return err;
     }
     (void)pthread_mutex_init(&n->mutex, NULL);
+    hmap_init(&n->names, HMAP_SLICE);
     (void)pthread_cond_init(&n->changed, NULL);
     metrics_init(&n->own_metrics);
     n->metrics =
@@ -414,6 +416,7 @@ void node_shutdown(struct node *n, uint32_t flush_ms)
     metrics_fini(&n->own_metrics);
     close_descriptors(n);
     (void)pthread_cond_destroy(&n->changed);
+    known_names_free(n);
     (void)pthread_mutex_destroy(&n->mutex);
     n->magic = 0;
     mem_free(n);

@@ -10,6 +10,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "net/known_names.h"
 #include "net/world.h"
 
 struct lookup {
@@ -86,6 +87,7 @@ static void deliver(struct node_task *t)
         list_remove(&k->link);
         if (k->found.error)
             resolver_warn(k->loop->node, k->host, gai_strerror(k->found.error));
+        known_names_answer(k->loop->node, k->host, &k->found);
         dial_resolved(k->loop, k->host, &k->found);
     }
     mem_free(k);
@@ -125,6 +127,14 @@ void resolver_start(struct node_loop *l, const char *host, unsigned per_name)
         return;
     }
     list_add_tail(&l->lookups, &k->link);
+    (void)known_names_ask(l->node, host);
+}
+
+void net_keep_name(struct node_loop *l, const char *host)
+{
+    struct addresses numeric;
+    if (*host && !l->draining && !resolve(host, true, &numeric) && known_names_is_due(l->node, host))
+        resolver_start(l, host, 1);
 }
 
 void resolver_abandon(struct node_loop *l)

@@ -13,6 +13,7 @@
 #include <sys/uio.h>
 #include <uv.h>
 
+#include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/base/metrics.h"
@@ -85,6 +86,7 @@ struct node {
     struct list listeners;      // node_listener
     mono_us created;
     struct warned_name warned[NET_WARNED_NAMES];  // see resolver_warn
+    struct hmap names;                            // see known_names.h
     _Atomic int64_t frame_bytes;                  // memory in received frames, as the loops have reported it
     _Atomic mono_us tidy_due;                     // when a loop may trim the process's memory again
     atomic_bool heap_untidy;                      // a loop has become quiet since then
@@ -215,6 +217,7 @@ struct node_conn {
     struct list_node dirty_link;                          // in loop.dirty or loop.dying
     struct list_node resume_link;                         // in loop.resumed or loop.starved
     struct list_node late_link;                           // in loop.late
+    struct net_dial *dial;                                // while no lookup has confirmed its address
     struct node_loop *loop;                               // for life
     const struct transport *transport;                    // how bytes travel
     void *transport_data;                                 // its own
@@ -305,5 +308,6 @@ int listener_bind(struct node *n, const struct node_listen_opts *o, int fds[NET_
                   int *fds_count, struct errmsg *msg);
 void listener_free(struct node_listener *l); // main thread, after the loops
 void dial_cancel_all(struct node_loop *l);
+void dial_forget(struct node_conn *c); // before the connection is freed
 
 #endif

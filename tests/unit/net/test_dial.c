@@ -2,17 +2,21 @@
 // Dialling: connected, refused, timed out, unresolved, canceled.
 #include <dlfcn.h>
 #include <netdb.h>
+#include "net/known_names.h"
 #include "tests/unit/net/net_fixture.h"
 #include "tests/unit/test_group.h"
 
 // The name server does not answer for names that begin with "silent", as long as this is set.
 static atomic_bool silence;
+static const char *_Atomic peer_host; // what the name "peer" stands for
 int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **out)
 {
     int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
     *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
     if (hints->ai_flags & AI_NUMERICHOST)
         return real(host, service, hints, out);
+    if (strcmp(host, "peer") == 0)
+        host = atomic_load(&peer_host);
     if (strcmp(host, "two") == 0) // a name with two addresses
         return real("127.0.0.10", service, hints, out) || real(HOST, service, hints, &(*out)->ai_next);
     bool silent = strncmp(host, "silent", 6) == 0;
@@ -358,6 +362,49 @@ static void shutdown_cancels_dials(void **state)
     close(fd);
 }
 
+static void the_last_address_serves_while_lookups_fail_or_hang(void **state)
+{
+    static const char *const answers[] = {HOST, "gone.invalid", "silent", "silent"};
+    struct dialling x;
+    for (int i = 0; i < 4; i++) {
+        atomic_store(&peer_host, answers[i]);
+        atomic_store(&silence, i == 3);
+        assert_int_equal(dial(&x, "peer", port, 5000, 0), 0);
+        wait_sem(&x.got_frame);
+    }
+    assert_int_equal(dial(&x, "peer", 1, 5000, 0), ERR_REFUSED);
+    atomic_store(&silence, false);
+}
+
+static void keep_peer(void *arg)
+{
+    net_keep_name(loops[1], "peer");
+}
+
+static void a_connection_to_the_last_address_ends_when_the_name_has_moved(void **state)
+{
+    struct dialling x;
+    struct addresses known;
+    atomic_store(&peer_host, HOST);
+    on_loop(loops[1], keep_peer, NULL);
+    WAIT_UNTIL(known_names_get(node, "peer", &known));
+    atomic_store(&peer_host, "silent");
+    assert_int_equal(dial(&x, "peer", port, 5000, 0), 0);
+    wait_sem(&x.got_frame);
+    atomic_store(&peer_host, "127.0.0.10");
+    WAIT_UNTIL(atomic_load(&closed_count) == 2);
+}
+
+static void a_changed_address_is_followed_by_the_next_dial(void **state)
+{
+    struct dialling x;
+    atomic_store(&peer_host, "127.0.0.10");
+    assert_int_equal(dial(&x, "peer", port, 5000, 0), ERR_REFUSED);
+    atomic_store(&peer_host, HOST);
+    assert_int_equal(dial(&x, "peer", port, 5000, 0), 0);
+    wait_sem(&x.got_frame);
+}
+
 TEST_GROUP("dial")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -367,6 +414,9 @@ TEST_GROUP("dial")
         cmocka_unit_test_setup_teardown(an_accepted_connection_of_a_node_ends_when_its_bytes_are_not_taken,
                                         setup_impatient, teardown),
         T(a_name_is_resolved),
+        T(the_last_address_serves_while_lookups_fail_or_hang),
+        T(a_connection_to_the_last_address_ends_when_the_name_has_moved),
+        T(a_changed_address_is_followed_by_the_next_dial),
         T(each_address_of_a_name_can_be_dialled),
         T(a_name_that_hangs_does_not_hold_up_others),
         T(a_silent_first_address_is_passed_over_and_then_tried_last),
