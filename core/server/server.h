@@ -65,4 +65,9 @@ struct node_loop *server_signal_loop(const struct server *s);
 // Port that a listener got, by name (tests listen on port 0). 0: no such listener.
 uint16_t server_listener_port(const struct server *s, const char *name);
 
+// On the signal loop: calls `each` for the hosts of the voters and the running brokers; for some more than
+// once.
+typedef void server_host_cb(struct node_loop *loop, const char *host);
+void server_each_peer_host(struct server *s, server_host_cb *each);
+
 #endif

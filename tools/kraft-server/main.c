@@ -27,6 +27,7 @@
 #include "storage/format/known_dirs.h"
 #include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
+#include "tools/kraft-server/address_checks.h"
 #include "tools/kraft-server/dev.h"
 #include "tools/kraft-server/health.h"
 #include "tools/kraft-server/http.h"
@@ -55,6 +56,8 @@
 // systemd holds up the boot until a service is ready. A recovered node that still has no quorum after this
 // long reports that it is.
 #define QUORUM_WAIT_MS 10000
+#define PEER_NAMES_MS 1000 // between looks for new peers, whose names are resolved before they are needed
+#define LOOPBACK_CHECKS 60 // of those looks also check the listeners
 
 struct program {
     struct options options;        // command line
@@ -69,8 +72,10 @@ struct program {
     struct http http;              // metrics, probes and console
     struct next_start next_start;  // whether it would fail
     struct node_task reopen;       // of SIGHUP
-    struct node_task recovered;    // starts `quorum_wait`
+    struct node_task recovered;    // starts the two timers
     struct node_timer quorum_wait; // of QUORUM_WAIT_MS
+    struct node_timer peer_names;  // of PEER_NAMES_MS
+    unsigned loopback_checks;      // so far
     atomic_bool announced;         // systemd waits for no READY any more
     atomic_bool stopped;           // the server has stopped its work
     bool restart;                  // it asked to be started again
@@ -108,7 +113,10 @@ static int check_config(struct program *p, struct errmsg *msg)
 {
     struct log_sink warnings = {.write = print_warning, .level = LOG_LEVEL_WARN};
     http_warn_if_exposed(p->config, &warnings);
-    int err = start_check_secrets(p->config, &warnings, msg);
+    (void)address_warn_of_loopback(p->config, NULL, &warnings);
+    int err = address_check_voters(p->config, msg);
+    if (err == 0)
+        err = start_check_secrets(p->config, &warnings, msg);
     if (err == 0)
         err = tiering_open_store(p->config, &warnings, &p->store, msg);
     store_close(p->store);
@@ -179,11 +187,24 @@ static void quorum_wait_cb(struct node_timer *t)
         systemd_notify("READY=1"); // the status still says what the node waits for
 }
 
+static void keep_peer_names(struct node_timer *t)
+{
+    server_each_peer_host(program.server, net_keep_name);
+    if (program.loopback_checks < LOOPBACK_CHECKS) {
+        bool warned = address_warn_of_loopback(program.config, server_signal_loop(program.server),
+                                               &program.loggers.sink);
+        program.loopback_checks = warned ? LOOPBACK_CHECKS : program.loopback_checks + 1;
+    }
+    node_timer_start(server_signal_loop(program.server), t, PEER_NAMES_MS);
+}
+
 static void recovered_task(struct node_task *t)
 {
     struct program *p = LIST_ENTRY(t, struct program, recovered);
     p->quorum_wait = (struct node_timer){.fire = quorum_wait_cb};
     node_timer_start(server_signal_loop(p->server), &p->quorum_wait, QUORUM_WAIT_MS);
+    program.peer_names = (struct node_timer){.fire = keep_peer_names};
+    keep_peer_names(&program.peer_names);
 }
 
 static void on_stopped(void *data)
