@@ -17,15 +17,18 @@ static bool is_missed(const struct image *img, const struct image_broker *b)
            !autopilot_confirmed(img, b->id);
 }
 
+// Only a rack that looks like a zone counts: a quarter of the brokers, or a third if it has just one.
 static bool is_rack_away(const struct image *img, struct slice rack)
 {
-    bool elsewhere = false;
+    int32_t inside = 0, up = 0, all = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
         if (!b->fenced && slice_equal(b->rack, rack))
             return false;
-        elsewhere = elsewhere || !b->fenced;
+        up += !b->fenced;
+        inside += is_missed(img, b) && slice_equal(b->rack, rack);
+        all += is_missed(img, b) || !b->fenced;
     }
-    return elsewhere && !slice_is_null(rack);
+    return up > 0 && !slice_is_null(rack) && (inside > 1 ? 4 : 3) * inside >= all;
 }
 
 struct hold autopilot__hold(const struct image *img)

@@ -914,6 +914,16 @@ static void a_report_out_of_range_is_refused(void **state)
     assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_MODES), KE_INVALID_REQUEST);
 }
 
+static void a_broker_that_is_alone_in_a_small_rack_is_replaced(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 4, 12, 3);
+    cluster_gone(&f->k, 3);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(image_set_count(f->k.img, IMAGE_SET_REPLICA, 3), 0);
+    assert_whole(f, 3);
+}
+
 TEST_GROUP("autopilot")
 {
     const struct CMUnitTest tests[] = {
@@ -934,6 +944,7 @@ TEST_GROUP("autopilot")
         flight_test(rolling_restarts_and_flapping_move_nothing),
         flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),
         flight_test(an_absent_rack_blocks_only_once_healing_is_due),
+        flight_test(a_broker_that_is_alone_in_a_small_rack_is_replaced),
         flight_test(an_absent_rack_does_not_block_what_could_not_heal_anyway),
         flight_test(healing_names_the_size_that_it_waits_for),
         flight_test(no_mode_is_suggested_while_an_older_node_would_refuse_it),
