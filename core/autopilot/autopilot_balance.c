@@ -29,22 +29,28 @@ static bool spread_over_racks(struct model *m)
 }
 
 // Small differences are left alone, or every new topic would set off copies. So are those that end
-// when absent brokers get their replicas back.
+// when absent or relieved brokers get their replicas back.
 static bool fill_brokers(struct model *m)
 {
     run_planner(m, PLANNER_FILL);
     int64_t *due = arena_zalloc(m->context.arena, (size_t)m->brokers_count * sizeof *due + 1);
+    int64_t *owed = arena_zalloc(m->context.arena, (size_t)m->brokers_count * sizeof *owed + 1);
     int64_t all = 0, lent = 0;
     for (int32_t i = 0; i < m->partitions_count; i++) {
         const struct broker_list target = m->plan_partitions[i].target;
         for (int32_t k = 0; k < target.count; k++)
             due[model_broker(m, target.ids[k]) - m->brokers]++;
         all += target.count;
-        lent += broker_list_missing(m->partitions[i].home.replicas, m->partitions[i].replicas);
+        const struct broker_list home = m->partitions[i].home.replicas;
+        lent += broker_list_missing(home, m->partitions[i].replicas);
+        for (int32_t k = 0; k < home.count; k++)
+            if (model_broker(m, home.ids[k]) && !broker_list_has(m->partitions[i].replicas, home.ids[k]))
+                owed[model_broker(m, home.ids[k]) - m->brokers]++;
     }
     bool wanted = m->d->watch.unfinished == AUTOPILOT_FILL;
     for (int32_t i = 0; i < m->brokers_count; i++)
-        wanted = wanted || 100 * all * m->brokers[i].summary->replicas < FILL_PERCENT * due[i] * (all - lent);
+        wanted = wanted || 100 * all * (m->brokers[i].summary->replicas + owed[i]) <
+                               FILL_PERCENT * due[i] * (all - lent);
     return wanted;
 }
 
