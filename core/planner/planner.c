@@ -7,15 +7,16 @@
 // - Racks: replicas that share one are spread out, if every broker has a rack. No later phase makes that
 //   worse.
 // - Counts: brokers end within one of each other. The candidate that best spreads its topic moves, then the
-//   one whose size fits best.
+//   one whose size fits, then the one whose other brokers share least with the taker.
 // - Bytes: brokers that differ by more than 20 % and 64 MiB swap replicas.
 // - Traffic: a busy broker passes preferred leaders to their followers.
 // - Leaders: preferred leaders are evened out like counts, which copies nothing.
+// - Successors: the partitions that change get second replicas that spread their leader's load.
 #include <stdlib.h>
 
 #include "core/planner/planner_layout.h"
 
-#define RANK_KEYS 5
+#define RANK_KEYS 6
 
 // The broker with the lowest keys so far, compared in order.
 struct choice {
@@ -40,7 +41,7 @@ static bool may_take(const struct layout *l, const struct layout_partition *p, i
     if (rule == WITHIN_ROOM)
         return layout_fits(l, p, to);
     return layout_admits(l, p, to) &&
-           (rule == ANY_ROOM || p->size <= *l->brokers[to].room + l->in->brokers[to].reserve);
+           (rule == ANY_ROOM || layout_has_room(l, p, to, l->in->brokers[to].reserve));
 }
 
 // The best broker for one more replica; LAYOUT_NONE if no broker can take one.
@@ -58,7 +59,8 @@ static int32_t best_taker(const struct layout *l, const struct layout_partition 
         if (b->open && !beaten && !layout_holds(p, i) && may_take(l, p, i, rule))
             consider(&best, (struct choice){i,
                                             {place, fill, layout_topic_load(p->topic, LAYOUT_REPLICAS, i),
-                                             l->in->brokers[i].other_replicas, b->bytes}});
+                                             l->in->brokers[i].other_replicas,
+                                             layout_sharing(l, p, i, LAYOUT_NONE), b->bytes}});
     }
     return best.broker;
 }
@@ -234,18 +236,39 @@ static void choose_leaders(struct layout *l)
     }
 }
 
-// The leader, the replicas that stay in their old order, then the new ones.
+// The leader, its successor, the replicas that stay in their old order, then the new ones.
 static struct broker_list target_of(const struct layout *l, const struct layout_partition *p)
 {
     struct broker_list target = broker_list_create(l->arena, p->count), old = p->input->replicas;
     target.ids[target.count++] = l->in->brokers[p->leader].id;
+    if (p->successor != LAYOUT_NONE)
+        target.ids[target.count++] = l->in->brokers[p->successor].id;
     for (int32_t i = 0; i < old.count; i++)
-        if (old.ids[i] != target.ids[0] && layout_holds(p, layout_broker_index(l, old.ids[i])))
+        if (!broker_list_has(target, old.ids[i]) && layout_holds(p, layout_broker_index(l, old.ids[i])))
             target.ids[target.count++] = old.ids[i];
     for (const struct layout_replica *r = p->replicas; r < p->replicas + p->count; r++)
-        if (r->origin == LAYOUT_PLANNED && r->broker != p->leader)
+        if (r->origin == LAYOUT_PLANNED && r->broker != p->leader && r->broker != p->successor)
             target.ids[target.count++] = l->in->brokers[r->broker].id;
     return target;
+}
+
+// Small replicas may have taken the only room for a large one. Then all are placed again, from the largest
+// down.
+static void pack_if_tight(struct layout *l)
+{
+    size_t count = (size_t)l->in->partitions_count, at = 0;
+    while (at < count && l->in->partitions[at].obstacle != PLANNER_NO_ROOM)
+        at++;
+    if (at == count)
+        return;
+    struct layout_partition **order = arena_alloc(l->arena, count * sizeof(void *));
+    for (size_t i = 0; i < count; i++) {
+        order[i] = &l->partitions[i];
+        restore(l, order[i]);
+    }
+    qsort(order, count, sizeof(void *), larger_first);
+    for (size_t i = 0; i < count; i++)
+        order[i]->input->obstacle = make_required_changes(l, order[i], LAYOUT_NONE);
 }
 
 // Returns whether no partition has an obstacle. One that has is left out of the later phases.
@@ -259,6 +282,8 @@ static bool make_all_required_changes(struct layout *l)
         else if (in->scope == PLANNER_REPLACE && in->partitions[i].urgent)
             replace_one_leaving(l, &l->partitions[i]);
     }
+    if (in->scope <= PLANNER_REBALANCE)
+        pack_if_tight(l);
     for (int32_t i = 0; in->scope == PLANNER_REPLACE && i < in->partitions_count; i++)
         if (!in->partitions[i].urgent)
             replace_one_leaving(l, &l->partitions[i]);
@@ -294,8 +319,10 @@ bool planner_run(const struct planner_input *in, struct arena *arena)
     choose_leaders(&l);
     if (scope == PLANNER_KEEP_BALANCE || scope == PLANNER_REBALANCE || scope == PLANNER_TRAFFIC)
         layout_level_traffic(&l);
-    if (scope <= PLANNER_REBALANCE || scope == PLANNER_FILL)
+    if (scope <= PLANNER_REBALANCE || scope == PLANNER_FILL) {
         layout_level_counts(&l, LAYOUT_LEADERS, false);
+        layout_choose_successors(&l);
+    }
     for (int32_t i = 0; i < in->partitions_count; i++)
         in->partitions[i].target = target_of(&l, &l.partitions[i]);
     return feasible;

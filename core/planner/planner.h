@@ -10,7 +10,8 @@
 //  5. bytes differ little between equal brokers;
 //  6. no broker leads much more traffic than the others;
 //  7. preferred leader counts differ by at most one.
-// Among equally good moves it picks the one that spreads a topic most evenly.
+// Among equally good moves it picks the one that spreads a topic most evenly, and then the one after which a
+// dead broker's load spreads over most others.
 #ifndef KRAFT_CONTROLLER_PLANNER_H
 #define KRAFT_CONTROLLER_PLANNER_H
 
@@ -30,6 +31,7 @@ struct planner_broker {
     int64_t capacity;       // bytes of its disks; 0: unknown, and the fields below are ignored
     int64_t room;           // bytes that may be copied to it
     int64_t reserve;        // further bytes for a required copy that fits nowhere else
+    int64_t copy_max;       // bytes of the largest copy that one of its disks takes; 0: no such limit
     int32_t disk;           // brokers with the same number share their room; 0: with none
     bool reluctant;         // it gets only a required copy, and is the last choice in its rack
     int64_t excess;         // PLANNER_RELIEVE: bytes that should leave it

@@ -34,6 +34,7 @@ struct candidate {
     struct layout_partition *partition; // NULL: none yet
     int32_t topic_excess;               // how many more of its topic the giver has than the taker
     int64_t cost;                       // decides between equals
+    int64_t crowding;                   // and then this
 };
 
 static int32_t load(const struct leveler *v, int32_t broker)
@@ -73,15 +74,38 @@ static bool can_pass(const struct leveler *v, int32_t from, int32_t to)
            (v->may_copy && layout_any_may_move(v->layout, LAYOUT_EXISTING, from, to));
 }
 
-// The best replica has the size that evens out bytes together with counts. The best leader to change is one
-// that changes anyway.
+// The best replica has the size that evens out bytes together with counts, within a quarter of the giver's
+// mean. The best leader to change is one that changes anyway.
 static int64_t cost_of(const struct leveler *v, const struct layout_partition *p, int32_t from, int32_t to)
 {
     const struct layout *l = v->layout;
     if (v->measure == LAYOUT_LEADERS)
         return p->input->replicas.ids[0] == l->in->brokers[from].id;
     int32_t gap = load(v, from) - load(v, to);
-    return llabs(p->size * (gap > 2 ? gap : 2) - (l->brokers[from].bytes - l->brokers[to].bytes));
+    int64_t ideal = (l->brokers[from].bytes - l->brokers[to].bytes) / (gap > 2 ? gap : 2);
+    int64_t tolerance = l->brokers[from].bytes / load(v, from) / 4;
+    return llabs(p->size - ideal) / (tolerance + 1);
+}
+
+// How much more the taker than the giver has to do with the partition's other brokers already.
+static int64_t crowding_of(const struct leveler *v, const struct layout_partition *p, int32_t from,
+                           int32_t to)
+{
+    const struct layout *l = v->layout;
+    if (v->measure == LAYOUT_REPLICAS)
+        return layout_sharing(l, p, to, from) - layout_sharing(l, p, from, from);
+    int64_t sum = 0;
+    for (const struct layout_replica *r = p->replicas; r < p->replicas + p->count; r++)
+        if (r->broker != from && r->broker != to)
+            sum += l->brokers[to].followers[r->broker] - l->brokers[from].followers[r->broker];
+    return sum;
+}
+
+static bool is_better(struct candidate a, struct candidate b)
+{
+    if (a.topic_excess != b.topic_excess)
+        return a.topic_excess > b.topic_excess;
+    return a.cost != b.cost ? a.cost < b.cost : a.crowding < b.crowding;
 }
 
 static void search_holding(struct leveler *v, enum layout_origin origin, int32_t from, int32_t to,
@@ -95,10 +119,9 @@ static void search_holding(struct leveler *v, enum layout_origin origin, int32_t
             continue;
         int32_t excess =
             layout_topic_load(p->topic, v->measure, from) - layout_topic_load(p->topic, v->measure, to);
-        int64_t cost = cost_of(v, p, from, to);
-        if (!best->partition || excess > best->topic_excess ||
-            (excess == best->topic_excess && cost < best->cost))
-            *best = (struct candidate){p, excess, cost};
+        struct candidate next = {p, excess, cost_of(v, p, from, to), crowding_of(v, p, from, to)};
+        if (!best->partition || is_better(next, *best))
+            *best = next;
     }
 }
 

@@ -40,7 +40,8 @@ int32_t layout_topic_load(const struct layout_topic *t, enum layout_measure meas
     return load;
 }
 
-// Adds (+1) or withdraws (-1) the partition's share of the counters behind layout_any_may_move.
+// Adds (+1) or withdraws (-1) the partition's share of the counters behind layout_any_may_move and
+// layout_sharing.
 static void count_barred(struct layout *l, const struct layout_partition *p, int32_t sign)
 {
     for (int32_t i = 0; i < p->count; i++) {
@@ -49,6 +50,7 @@ static void count_barred(struct layout *l, const struct layout_partition *p, int
         int32_t in_own_rack = layout_in_rack(p, own->rack);
         for (int32_t k = 0; k < p->count; k++) {
             const struct layout_replica *other = &p->replicas[k];
+            l->brokers[own->broker].shared[other->broker] += sign;
             if (other->rack == own->rack || layout_in_rack(p, other->rack) < in_own_rack)
                 h->barred_from_broker[other->broker] += sign;
             else if (layout_first_in_rack(p, k))
@@ -164,6 +166,8 @@ static void init_brokers(struct layout *l)
     }
     for (struct layout_broker *b = l->brokers; b < l->brokers + count; b++) {
         b->followers = counters(l, count);
+        b->shared = counters(l, count);
+        b->successors = counters(l, count);
         for (int origin = 0; origin < LAYOUT_ORIGINS; origin++) {
             b->holdings[origin].barred_from_rack = counters(l, l->racks_count);
             b->holdings[origin].barred_from_broker = counters(l, count);
@@ -189,6 +193,7 @@ static void init_partitions(struct layout *l)
         l->partitions[i] =
             (struct layout_partition){.replicas = arena_alloc(l->arena, room * sizeof(struct layout_replica)),
                                       .leader = LAYOUT_NONE,
+                                      .successor = LAYOUT_NONE,
                                       .size = in->size,
                                       .freedom = in->freedom,
                                       .topic = topic,

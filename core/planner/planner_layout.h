@@ -32,6 +32,7 @@ struct layout_partition {
     struct layout_replica *replicas; // as planned so far
     int32_t count;                   // of them
     int32_t leader;                  // preferred; LAYOUT_NONE until all replicas are placed
+    int32_t successor;               // leads if that one dies; LAYOUT_NONE: the replicas keep their order
     int64_t size;                    // bytes of one replica
     enum planner_freedom freedom;    // PLANNER_FIXED after an obstacle
     struct layout_topic *topic;      // whose
@@ -48,15 +49,17 @@ struct layout_holding {
 };
 
 struct layout_broker {
-    bool open;                                      // PLANNER_OPEN
-    int32_t rack;                                   // index
-    int32_t load[LAYOUT_MEASURES];                  // replicas and preferred leaders
-    int64_t bytes;                                  // of its replicas
-    int32_t weight;                                 // its share of replicas, from 1 to LAYOUT_WEIGHT_MAX
-    int64_t own_room;                               // less the planned replicas
-    int64_t *room;                                  // that of the first broker on its disk
-    int64_t traffic;                                // of the partitions led here
-    int32_t *followers;                             // by broker: partitions led here that may be led there
+    bool open;                     // PLANNER_OPEN
+    int32_t rack;                  // index
+    int32_t load[LAYOUT_MEASURES]; // replicas and preferred leaders
+    int64_t bytes;                 // of its replicas
+    int32_t weight;                // its share of replicas, from 1 to LAYOUT_WEIGHT_MAX
+    int64_t own_room;              // less the planned replicas
+    int64_t *room;                 // that of the first broker on its disk
+    int64_t traffic;               // of the partitions led here
+    int32_t *followers;            // by broker: partitions led here that may be led there
+    int32_t *shared;               // by broker: partitions with a replica here and there
+    int32_t *successors;           // by broker: partitions led here that have it as their second replica
     struct layout_holding holdings[LAYOUT_ORIGINS]; // its replicas
 };
 
@@ -112,10 +115,27 @@ static inline bool layout_is_reluctant(const struct layout *l, const struct layo
     return l->in->brokers[to].reluctant || broker_list_has(p->input->disliked, l->in->brokers[to].id);
 }
 
+static inline bool layout_has_room(const struct layout *l, const struct layout_partition *p, int32_t to,
+                                   int64_t reserve)
+{
+    int64_t most = l->in->brokers[to].copy_max;
+    return p->size <= *l->brokers[to].room + reserve && (most == 0 || p->size <= most);
+}
+
+// How many partitions a broker shares with the brokers of this one, apart from `except`.
+static inline int64_t layout_sharing(const struct layout *l, const struct layout_partition *p, int32_t broker,
+                                     int32_t except)
+{
+    int64_t sum = 0;
+    for (int32_t i = 0; i < p->count; i++)
+        sum += p->replicas[i].broker == except ? 0 : l->brokers[broker].shared[p->replicas[i].broker];
+    return sum;
+}
+
 // Whether a copy that is not required may go to `to`.
 static inline bool layout_fits(const struct layout *l, const struct layout_partition *p, int32_t to)
 {
-    return p->size <= *l->brokers[to].room && layout_admits(l, p, to) && !layout_is_reluctant(l, p, to);
+    return layout_has_room(l, p, to, 0) && layout_admits(l, p, to) && !layout_is_reluctant(l, p, to);
 }
 
 // The replicas of a broker, with `more` of them, relative to its weight.
@@ -149,5 +169,7 @@ void layout_level_bytes(struct layout *l);
 // planner_traffic.c: the first sets `traffic_ceiling`; the second takes leaders from busy brokers.
 void layout_bound_traffic(struct layout *l);
 void layout_level_traffic(struct layout *l);
+// planner_successors.c: spreads the second replicas of each broker's partitions over the other brokers.
+void layout_choose_successors(struct layout *l);
 
 #endif

@@ -404,6 +404,37 @@ static void a_rebalance_spreads_hot_leaders_and_keeps_the_counts_even(void **sta
     expect_empty_plan(w);
 }
 
+static void after_a_rebalance_no_broker_inherits_over_half_of_anothers_leaders(void **state)
+{
+    struct world *w = *state;
+    for (uint64_t seed = 0; seed < 60; seed++) {
+        begin(w, seed, seed % 2 ? 3 : 1, 3, 3);
+        scatter(w, 240, seed % 3 ? 60 : 1);
+        for (int i = 0; seed % 5 && i < 240; i++)
+            w->partitions[i].size += between(w, 0, 1000) * (GB / 1000);
+        add_brokers(w, 3 * between(w, 1, 3));
+        carry_out(w, PLANNER_REBALANCE);
+        int inherited[BROKERS_MAX][BROKERS_MAX] = {0};
+        for (const struct planner_partition *p = w->partitions; p < w->partitions + 240; p++)
+            EXPECT(w, ++inherited[p->replicas.ids[0]][p->replicas.ids[1]] <= 120 / w->in.brokers_count);
+    }
+}
+
+static void small_replicas_leave_the_only_room_for_a_large_one(void **state)
+{
+    struct world *w = *state;
+    begin(w, 0, 1, 1, 1);
+    scatter(w, 3, 3);
+    add_brokers(w, 2);
+    w->partitions[2].size = 5 * GB;
+    w->brokers[0].role = PLANNER_DRAINING;
+    w->brokers[1] = (struct planner_broker){.id = 1, .capacity = 100 * GB, .room = 5 * GB};
+    w->brokers[2] =
+        (struct planner_broker){.id = 2, .capacity = 100 * GB, .room = 9 * GB, .copy_max = 3 * GB};
+    EXPECT(w, carry_out(w, PLANNER_REQUIRED) == 3);
+    EXPECT(w, w->partitions[2].replicas.ids[0] == 1);
+}
+
 TEST_GROUP("planner")
 {
     static struct world w;
@@ -423,6 +454,8 @@ TEST_GROUP("planner")
         cmocka_unit_test_prestate(brokers_are_filled_in_proportion_to_their_disks, &w),
         cmocka_unit_test_prestate(no_plan_copies_more_to_a_broker_than_it_has_room_for, &w),
         cmocka_unit_test_prestate(only_a_required_copy_takes_the_reserve, &w),
+        cmocka_unit_test_prestate(after_a_rebalance_no_broker_inherits_over_half_of_anothers_leaders, &w),
+        cmocka_unit_test_prestate(small_replicas_leave_the_only_room_for_a_large_one, &w),
         cmocka_unit_test_prestate(a_rebalance_spreads_hot_leaders_and_keeps_the_counts_even, &w),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
