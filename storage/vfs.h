@@ -89,6 +89,8 @@ struct vfs_ops {
     // What this process can still write, and that plus what is used. As in df's percentage, blocks that the
     // file system withholds count for neither. ERR_UNSUPPORTED if unknown.
     int (*space)(struct vfs *fs, const char *path, uint64_t *free_bytes, uint64_t *total_bytes);
+    bool (*lacks_inodes)(struct vfs *fs,
+                         const char *path); // so it is full whatever `space` says. May be NULL
     // The memory of this name (vfs_memory.h), as the last process left it. Returns NULL if another process
     // has it or the system offers none. May be NULL itself.
     struct vfs_memory *(*open_memory)(struct vfs *fs, const char *name, size_t bytes_max);

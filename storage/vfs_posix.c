@@ -519,6 +519,14 @@ static int posix_space(struct vfs *fs, const char *path, uint64_t *free_bytes, u
     return 0;
 }
 
+#define INODES_MIN 8 // what one new partition takes
+
+static bool posix_lacks_inodes(struct vfs *fs, const char *path)
+{
+    struct statvfs st;
+    return statvfs(path, &st) == 0 && st.f_files > 0 && st.f_favail < INODES_MIN;
+}
+
 static const struct vfs_ops posix_ops = {
     .name = "posix",
     .open = posix_open,
@@ -536,6 +544,7 @@ static const struct vfs_ops posix_ops = {
     .sync_fs = posix_sync_fs,
     .sync_fs_since = posix_sync_fs_since,
     .boot_id = posix_boot_id,
+    .lacks_inodes = posix_lacks_inodes,
     .mkdir = posix_mkdir,
     .make_private = posix_make_private,
     .rename = posix_rename,

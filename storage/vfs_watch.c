@@ -277,6 +277,12 @@ static int watch_boot_id(struct vfs *fs, uint64_t *out)
     return inner->ops->boot_id(inner, out);
 }
 
+static bool watch_lacks_inodes(struct vfs *fs, const char *path)
+{
+    struct vfs *inner = watch_of(fs)->inner;
+    return inner->ops->lacks_inodes(inner, path);
+}
+
 static struct vfs_memory *watch_open_memory(struct vfs *fs, const char *name, size_t bytes_max)
 {
     struct vfs *inner = watch_of(fs)->inner;
@@ -310,7 +316,7 @@ static int watch_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 }
 
 // ---- the watch --------------------------------------------------------------------------------------------
-_Static_assert(sizeof(struct vfs_ops) == 26 * sizeof(void *), "forward the new operation in watched_ops");
+_Static_assert(sizeof(struct vfs_ops) == 27 * sizeof(void *), "forward the new operation in watched_ops");
 
 static struct vfs_ops watched_ops(const struct vfs_ops *inner)
 {
@@ -332,6 +338,7 @@ static struct vfs_ops watched_ops(const struct vfs_ops *inner)
                             .sync_dir = watch_sync_dir,
                             .sync_fs = watch_sync_fs,
                             .boot_id = inner->boot_id ? watch_boot_id : NULL,
+                            .lacks_inodes = inner->lacks_inodes ? watch_lacks_inodes : NULL,
                             .mkdir = watch_mkdir,
                             .make_private = inner->make_private ? watch_make_private : NULL,
                             .rename = watch_rename,

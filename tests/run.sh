@@ -63,7 +63,7 @@ first_tests=(
 slow_in_ci=(
     tests/cluster/{disks,groups,health,manual,undo}
     tests/cluster/failover/test_{closed_ports,failure_detector,network,one_broker_per_id,silent_nodes}.py
-    tests/cluster/topics/test_{autopilot,scaling}.py
+    tests/cluster/topics/test_{autopilot,scaling,uneven_brokers}.py
     tests/clients/test_exactly_once.py
     tests/cluster/upgrading/test_upgrade.py
 )

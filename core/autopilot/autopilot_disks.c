@@ -3,8 +3,7 @@
 #include <stdlib.h>
 
 #include "core/autopilot/autopilot_model.h"
-
-#define FILL_PERCENT_MAX 98 // whatever the marks, no copy takes the last bytes
+#include "core/base/disk_room.h"
 
 // Machines that were cloned while they ran have the same ids, so the sizes must agree too.
 static struct model_disk *find_disk(struct model *m, struct model_broker *b, const dir_load *dir)
@@ -54,7 +53,7 @@ void model_set_optional_mark(struct model *m)
 int64_t model_disk_room(const struct model *m, const struct model_disk *disk, int32_t mark)
 {
     int32_t percent = m->d->settings.high_percent + mark;
-    percent = percent < FILL_PERCENT_MAX ? percent : FILL_PERCENT_MAX;
+    percent = percent < MOVE_FILL_PERCENT_MAX ? percent : MOVE_FILL_PERCENT_MAX;
     return disk->capacity * percent / 100 - disk->used - disk->arriving;
 }
 

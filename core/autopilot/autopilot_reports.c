@@ -3,6 +3,7 @@
 #include "core/autopilot/autopilot.h"
 #include "core/autopilot/autopilot_strays.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/moves/move_room.h"
 #include "core/protocol/gen/report_load_response.h"
 
 static void list_transfers(struct controller *c, const struct autopilot_decision *d, broker_id id,
@@ -33,7 +34,9 @@ void controller_report_load(struct controller *c, const struct autopilot_setting
     for (; out->rooms_count < load->dirs_count; out->rooms_count++)
         out->rooms[out->rooms_count] = broker_load_room(load, out->rooms_count, limit);
     autopilot_judge_strays(c, AUTOPILOT_STALE * settings->interval_ms, in, out);
-    if (last && last->acts && last->transfers_count > 0 && autopilot_settings_hold(last, c->image))
+    move_room_open(c, in->broker_id, load, settings->high_percent + AUTOPILOT_DISK_URGENT, out);
+    if (out->transfers_count == 0 && last && last->acts && last->transfers_count > 0 &&
+        autopilot_settings_hold(last, c->image))
         list_transfers(c, last, in->broker_id, out);
     if (out->transfers_count > 0)
         load->offset = -1;

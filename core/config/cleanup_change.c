@@ -98,8 +98,10 @@ static struct policy resolve(const struct settings *s)
     for (size_t i = 0; i < s->count; i++)
         if (s->items[i].source == CONFIG_SOURCE_FILE && !slice_is_null(s->items[i].value))
             config_values_set(&file, s->items[i].name, s->items[i].value, CONFIG_FROM_FILE, 0);
-    const struct config_chain chain = {
-        {layer_get, &topic}, {layer_get, &broker}, {layer_get, &cluster}, &file};
+    const struct config_chain chain = {.resource = {layer_get, &topic},
+                                       .broker = {layer_get, &broker},
+                                       .cluster = {layer_get, &cluster},
+                                       .file = &file};
     struct policy p = {.paused = config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY)};
     p.cutoff_limit = config_resolve_long(&chain, CONFIG_KIND_BROKER, CUTOFF_LIMIT_KEY);
     topic_config_resolve(&chain, &p.topic);

@@ -44,6 +44,7 @@ config_lib = static_library('config', config_keys, files(
     'thread_plan.c',
     'tier_config.c',
     'topic_config.c',
+    'topic_defaults.c',
     'values.c',
     'variables.c',
   ),

@@ -125,6 +125,18 @@ static bool number_of(const struct config_key *key, const struct config_synonym 
     return true;
 }
 
+// The default of this name and its stored line, if the file means something else.
+static const struct topic_default *find_overruled(const struct config_chain *chain, struct slice name,
+                                                  struct default_line *line)
+{
+    const struct topic_default *d = chain->stored.get ? topic_default_named(name) : NULL;
+    if (!d)
+        return NULL;
+    struct slice retained = layer_get(&chain->retained, name);
+    *line = default_line_parse(slice_is_null(retained) ? layer_get(&chain->stored, name) : retained);
+    return default_lines_agree(d, *line, default_line_of_file(d, chain->file)) ? NULL : d;
+}
+
 void config_resolve(const struct config_chain *chain, const struct config_key *key, struct slice name,
                     struct config_answer *out)
 {
@@ -132,6 +144,8 @@ void config_resolve(const struct config_chain *chain, const struct config_key *k
                                                CONFIG_SOURCE_FILE, CONFIG_SOURCE_DEFAULT};
     struct slice names[NAMES_MAX];
     int names_count = names_of(key, name, names);
+    struct default_line stored = {0};
+    out->overruled = names_count > 0 ? find_overruled(chain, names[0], &stored) : NULL;
     out->synonyms_count = 0;
     out->value = SLICE_NULL;
     bool own = key->kind != CONFIG_KIND_BROKER;
@@ -144,6 +158,9 @@ void config_resolve(const struct config_chain *chain, const struct config_key *k
     for (size_t s = 0; s < sizeof order / sizeof *order; s++) {
         for (int i = 0; i < names_count; i++) {
             struct slice value = source_get(chain, order[s], names[i]);
+            if (order[s] == CONFIG_SOURCE_FILE && out->overruled) {
+                value = slice_equal(stored.key, names[i]) ? stored.value : SLICE_NULL;
+            }
             if (!slice_is_null(value)) {
                 add(out, names[i], value, order[s]);
             }

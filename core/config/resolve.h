@@ -9,6 +9,7 @@
 
 #include "core/base/arena.h"
 #include "core/config/key.h"
+#include "core/config/topic_defaults.h"
 #include "core/config/values.h"
 
 // Numbers of the DescribeConfigs response (ConfigSource).
@@ -35,6 +36,9 @@ struct config_chain {
     struct config_layer broker;       // dynamic configs of this broker
     struct config_layer cluster;      // dynamic defaults of all brokers
     const struct config_values *file; // what the operator set; may be NULL
+    // Lines (topic_defaults.h) that stand in for the file's, by the name of their default.
+    struct config_layer stored;   // the cluster's; if this layer is empty, the file applies
+    struct config_layer retained; // this broker's exceptions to those
 };
 
 struct config_synonym {
@@ -46,7 +50,9 @@ struct config_synonym {
 struct config_answer {
     struct slice value;        // in the unit of the key asked for; may be null
     enum config_source source; // of the value
-    int32_t synonyms_count;    // all that are set, strongest first
+    const struct topic_default
+        *overruled;         // the file differs from this stored default, and is left out; or NULL
+    int32_t synonyms_count; // all that are set, strongest first
     struct config_synonym synonyms[CONFIG_SYNONYMS_MAX];
     char text[24]; // room for a value that was converted (hours to ms); `value` may point here
 };

@@ -67,6 +67,7 @@ struct broker_load *broker_load_create(const struct kp_report_load_request *in, 
                                  .offset = in->metadata_offset,
                                  .dirs = mem_calloc((size_t)in->dirs_count + 1, sizeof(dir_load)),
                                  .replicas = mem_calloc((size_t)in->replicas_count + 1, sizeof(replica_load)),
+                                 .rooms = mem_calloc((size_t)in->dirs_count + 1, sizeof(int64_t)),
                                  .dirs_count = in->dirs_count,
                                  .replicas_count = in->replicas_count};
     atomic_init(&load->refs, 1);
@@ -96,6 +97,7 @@ void broker_load_unref(struct broker_load *load)
     if (!load || atomic_fetch_sub(&load->refs, 1) > 1)
         return;
     mem_free(load->dirs);
+    mem_free(load->rooms);
     mem_free(load->replicas);
     mem_free(load);
 }

@@ -20,6 +20,9 @@ struct broker_load {
     dir_load *dirs;         // every index in them and in the replicas is valid
     replica_load *replicas; // sorted by topic id and partition
     int32_t dirs_count, replicas_count;
+    // See moves/move_room.h. Only the controller's loop uses these.
+    int32_t fill_percent;
+    int64_t *rooms; // by dir_load.disk
 };
 
 // A copy with one reference; NULL if the report is out of range. A move may fill a disk to `limit_percent`.

@@ -5,6 +5,7 @@
 // unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
 // disk has the directories but no such evidence. A process or machine that has been replaced gets the id
 // back only if the operator reclaims it.
+#include "core/controller/controller_defaults.h"
 #include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/drain.h"
@@ -27,7 +28,8 @@
 #define SIGN_OF_LIFE_US 1000000 // for a running broker to find a new controller, or a dead one's last request
 
 // Copies the features of a registration request into its record and marks a stock node (release.h). A macro
-// because the four generated structs are distinct types with the same fields.
+// because the four generated structs are distinct types with the same fields. The record gets room for one
+// more.
 #define COPY_FEATURES(c, record, request)                                                                    \
     do {                                                                                                     \
         int32_t count = (request)->features_count > 0 ? (request)->features_count : 0;                       \
@@ -38,7 +40,7 @@
                                                      (request)->features[f].max_supported_version};          \
         if (release_needs_stock_mark(ranges, count, (c)->client_id))                                         \
             ranges[count++] = (struct image_feature_range){SLICE_LIT(FEATURE_RELEASE), 0, RELEASE_STOCK};    \
-        (record)->features = arena_zalloc((c)->arena, (size_t)count * sizeof *(record)->features + 1);       \
+        (record)->features = arena_zalloc((c)->arena, ((size_t)count + 1) * sizeof *(record)->features);     \
         (record)->features_count = count;                                                                    \
         for (int32_t f = 0; f < count; f++) {                                                                \
             (record)->features[f].name = ranges[f].name;                                                     \
@@ -116,9 +118,10 @@ static struct refusal check_dirs(struct controller *c, const struct kp_broker_re
                 return controller__refuse(c, KE_INVALID_REGISTRATION, "Directory %s is listed twice.", text);
         for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
             if (b->id != in->broker_id && has_dir(b, in->log_dirs[i]))
-                return controller__refuse(
-                    c, KE_INVALID_REGISTRATION,
-                    "Directory %s is already registered by broker %d: was the disk copied?", text, b->id);
+                return controller__refuse(c, KE_INVALID_REGISTRATION,
+                                          "Directory %s is already registered by broker %d: was the disk "
+                                          "copied? A new broker needs empty directories.",
+                                          text, b->id);
     }
     return NO_REFUSAL;
 }
@@ -310,10 +313,27 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
     COPY_FEATURES(c, r, in);
+    if (release_can(release_asking(in), CAPABILITY_STORED_DEFAULTS))
+        r->features[r->features_count++].name = SLICE_LIT(FEATURE_STORED_DEFAULTS);
     if (registers_dirs(c) && in->log_dirs_count > 0) {
         r->log_dirs = in->log_dirs;
         r->log_dirs_count = in->log_dirs_count;
     }
+}
+
+static void register_defaults(struct controller *c, const struct kp_broker_registration_request *in,
+                              const struct image_broker *old, struct record_list *records)
+{
+    struct image_feature_range *features =
+        arena_zalloc(c->arena, (size_t)in->features_count * sizeof *features);
+    for (int32_t i = 0; i < in->features_count; i++)
+        features[i].name = in->features[i].name;
+    const struct image_broker arriving = {
+        .id = in->broker_id, .features = features, .features_count = in->features_count};
+    controller_defaults_register(
+        c, &arriving,
+        old && (old->log_dirs_count <= 0 ? in->previous_broker_epoch >= 0 : predecessor_shares_dirs(in, old)),
+        records);
 }
 
 void controller_register_broker(struct controller *c, const struct kp_broker_registration_request *in,
@@ -326,11 +346,13 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     if (no.code != KE_NONE) {
         out->error_code = (int16_t)no.code;
         c->why = no.text;
+        if (no.code != KE_DUPLICATE_BROKER_REGISTRATION)
+            kp_tag_add(&out->unknown_tags, KP_TAG_NOT_REGISTERED, no.text, c->arena);
         return;
     }
     if (!old || !uuid_equal(old->incarnation, in->incarnation_id)) {
         predecessor_retire(c, in, old, records);
-        if (records->count + FORMER_DIRS_RECORDS_MAX + 2 >= CONTROLLER_RECORDS_MAX) {
+        if (records->count + FORMER_DIRS_RECORDS_MAX + DEFAULTS_RECORDS_MAX + 2 >= CONTROLLER_RECORDS_MAX) {
             out->error_code = KE_REQUEST_TIMED_OUT; // more may be left: asked again, the next ones follow
             return;
         }
@@ -339,6 +361,8 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     }
     if (release_can(release_asking(in), CAPABILITY_LOGIN_REPORTS))
         node_login_note_caller(c, in->broker_id, records);
+    if (release_can(release_asking(in), CAPABILITY_STORED_DEFAULTS))
+        register_defaults(c, in, old, records);
     registration_record(c, in, old, records);
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);

@@ -2,13 +2,14 @@
 // Refuses the deletion of a protected topic, and configs after which it keeps less.
 //
 // A topic counts as protected if it was before the request, so no request can both lift and destroy. As in a
-// preview, its configs are compared on each broker with a replica. The defaults in that broker's file come
-// with its registration (FEATURE_DEFAULT).
+// preview, its configs are compared on each broker with a replica. That broker's defaults are those of
+// core/metadata/cluster_defaults.h.
 #include "core/controller/protected_topics.h"
 
 #include "core/base/strbuf.h"
 #include "core/config/cleanup_change.h"
 #include "core/metadata/backup_restores.h"
+#include "core/metadata/cluster_defaults.h"
 #include "core/metadata/protection.h"
 
 #define ALL_BROKERS SLICE_LIT("")
@@ -98,8 +99,13 @@ static struct reached reach(struct controller *c, const struct protected_request
     struct slice key, value;
     add_settings(&own, configs_of(c, r, CONFIG_RESOURCE_BROKER, name), CONFIG_SOURCE_DYNAMIC_BROKER);
     for (int32_t i = 0; i < b->features_count; i++)
-        if (feature_is_default(b->features[i].name, &key, &value))
+        if (feature_is_default(b->features[i].name, &key, &value) && !topic_defaults_depend_on(key))
             add_setting(&own, key, value, CONFIG_SOURCE_FILE);
+    for (const struct topic_default *d = topic_defaults; d < topic_defaults + TOPIC_DEFAULTS; d++) {
+        struct default_line line = broker_applied_default(c->image, b, d);
+        if (!slice_is_null(line.key))
+            add_setting(&own, line.key, line.value, CONFIG_SOURCE_FILE);
+    }
     struct reached out = {b->id, arena_dup(c->arena, strbuf_text(&own), own.len),
                           own.len / sizeof *out.defaults};
     strbuf_fini(&own);

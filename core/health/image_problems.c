@@ -9,6 +9,7 @@
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
+#include "core/health/config_problems.h"
 #include "core/health/layout_problems.h"
 #include "core/metadata/backup_restores.h"
 #include "core/metadata/min_isr.h"
@@ -52,6 +53,8 @@ static void examine_topic(struct problems *list, const struct image *image, cons
                          (struct problem_subject){
                              .node = -1, .topic = topic_name(t), .partition = i, .replicas = min_isr + 1},
                          SLICE_FMT "-%d", SLICE_ARG(topic_name(t)), i);
+        if (p->replicas_count > 1 && p->replicas_count <= min_isr && !partition_reassigning(p))
+            problems_add_partition(list, PROBLEM_NO_SPARE_REPLICA, -1, topic_name(t), i);
         rack_risks_count(racks, image, t, i, min_isr_effective_of(image, p, min_isr));
         if (p->leader == LEADER_NONE) {
             problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
@@ -165,6 +168,9 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
                       racks);
     problems_of_racks(list, image, racks, voters);
     problems_of_registrations(list, image, voters);
+    problems_of_configs(list, image);
+    if (voters.count == 2)
+        problems_add(list, PROBLEM_TWO_VOTERS, OF_CLUSTER, NULL);
     examine_losses(list, image);
     examine_restores(list, image);
     examine_given_up(list, image);

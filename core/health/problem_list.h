@@ -267,6 +267,19 @@ PROBLEM(LISTENERS_DIFFER, "listeners_differ", WARNING, "brokers",
     "clients of the listener that differs cannot use the broker's partitions. Unless you intend that, "
     "correct the broker's listeners and restart it before it gets replicas; 'kraft-admin brokers describe "
     "{node}' counts those")
+PROBLEM(DEFAULTS_DIFFER, "defaults_differ", WARNING, "brokers",
+    "1 default of topics differs between the cluster and a broker's file",
+    "{count} defaults of topics differ between the cluster and the brokers' files",
+    "write the same value into the file of every broker, and restart those that you change; 'kraft-admin configs describe "
+    "--broker {node}' shows what applies there. Or set the key for all brokers with kraft-admin configs alter")
+PROBLEM(INTERNAL_TOPIC_POLICY, "internal_topic_policy", WARNING, "topics",
+    "the configs of 1 internal topic delete state that is still in use",
+    "the configs of {count} internal topics delete state that is still in use",
+    "give it the config that health names, with kraft-admin configs alter; 'kraft-admin configs describe {topic}' shows "
+    "those that it has")
+PROBLEM(TWO_VOTERS, "two_voters", WARNING, "quorum",
+    "the quorum has two voters, and stops if either is down", "the quorum has two voters, and stops if either is down",
+    "add a third controller; 'kraft-admin quorum describe' shows the voters")
 PROBLEM(SHARED_NODE_ID, "shared_node_id", WARNING, "brokers",
     "a broker and a separate controller both have the id {node}",
     "{count} ids belong both to a broker and to a separate controller",
@@ -293,6 +306,9 @@ PROBLEM(LOG_DIR_REPLACED, "log_dir_replaced", WARNING, "disks",
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")
+PROBLEM(MOVE_LACKS_ROOM, "move_lacks_room", WARNING, "disks",
+    "a move waits for room on a disk of broker {node}", "moves wait for room on {count} disks",
+    "free space on it, or cancel the move; 'kraft-admin log-dirs --broker {node}' shows what fills it")
 PROBLEM(MEMORY_LOW, "memory_low", WARNING, "brokers",
     "a share of the memory budget of node {node} is filling up", "{count} shares of memory budgets are filling up",
     "before clients are refused, restart the node with more memory or a higher kraft.memory.budget.bytes, or add a "
@@ -355,6 +371,11 @@ PROBLEM(MIRROR_LAGGING, "mirror_lagging", WARNING, "mirrors",
 PROBLEM(SINGLE_REPLICA, "single_replica", WARNING, "partitions",
     "1 partition has only one replica", "{count} partitions have only one replica",
     "run 'kraft-admin topics alter {topic} --replication-factor {replicas}'")
+PROBLEM(NO_SPARE_REPLICA, "no_spare_replica", WARNING, "partitions",
+    "1 partition refuses acks=all as soon as one replica is down",
+    "{count} partitions refuse acks=all as soon as one replica is down",
+    "give the topic more replicas than its min.insync.replicas, or lower that; 'kraft-admin topics describe {topic}' "
+    "shows the replicas")
 PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
     "1 node runs an older release than others", "{count} nodes run an older release than others",
     "finish the upgrade; 'kraft-admin cluster' lists the brokers, and 'kraft-admin quorum describe' the "

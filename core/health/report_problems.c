@@ -57,6 +57,9 @@ void problems_of_stats(struct problems *list, const struct kp_describe_broker_st
         const struct kp_describe_broker_stats_response_dir *d = &stats->dirs[i];
         if (d->state == DISK_OFFLINE)
             problems_add(list, PROBLEM_LOG_DIR_OFFLINE, broker, SLICE_FMT, SLICE_ARG(d->path));
+        else if (d->state == DISK_FULL && d->lacks_inodes)
+            problems_add(list, PROBLEM_LOG_DIR_FULL, broker, SLICE_FMT " (no inodes are left; see df -i)",
+                         SLICE_ARG(d->path));
         else if (d->state == DISK_FULL && d->largest_topics.len > 0)
             problems_add(list, PROBLEM_LOG_DIR_FULL, broker, SLICE_FMT " (largest topics: " SLICE_FMT ")",
                          SLICE_ARG(d->path), SLICE_ARG(d->largest_topics));

@@ -21,8 +21,9 @@
 // Further pseudo-features. Unlike new fields, they pass through the controllers of every release.
 #define FEATURE_MIN_ISR "kraft.min.insync.replicas" // the value in the node's file
 #define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
-#define FEATURE_DEFAULT "kraft.default:"   // KEY=VALUE of a broker's file follows, if cleanup depends on it
-#define FEATURE_RETIRED "kraft.retired"    // the record ends a controller's registration
+#define FEATURE_DEFAULT "kraft.default:"   // KEY=VALUE of a broker's file follows, if topics depend on it
+#define FEATURE_STORED_DEFAULTS "kraft.stored.defaults" // added by the controller; see cluster_defaults.h
+#define FEATURE_RETIRED "kraft.retired"                 // the record ends a controller's registration
 
 #define FEATURE_ELR "eligible.leader.replicas.version"
 
@@ -66,6 +67,7 @@ enum capability {
     CAPABILITY_RESTORES, // a replica sets aside a log that a copy has replaced; stock nodes lack it too
     CAPABILITY_AUTOPILOT_NOTES, // stored absences, healing in any plan or broker; stock nodes lack it too
     CAPABILITY_HISTORY,         // what is deleted is kept for an undo; stock nodes lack it too
+    CAPABILITY_STORED_DEFAULTS, // a broker tells and obeys the defaults of topics; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

@@ -8,6 +8,7 @@
 #include <assert.h>
 
 #include "core/base/bytes.h"
+#include "core/base/disk_room.h"
 
 static_assert(sizeof(struct uuid) == 16, "ids are copied as they are");
 
@@ -329,6 +330,18 @@ int64_t kp_tag_get_same_file_system(const struct kp_unknown_tags *tags)
 {
     struct slice value = kp_tag_get(tags, KP_TAG_SAME_FILE_SYSTEM);
     return value.len == SAME_FILE_SYSTEM_BYTES ? (int64_t)bytes_load_be32(value.data) : -1;
+}
+
+void kp_tag_add_fill_percent(struct kp_unknown_tags *tags, int32_t percent, struct arena *arena)
+{
+    if (percent != MOVE_FILL_PERCENT)
+        *add_value(tags, KP_TAG_FILL_PERCENT, 1, arena) = (uint8_t)percent;
+}
+
+int32_t kp_tag_get_fill_percent(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_FILL_PERCENT);
+    return value.len == 1 && value.data[0] <= MOVE_FILL_PERCENT_MAX ? value.data[0] : MOVE_FILL_PERCENT;
 }
 
 // KP_TAG_RELEASES, a list of:

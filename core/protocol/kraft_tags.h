@@ -16,6 +16,8 @@
 #define KP_TAG_UNCLEANABLE_REASON 10000
 // BrokerRegistration response that refuses: waiting will not free the id. Says who holds it, as UTF-8.
 #define KP_TAG_ID_TAKEN 10000
+// The same: why it is refused for any other reason, as UTF-8.
+#define KP_TAG_NOT_REGISTERED 10003
 // DescribeQuorum response, per observer that is a controller: its listener as text, NAME://HOST:PORT.
 #define KP_TAG_CONTROLLER_LISTENER 10000
 // DescribeQuorum response, per voter: the leader does not expect to hear from it soon.
@@ -32,6 +34,8 @@
 // DescribeConfigs response, per key of a node: why the value that is set for this node has no effect, as
 // UTF-8.
 #define KP_TAG_NO_EFFECT 10000
+// The same, per key: why the value is not that of the broker's file, as UTF-8.
+#define KP_TAG_STORED_DEFAULT 10001
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
 #define KP_TAG_SKIPPED_FOLDERS 10000
 
@@ -54,6 +58,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_DIR_MISSING 10011
 // The same: it is in place of a former directory, and the operator has not accepted that.
 #define KP_TAG_DIR_REPLACED 10012
+// The same: a move waits for room there.
+#define KP_TAG_DIR_LACKS_ROOM 10013
 // BrokerRegistration request: this process has had the id before, under `previous_broker_epoch`.
 #define KP_TAG_REGISTERS_AGAIN 10001
 // BrokerRegistration request: the operator wants this machine to have the id, although it was superseded.
@@ -235,5 +241,10 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 // PartitionRecord and PartitionChangeRecord: core/metadata/unclean_epoch.h.
 #define KP_TAG_UNCLEAN_EPOCH 10000
 #define KP_TAG_VOUCHED 10001
+
+// DescribeLogDirs response, per directory: one byte, the percentage to which moves fill its disk.
+#define KP_TAG_FILL_PERCENT 10014
+void kp_tag_add_fill_percent(struct kp_unknown_tags *tags, int32_t percent, struct arena *arena);
+int32_t kp_tag_get_fill_percent(const struct kp_unknown_tags *tags); // MOVE_FILL_PERCENT without the tag
 
 #endif

@@ -31,6 +31,8 @@ PROCEDURES = {
     'repair/disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
     'prepare/backup.md#restore': 'restore_unfinished',
     'reference/recovery-reference.md#restoring-copies-of-directories': 'restore_set_aside restore_unconfirmed commit_beyond_end',
+    'reference/topic-reference.md#defaults': 'defaults_differ',
+    'reference/autopilot-reference.md#room-for-moves': 'move_lacks_room',
     'reference/limits.md#memory-budget': 'memory_full memory_low',
     'secure/tls.md#renew-certificates': 'certificate_expired certificate_expiring key_store_refused',
     'scale/tiered-storage.md#when-the-store-fails': 'store_failing remote_segments_missing tier_failing',

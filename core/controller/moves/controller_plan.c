@@ -6,6 +6,7 @@
 // The autopilot's moves make way, except for healing that is under way on other partitions. The operator's
 // plan is then computed again on the replicas that this leaves.
 #include "core/controller/autopilot/autopilot_state.h"
+#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/intent.h"
 #include "core/controller/moves/plan_runner.h"
@@ -91,6 +92,8 @@ static struct refusal check_current(struct controller *c, const struct proposal 
         if (!now || !broker_list_equal(reassignment__target(c->arena, now), m->from))
             return outdated(c);
         struct refusal no = drain__check_open(c, broker_list_minus(c->arena, m->to, m->from));
+        if (no.code == KE_NONE)
+            no = controller_defaults_check_move(c, image_topic(c->image, m->topic), m->index, m->to);
         if (no.code != KE_NONE)
             return no;
     }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartitionReassignments and ListPartitionReassignments.
+#include "core/base/strbuf.h"
+#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/controller_moves.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/intent.h"
+#include "core/controller/moves/move_room.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/controller/moves/topic_growth.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
@@ -46,9 +49,60 @@ static struct refusal check_target(struct controller *c, const struct image_part
     return NO_REFUSAL;
 }
 
+struct charge {
+    int64_t *room, size;
+};
+
+// Charges a partition's new copies, and adds each to `charges`.
+static struct refusal admit_copies(struct controller *c, const struct image_topic *t,
+                                   const asked_partition *in, struct strbuf *charges)
+{
+    const struct image_partition *p = topic_partition(t, in->partition_index);
+    for (int32_t i = 0; i < in->replicas_count; i++) {
+        broker_id id = in->replicas[i];
+        if (partition_has_replica(p, id))
+            continue;
+        struct charge charge = {.size = move_room_size(c, topic_id(t), in->partition_index)};
+        const char *why = move_room_obstacle(c, id, charge.size);
+        if (why)
+            return controller__refuse(c, KE_POLICY_VIOLATION,
+                                      "No copy of this request was started. For " SLICE_FMT
+                                      "-%d, broker %d %s.",
+                                      SLICE_ARG(topic_name(t)), in->partition_index, id, why);
+        charge.room = move_room_charge(c, id, charge.size);
+        if (charge.room)
+            strbuf_add(charges, &charge, sizeof charge);
+    }
+    return NO_REFUSAL;
+}
+
+// The copies of a request all run at once, so they must fit together.
+static struct refusal admit_request(struct controller *c,
+                                    const struct kp_alter_partition_reassignments_request *in)
+{
+    struct strbuf charges = {0};
+    struct refusal no = NO_REFUSAL;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        const struct image_topic *t = image_topic_named(c->image, in->topics[i].name);
+        for (int32_t k = 0; t && no.code == KE_NONE && k < in->topics[i].partitions_count; k++) {
+            const asked_partition *asked = &in->topics[i].partitions[k];
+            const struct image_partition *p = topic_partition(t, asked->partition_index);
+            if (p && asked->replicas_count > 0 &&
+                check_target(c, p, BROKER_LIST(asked, replicas), in->allow_replication_factor_change).code ==
+                    KE_NONE)
+                no = admit_copies(c, t, asked, &charges);
+        }
+    }
+    const struct charge *made = (const struct charge *)(void *)charges.data;
+    for (size_t i = 0; no.code != KE_NONE && i < charges.len / sizeof *made; i++)
+        *made[i].room += made[i].size;
+    strbuf_fini(&charges);
+    return no;
+}
+
 static struct refusal alter(struct intent_change *intent, const struct image_topic *t,
-                            const asked_partition *in, bool allow_factor_change, struct hmap *seen,
-                            struct record_list *records)
+                            const asked_partition *in, bool allow_factor_change, struct refusal of_copies,
+                            struct hmap *seen, struct record_list *records)
 {
     struct controller *c = intent->c;
     const struct image_partition *p = t ? topic_partition(t, in->partition_index) : NULL;
@@ -70,9 +124,13 @@ static struct refusal alter(struct intent_change *intent, const struct image_top
         return no;
     }
     struct refusal no = check_target(c, p, BROKER_LIST(in, replicas), allow_factor_change);
+    if (no.code == KE_NONE)
+        no = controller_defaults_check_move(c, t, in->partition_index, BROKER_LIST(in, replicas));
     if (no.code != KE_NONE)
         return no;
     move.to = BROKER_LIST(in, replicas);
+    if (of_copies.code != KE_NONE && broker_list_missing(move.to, PARTITION_LIST(p, replicas)) > 0)
+        return of_copies;
     reassignment__start(c, t, in->partition_index, move.to, records);
     intent_note_move(intent, &move, true);
     if (in->replicas_count != p->replicas_count - p->removing_count &&
@@ -95,6 +153,7 @@ void controller_alter_reassignments(struct controller *c,
     hmap_init_for_peers(&seen, HMAP_SLICE);
     struct intent_change intent;
     intent_begin(&intent, c, false, records);
+    struct refusal of_copies = admit_request(c, in);
     for (int32_t i = 0; i < in->topics_count; i++) {
         const asked_topic *asked = &in->topics[i];
         const struct image_topic *t = image_topic_named(c->image, asked->name);
@@ -104,8 +163,8 @@ void controller_alter_reassignments(struct controller *c,
             arena_alloc(c->arena, (size_t)asked->partitions_count * sizeof(partition_result) + 1);
         result->partitions_count = asked->partitions_count;
         for (int32_t k = 0; k < asked->partitions_count; k++) {
-            struct refusal no =
-                alter(&intent, t, &asked->partitions[k], in->allow_replication_factor_change, &seen, records);
+            struct refusal no = alter(&intent, t, &asked->partitions[k], in->allow_replication_factor_change,
+                                      of_copies, &seen, records);
             result->partitions[k] =
                 (partition_result){.partition_index = asked->partitions[k].partition_index,
                                    .error_code = (int16_t)no.code,

@@ -3,8 +3,10 @@
 #include "core/controller/moves/plan_runner.h"
 
 #include "core/controller/autopilot/autopilot_notes.h"
+#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/intent.h"
+#include "core/controller/moves/move_room.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
@@ -239,6 +241,25 @@ static bool waits_for_other_reassignment(struct controller *c, const struct plan
     return partition_reassigning(p) && !plan_heads_for(c, p, m->to);
 }
 
+int64_t plan_move_size(const struct controller *c, const struct plan_move *m)
+{
+    int64_t reported = move_room_size(c, m->topic, m->index);
+    return reported > 0 ? reported : m->size;
+}
+
+static const char *new_copy_obstacle(struct controller *c, const struct plan_move *m,
+                                     const struct image_partition *p, broker_id id)
+{
+    const char *why = drain__why_closed(c->image, id);
+    if (!why)
+        why = move_room_obstacle(c, id, plan_move_size(c, m));
+    // A lost replica is replaced on any broker that keeps what the cluster does.
+    if (why || (m->goal == AUTOPILOT_REPLACE &&
+                !controller_defaults_keep_less(c->image, image_broker(c->image, id))))
+        return why;
+    return controller_defaults_obstacle(c, image_topic(c->image, m->topic), p, id);
+}
+
 static const char *replica_obstacle(struct controller *c, const struct plan_move *m,
                                     const struct image_partition *p, broker_id id)
 {
@@ -255,10 +276,11 @@ static const char *replica_obstacle(struct controller *c, const struct plan_move
     if (m->goal && !partition_has_replica(p, id) && intent_shedding(c->image, id).emptied)
         return "was emptied by an operator";
     if (!partition_has_replica(p, id))
-        return drain__why_closed(c->image, id);
+        return new_copy_obstacle(c, m, p, id);
     if (!image_broker_dir_online(b, partition_directory_of(p, id)))
         return "has the replica in a failed log directory";
-    return stays ? "must be in sync before other replicas are removed" : NULL;
+    return stays ? "must be in sync before other replicas are removed"
+                 : move_room_stoppage(c, id, m->topic, m->index);
 }
 
 const char *plan_move_obstacle(struct controller *c, const struct plan_move *m,

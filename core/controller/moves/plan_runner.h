@@ -46,5 +46,7 @@ bool plan_is_at_risk(const struct controller *c, const struct image_topic *t,
 // Why a move cannot start or finish now; NULL if nothing is in its way.
 const char *plan_move_obstacle(struct controller *c, const struct plan_move *m,
                                const struct image_partition *p);
+// The bytes of one replica as last reported, or else as planned.
+int64_t plan_move_size(const struct controller *c, const struct plan_move *m);
 
 #endif

@@ -6,6 +6,7 @@
 // -> SERVING; back to FOLLOWING at any time by on_leadership(not active).
 //
 // Invariant: `latest` is the committed image when `batches` is empty, else the image behind the last batch.
+#include "core/controller/controller_defaults.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_size.h"
 #include "core/server/active/removal_log.h"
@@ -150,6 +151,8 @@ static void decide_expire(struct controller_op *op, struct controller *c, struct
     controller_expire_sessions(c, records);
     if (records->count == 0)
         controller_follow_min_isr(c, records);
+    if (records->count == 0)
+        controller_defaults_review(c, records);
     if (records->count == 0)
         sweep_tokens(op->node, c, records);
     if (records->count == 0)

@@ -5,7 +5,9 @@
 #include "core/base/assert.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
+#include "core/config/check.h"
 #include "core/config/cleanup_change.h"
+#include "core/config/topic_defaults.h"
 #include "core/controller/undo/history.h"
 #include "core/controller/sessions.h"
 #include "core/protocol/gen/apis.h"
@@ -66,19 +68,20 @@ static void later(struct broker_lifecycle *lc, uint32_t ms)
 }
 
 // ---- registration ---------------------------------------------------------------------------------------
-// The controller needs these to tell whether a topic would keep less, and how long the history is kept.
+// The controller needs these for the defaults of topics, and for how long the history is kept.
 static void add_file_defaults(const struct config_values *file, struct kp_broker_registration_request *q,
                               struct arena *arena)
 {
     for (size_t i = 0; file && i < file->count; i++) {
         const struct config_entry *e = file->items[i];
-        bool is_needed = cleanup_change_depends_on(e->key) || slice_equal_str(e->key, UNDO_TIME_KEY);
-        if (!is_needed || slice_is_null(e->value) || e->value.len > DEFAULT_BYTES_MAX)
+        bool is_needed = topic_defaults_depend_on(e->key) || cleanup_change_depends_on(e->key) ||
+                         slice_equal_str(e->key, UNDO_TIME_KEY);
+        if (!is_needed || slice_is_null(e->value) || config_trim(e->value).len > DEFAULT_BYTES_MAX)
             continue;
         struct kp_broker_registration_request_feature *f = &q->features[q->features_count++];
         kp_broker_registration_request_feature_init(f);
         f->name = slice_str(arena_printf(arena, FEATURE_DEFAULT SLICE_FMT "=" SLICE_FMT, SLICE_ARG(e->key),
-                                         SLICE_ARG(e->value)));
+                                         SLICE_ARG(config_trim(e->value))));
     }
 }
 
@@ -129,8 +132,11 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     return kp_broker_registration_request_encode(&q, out, version);
 }
 
-static void registration_refused(struct broker_lifecycle *lc, int16_t error)
+static void registration_refused(struct broker_lifecycle *lc, int16_t error, struct slice reason)
 {
+    struct errmsg why = {""};
+    if (reason.len > 0)
+        (void)err_set(&why, 0, SLICE_FMT, SLICE_ARG(reason));
     if (error == KE_INCONSISTENT_CLUSTER_ID)
         node_stop(
             lc->opts.node,
@@ -144,14 +150,16 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error)
         node_stop(
             lc->opts.node, "broker %d could not register within %u ms (last answer: %s): %s", lc->opts.id,
             lc->opts.registration_timeout_ms, kafka_error_name(error),
-            error == KE_REQUEST_TIMED_OUT
+            why.text[0] ? why.text
+            : error == KE_REQUEST_TIMED_OUT
                 ? "no active controller was found. Start a majority of the voters, and name one that "
                   "runs in controller.quorum.bootstrap.servers"
                 : "is another process running with this node.id, and do the controllers have a leader?");
     bool waits = error == KE_DUPLICATE_BROKER_REGISTRATION && controller_channel_is_kafka(lc->opts.channel);
     if (log_limit_allow(&lc->refused_limit, node_now(lc->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
-        log_warn(lc->opts.log, "lifecycle", "registration was refused, trying again", "broker=%d error=%s%s",
-                 lc->opts.id, kafka_error_name(error),
+        log_warn(lc->opts.log, "lifecycle", "registration was refused, trying again",
+                 "broker=%d error=%s%s%s%s", lc->opts.id, kafka_error_name(error),
+                 why.text[0] ? " reason=" : "", why.text,
                  waits ? " hint=\"Kafka's controllers first let the last process's session expire\"" : "");
     later(lc, RETRY_MS);
 }
@@ -190,7 +198,7 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
     if (taken.text[0])
         lc->opts.id_taken(lc->opts.data, taken.text, kp_tag_has(&a->unknown_tags, KP_TAG_SUPERSEDED));
     if (error != KE_NONE) {
-        registration_refused(lc, error);
+        registration_refused(lc, error, a ? kp_tag_get(&a->unknown_tags, KP_TAG_NOT_REGISTERED) : SLICE_NULL);
         return CHANNEL_DONE;
     }
     lc->epoch = a->broker_epoch;

@@ -292,8 +292,12 @@ static void obeyed(struct node_job *job)
 static void take_response(struct load_reports *r, const struct kp_report_load_response *in)
 {
     r->interval_ms = in->interval_ms > INTERVAL_MS_MIN ? (uint32_t)in->interval_ms : INTERVAL_MS_MIN;
-    for (int32_t i = 0; i < in->rooms_count && i < r->out.dirs_count; i++)
-        atomic_store(&r->broker->env.dirs[r->dirs[i]].room, in->rooms[i]);
+    for (int32_t i = 0; i < in->rooms_count && i < r->out.dirs_count; i++) {
+        struct replica_dir *d = &r->broker->env.dirs[r->dirs[i]];
+        atomic_store(&d->room, in->rooms[i]);
+        atomic_store(&d->arrivals, 0);
+        atomic_store(&d->fill_percent, in->fill_percent);
+    }
     r->in = (struct kp_report_load_response){.deletions_count = in->deletions_count,
                                              .transfers_count = in->transfers_count};
     if (in->deletions_count > 0)

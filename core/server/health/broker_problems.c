@@ -9,6 +9,7 @@
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_outages.h"
+#include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
@@ -54,6 +55,8 @@ static void examine_directories(struct problems *list, struct broker *b)
             problems_add(list, PROBLEM_LOG_DIR_MISSING, OF_NODE(b->settings.id), "%s", path);
         if (known_dirs_is_new_disk(b->vfs, path))
             problems_add(list, PROBLEM_LOG_DIR_REPLACED, OF_NODE(b->settings.id), "%s", path);
+        if (copy_room_is_lacking(&b->env, &b->env.dirs[i]))
+            problems_add(list, PROBLEM_MOVE_LACKS_ROOM, OF_NODE(b->settings.id), "%s", path);
         if (log_journal_was_damaged(b->env.dirs[i].dir))
             problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s", path);
         if (journal_replay_was_incomplete(b->env.dirs[i].dir))

@@ -94,6 +94,8 @@ static void list_dirs(struct collection *c, struct broker_sample sample)
         }
         if (log_dir_is_full(dir)) {
             d->state = DISK_FULL;
+            struct vfs *fs = log_dir_fs(dir);
+            d->lacks_inodes = fs->ops->lacks_inodes && fs->ops->lacks_inodes(fs, log_dir_path(dir));
             d->largest_topics = name_largest_topics(c, sample, dir);
         }
     }

@@ -113,7 +113,10 @@ struct replica_dir {
     atomic_int partitions;             // logs in it: new ones go where there are fewest
     atomic_bool cordoned;              // listed in cordoned.log.dirs
     atomic_bool copy_lacks_room;       // a mirror's copy waits, so `replaced` cutoff files must go
-    _Atomic int64_t room;              // bytes that moves may add, as the controller last said; 0 at first
+    _Atomic int64_t room;              // bytes until it is crowded, as the controller last said; 0 at first
+    atomic_int arrivals;               // copies that have begun here since then
+    atomic_int fill_percent;           // see copy_room.h; 0 until the controller has told it
+    _Atomic mono_us move_waited;       // when a move last found no room; 0 never
     _Atomic int64_t releasing;         // bytes of removed replicas that wait for their deletion
     struct flusher *flusher;           // NULL without `dir`
     struct committer *committer;       // the same

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "core/metadata/cluster_defaults.h"
+
 static struct slice get_entry(const void *data, struct slice key)
 {
     const struct image_config *c = data;
@@ -36,6 +38,12 @@ struct config_chain image_configs(const struct image *image, const struct config
     (void)snprintf(broker, sizeof broker, "%d", id);
     chain.broker = layer_of(image_config(image, CONFIG_RESOURCE_BROKER, slice_str(broker)));
     chain.cluster = layer_of(image_config(image, CONFIG_RESOURCE_BROKER, SLICE_LIT("")));
+    const struct image_broker *self = image_broker(image, id);
+    if (self ? cluster_defaults_bind(self) : type == CONFIG_RESOURCE_TOPIC && cluster_defaults_exist(image)) {
+        chain.stored = layer_of(private_state_section(image, PRIVATE_TOPIC_DEFAULTS));
+        chain.retained =
+            layer_of(self ? private_section_entries(image, retained_defaults_section(id)) : NULL);
+    }
     if (type != CONFIG_RESOURCE_BROKER)
         chain.resource = layer_of(image_config(image, type, name));
     return chain;

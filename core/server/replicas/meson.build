@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'copy_room.c',
   'disk_stats.c',
   'partition_cache.c',
   'replica_apply.c',

@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/controller/autopilot/autopilot_state.h"
+#include "core/metadata/cluster_defaults.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/mirror/producer_range.h"
 #include "core/metadata/tier_heads.h"
@@ -430,9 +431,26 @@ static bool changes_own_sync(const struct applying *a, const struct delta_config
                (a->delta->from != NULL && topic_has_own_sync(a->delta->from, c->name));
 }
 
+static bool changes_stored_defaults(const struct applying *a)
+{
+    const struct image *from = a->delta->from;
+    const struct image_broker *before = from ? image_broker(from, a->m->env->settings->id) : NULL;
+    const struct image_broker *after = image_broker(a->image, a->m->env->settings->id);
+    if (from == NULL || after == NULL || (a->delta->configs_count == 0 && before == after)) {
+        return false;
+    }
+    bool changes = before == NULL || cluster_defaults_bind(before) != cluster_defaults_bind(after);
+    for (const struct topic_default *d = topic_defaults; !changes && d < topic_defaults + TOPIC_DEFAULTS;
+         d++) {
+        changes = !default_line_equal(broker_applied_default(from, before, d),
+                                      broker_applied_default(a->image, after, d));
+    }
+    return changes;
+}
+
 static void apply_configs(struct applying *a)
 {
-    bool all = false, syncs_changed = false;
+    bool all = changes_stored_defaults(a), syncs_changed = false;
     for (int64_t i = 0; i < a->delta->configs_count; i++) {
         const struct delta_config *c = &a->delta->configs[i];
         struct private_section s;

@@ -2,9 +2,9 @@
 // Gives a replica that is new to this process its log: one found at the start, a kept one or an empty one.
 #include <stdio.h>
 #include "core/base/assert.h"
+#include "core/base/broker_list.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
-#include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/partition/partition_adoption.h"
@@ -62,9 +62,16 @@ static unsigned find_offline_dir(const struct replica_manager *m)
     return i;
 }
 
+// Copies that begin together share the disks by their room.
+static int64_t room_for_next_copy(const struct replica_dir *d)
+{
+    int64_t room = d->room;
+    return room > 0 ? room / (d->arrivals + 1) : room;
+}
+
 static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b, bool by_room)
 {
-    int64_t own = a->room, other = b->room;
+    int64_t own = room_for_next_copy(a), other = room_for_next_copy(b);
     if (a->cordoned != b->cordoned) {
         return b->cordoned;
     }
@@ -73,8 +80,7 @@ static bool is_better_dir(const struct replica_dir *a, const struct replica_dir 
 }
 
 // The image's directory where it names one of ours, else the one that AlterReplicaLogDirs asked for, else the
-// one with the fewest partitions. A crowded or cordoned one is the last resort. The autopilot has
-// planned its moves `by_room`, for the roomiest one.
+// one with the fewest partitions. A crowded or cordoned one is the last resort. A move's copy goes `by_room`.
 static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted,
                            bool by_room)
 {
@@ -97,6 +103,9 @@ static unsigned choose_dir(struct replica_manager *m, const struct delta_partiti
             (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best], by_room))) {
             best = i;
         }
+    }
+    if (by_room && best < m->dirs_count) {
+        (void)atomic_fetch_add(&m->dirs[best].arrivals, 1);
     }
     return best;
 }
@@ -359,7 +368,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
         former_end = log_dir_loss(plog_dir(log), name, d->index);
     }
     bool starts_empty = dir == m->dirs_count;
-    bool by_room = d->after->adding_count > 0 && !slice_is_null(autopilot_running_goal(a->image));
+    bool by_room = broker_list_has(PARTITION_LIST(d->after, adding), m->env->settings->id);
     dir = starts_empty ? choose_dir(m, d, wanted, by_room) : dir;
     if (starts_empty && !withheld) {
         step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);

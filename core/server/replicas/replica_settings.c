@@ -59,10 +59,34 @@ static int64_t resolve_rate(const struct image *image, broker_id id, struct conf
     return standing < rate ? standing : rate;
 }
 
+static void warn_of_unused_defaults(struct replica_manager *m, const struct config_chain *chain)
+{
+    struct arena arena;
+    arena_init(&arena);
+    for (const struct topic_default *d = topic_defaults; d < topic_defaults + TOPIC_DEFAULTS; d++) {
+        struct config_answer a;
+        config_resolve(chain, config_find(CONFIG_KIND_TOPIC, slice_str(d->topic_key)),
+                       slice_str(d->topic_key), &a);
+        struct default_line file = default_line_of_file(d, chain->file),
+                            applied = {a.synonyms[0].name, a.synonyms[0].value};
+        bool is_dynamic = a.source < CONFIG_SOURCE_FILE;
+        if (default_lines_agree(d, file, applied) || (is_dynamic && slice_is_null(file.key)))
+            continue;
+        log_warn(m->env->log, "config",
+                 is_dynamic ? "a dynamic config hides a default of this broker's file"
+                            : "the cluster's default applies until the files of all brokers are changed",
+                 "applies=\"%s\" file=\"%s\"", default_line_text(d, applied, &arena),
+                 default_line_text(d, file, &arena));
+    }
+    arena_fini(&arena);
+}
+
 void replica_read_settings(struct replica_manager *m, const struct image *image)
 {
     const struct broker_settings *s = m->env->settings;
     struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    if (!m->seen_image)
+        warn_of_unused_defaults(m, &chain);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++)
         throttle_set_rate(&m->env->throttles[i], resolve_rate(image, s->id, chain, rate_keys[i]));
     replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Moves a fetcher's partitions between their states; fetcher.h has the diagram.
+#include "core/base/broker_list.h"
+#include "core/metadata/topic_name.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/replicas/copy_room.h"
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
@@ -251,8 +254,24 @@ static bool is_copy_without_room(const struct followed *e, size_t bytes)
     return lacks;
 }
 
+// A move's new replica, which nobody waits for yet. An internal topic gets its further replicas regardless.
+static bool is_move_without_room(const struct followed *e, size_t bytes)
+{
+    const struct image *image = e->fetcher->home->image;
+    if (bytes == 0 || image_reassigning_count(image) == 0)
+        return false;
+    const struct image_partition *p = image_partition(image, e->key.topic_id, e->key.index);
+    broker_id self = e->fetcher->broker->settings.id;
+    if (!p || !broker_list_has(PARTITION_LIST(p, adding), self) || partition_in_isr(p, self))
+        return false;
+    if (p->removing_count == 0 && topic_name_is_internal(topic_name(image_topic(image, e->key.topic_id))))
+        return false;
+    return !copy_room_admits(e->partition->env, atomic_load(&e->partition->dir), bytes);
+}
+
 // The leader's log start is still taken over, since it may make room.
-static void refuse_records(struct followed *e, const struct follower_action *a, struct errmsg *why)
+static void refuse_records(struct followed *e, const struct follower_action *a, const char *reason,
+                           struct errmsg *why)
 {
     struct follower_action offsets = *a;
     uint8_t failures = e->failures;
@@ -260,14 +279,19 @@ static void refuse_records(struct followed *e, const struct follower_action *a, 
     change_log(e, &offsets, why);
     e->failures = failures;
     if (e->state == FOLLOWED_FETCHING)
-        retry(e, "the disk is nearly full, and the partition is a mirror's copy", true);
+        retry(e, reason, true);
 }
 
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why)
 {
     switch (a->step) {
     case FOLLOWER_APPEND:
-        (is_copy_without_room(e, a->records.len) ? refuse_records : change_log)(e, a, why);
+        if (is_copy_without_room(e, a->records.len))
+            refuse_records(e, a, "the disk is nearly full, and the partition is a mirror's copy", why);
+        else if (is_move_without_room(e, a->records.len))
+            refuse_records(e, a, "the move waits for room on the disk", why);
+        else
+            change_log(e, a, why);
         break;
     case FOLLOWER_RESTART:
     case FOLLOWER_TRUNCATE:

@@ -4,6 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/aside/log_aside.h"
@@ -285,13 +286,22 @@ static void fail(struct log_move *move, bool source_lost, const char *reason)
         discard_future(move);
 }
 
+static bool has_room(struct log_move *move, size_t max_bytes)
+{
+    struct partition *p = move->partition;
+    mutex_lock(&p->lock);
+    bool is_empty = p->log == NULL || plog_start_offset(p->log) == plog_end_offset(p->log);
+    mutex_unlock(&p->lock);
+    return is_empty || move->caught_up || copy_room_admits(p->env, plog_dir(move->future), max_bytes);
+}
+
 enum log_move_status log_move_step(struct log_move *move, size_t max_bytes)
 {
     struct partition *p = move->partition;
     struct errmsg why = {""};
     int err = prepare(move, &why);
     if (err == 0 && move->future && max_bytes > 0)
-        err = check_source(move, &why);
+        err = has_room(move, max_bytes) ? check_source(move, &why) : ERR_AGAIN;
     if (err == 0 && move->future && max_bytes > 0) {
         partition_preload_index(p, plog_end_offset(move->future));
         err = move->caught_up ? try_switch(move, &why) : copy_some(move, max_bytes, &why);

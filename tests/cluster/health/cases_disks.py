@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import subprocess
 
 import kraft
 import replicated
@@ -183,3 +184,35 @@ def full_disk_of_a_controller(cluster, operator, stack):
     assert 'KAFKA_STORAGE_ERROR' in kraft.admin(broker.address, 'topics', 'create', 't', check=False).stderr
     operator.follows()
     os.remove(ballast)
+
+
+@case('move_lacks_room')
+def disk_that_fills_during_a_move(cluster, operator, stack):
+    node, disk = node_on_a_small_disk(cluster, stack)
+    assert disk.remount('size=256m')
+    brokers = replicated.Brokers([node, add_broker(cluster, node, 2, {}).start()])
+    brokers.create_topic('large', [[2]], {'retention.ms': -1})
+    for _ in range(40):
+        brokers.produce('large', wire.batch([bytes(1_000_000)]))
+    kraft.admin(node.address, 'brokers', 'drain', '2', '--throttle', '10KB')
+    kraft.wait_for('start of the copy', lambda: os.path.isdir(f'{disk.path}/data/large-0'))
+    ballast = disk.fill(leave=35 << 20)
+    kraft.admin(node.address, 'rebalance', '--resume', '--throttle', '1GB')
+    operator.sees(node)
+    assert 'broker 1 has no room ' in operator.admin('rebalance', '--status').stdout
+    assert disk.free() > 24 << 20
+    brokers.produce('t', wire.batch([bytes(1_000_000)]))
+    operator.follows()
+    os.remove(ballast)
+    assert operator.admin('brokers', 'drain', '2', '--wait').returncode == 0
+
+
+@case('log_dir_full')
+def disk_without_inodes(cluster, operator, stack):
+    node, disk = node_on_a_small_disk(cluster, stack)
+    usage = os.statvfs(disk.path)
+    assert disk.remount(f'size=256m,nr_inodes={usage.f_files - usage.f_ffree}')
+    with subprocess.Popen([kraft.tool('kraft-admin'), '-b', node.address, 'produce', 't', '--file', __file__, '--timeout', '100']):
+        assert 'no inodes are left' in operator.sees(node)
+        operator.follows()
+        assert disk.remount('nr_inodes=10000')

@@ -143,3 +143,13 @@ def two_separate_voters_in_one_rack(cluster, operator):
     moved.extra |= {'broker.rack': 'c'}
     moved.write_config()
     moved.start(wait=False)
+
+
+@case('two_voters', slow=False)
+def quorum_of_two(cluster, operator):
+    brokers = replicated.start(cluster, 1, controllers=2)
+    operator.sees(brokers[11])
+    operator.follows()
+    third = cluster.add(3, roles='controller', bootstrap=brokers[11].bootstrap, extra={'controller.quorum.auto.join.enable': 'true'})
+    third.format(cluster.cluster_id, '--no-initial-controllers')
+    third.start()

@@ -272,6 +272,8 @@ struct plan {
     uint32_t autopilot_ms;   // kraft.autopilot.interval.ms; 0: default
     uint32_t dead_after_ms;  // kraft.autopilot.dead.after.ms; 0: default
     bool balances;           // the autopilot's mode is balance, else heal
+    bool uneven;             // the brokers' disks differ in size, and their files in the defaults of topics
+    bool crowded;            // and until the faults end, others fill every third disk to 90 or 93 %
     bool mistakes;           // the operator makes some, and repairs only what health tells it to
     bool elr;                // eligible leader replicas (KIP-966)
     bool tiered;             // every topic of the clients is

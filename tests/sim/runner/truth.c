@@ -588,6 +588,12 @@ static bool must_go(struct run *r, const struct finding *f)
     case PROBLEM_SINGLE_REPLICA:
         check_advised_replicas(r, &f->subject);
         return false;
+    case PROBLEM_DEFAULTS_DIFFER:
+        return !r->sim.plan->uneven;
+    case PROBLEM_NO_SPARE_REPLICA:
+        return r->sim.plan->min_isr < 2;
+    case PROBLEM_TWO_VOTERS:
+        return !r->sim.plan->dynamic;
     case PROBLEM_UNCLEAN_SHUTDOWN: // it ends after a day
         return false;
     case PROBLEM_OFFLINE_PARTITIONS:

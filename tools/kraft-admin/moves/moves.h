@@ -33,7 +33,7 @@ struct move_goal {
 };
 
 // moves_plan.c: computes the moves into `request` and describes them in `report`. If only some are
-// feasible, it says why and sets `request->partial`.
+// feasible, it says why and sets `request->partial`. A plan that lacks room is refused.
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
                json_t *report);
 // Plans a drain or a rebalance on a measured inventory, and neither prints nor sends anything. The brokers

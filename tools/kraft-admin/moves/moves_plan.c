@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the planner on the cluster's inventory and describes the result.
+#include <stdlib.h>
+
+#include "core/base/disk_room.h"
+#include "core/base/mem.h"
 #include "core/base/strbuf.h"
+#include "tools/kraft-admin/moves/disk_forecast.h"
 #include "tools/kraft-admin/moves/moves.h"
-#include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
 #define REBALANCE_MOVES_MAX                                                                                  \
     50000 // a larger rebalance might not fit in the metadata log's batch; it takes several runs
 // A plan fills a broker's disks to the first mark, or to a little above the cluster's mean if that is higher.
-// Only a required copy that fits nowhere else goes beyond.
+// Only a required copy that fits nowhere else goes beyond, as far as the rule of room allows.
 #define FILL_PERCENT 75
 #define FILL_ABOVE_MEAN 5
-#define FILL_PERCENT_MAX 95
+#define PLANNER_RUNS_MAX 8
 
 struct totals {
     int32_t replicas, leaders;
@@ -26,6 +30,7 @@ struct draft {
     const struct inventory_partition *chosen; // the partitions of `input`, in the same order
     struct planner_input input;               // brokers are in the order of the inventory
     struct totals *before, *after;            // by broker, for the chosen partitions
+    struct disk_forecast *forecasts;          // by broker
 };
 
 static enum planner_role role_of(const struct move_goal *goal, const broker_info *b)
@@ -35,22 +40,40 @@ static enum planner_role role_of(const struct move_goal *goal, const broker_info
     return b->accepts_replicas && !b->fenced && !b->stopping ? PLANNER_OPEN : PLANNER_FROZEN;
 }
 
-static void set_room(const struct inventory *inv, struct planner_broker *brokers)
+static void add_disk(struct planner_broker *b, const struct forecast_disk *disk, int64_t percent)
 {
+    int64_t most = disk->room > 0 ? disk->room : 0;
+    int64_t room = disk->capacity / 100 * percent - disk->used_after;
+    room = room < 0 ? 0 : room < most ? room : most;
+    b->capacity += disk->capacity;
+    b->room += room;
+    b->reserve += most - room;
+    b->copy_max = most > b->copy_max ? most : b->copy_max;
+}
+
+static void set_room(struct draft *d, struct planner_broker *brokers)
+{
+    const struct inventory *inv = &d->inventory;
     double capacity = 1, used = 0;
+    d->forecasts = arena_alloc(&d->a->arena, (size_t)inv->brokers_count * sizeof *d->forecasts + 1);
     for (int32_t i = 0; i < inv->brokers_count; i++) {
-        const struct inventory_broker *b = &inv->brokers[i];
-        brokers[i].capacity = b->free_bytes >= 0 && b->info.capacity > 0 ? b->info.capacity : 0;
-        if (brokers[i].role == PLANNER_OPEN && brokers[i].capacity > 0) {
-            capacity += (double)b->info.capacity;
-            used += (double)(b->info.capacity - b->free_bytes);
+        struct disk_forecast *f = &d->forecasts[i];
+        disk_forecast_init(f, inv, &inv->brokers[i], &d->a->arena);
+        for (int32_t k = 0; brokers[i].role == PLANNER_OPEN && k < f->count; k++) {
+            capacity += f->disks[k].takes_replicas ? (double)f->disks[k].capacity : 0;
+            used += f->disks[k].takes_replicas ? (double)f->disks[k].used : 0;
         }
     }
     int64_t percent = (int64_t)(100 * used / capacity) + FILL_ABOVE_MEAN;
-    percent = percent < FILL_PERCENT ? FILL_PERCENT : percent > FILL_PERCENT_MAX ? FILL_PERCENT_MAX : percent;
     for (int32_t i = 0; i < inv->brokers_count; i++) {
-        brokers[i].reserve = brokers[i].capacity / 100 * (100 - percent);
-        brokers[i].room = inv->brokers[i].free_bytes - brokers[i].reserve;
+        for (int32_t k = 0; k < d->forecasts[i].count; k++)
+            if (d->forecasts[i].disks[k].takes_replicas)
+                add_disk(&brokers[i], &d->forecasts[i].disks[k],
+                         percent > FILL_PERCENT ? percent : FILL_PERCENT);
+        if (brokers[i].room == 0) { // even an empty replica goes there only if it must
+            brokers[i].room--;
+            brokers[i].reserve++;
+        }
     }
 }
 
@@ -79,7 +102,7 @@ static int make_input(struct draft *d)
                                              .role = role_of(goal, &b->info),
                                              .other_replicas = goal->topic ? b->replicas : 0};
     }
-    set_room(inv, brokers);
+    set_room(d, brokers);
     for (int32_t i = 0; i < count; i++) {
         const struct inventory_partition *p = &d->chosen[i];
         partitions[i] =
@@ -130,6 +153,26 @@ static void report_obstacle(const struct draft *d, enum planner_obstacle obstacl
     strbuf_fini(&names);
 }
 
+static const char *room_remedy(const struct draft *d)
+{
+    int32_t percent = MOVE_FILL_PERCENT;
+    for (int32_t i = 0; i < d->inventory.brokers_count; i++)
+        percent = d->forecasts[i].count > 0 ? d->forecasts[i].disks[0].fill_percent : percent;
+    return arena_printf(&d->a->arena,
+                        "Moves fill a disk to %d %%, and leave the rest to producers. Free some space, or "
+                        "add a disk or a broker.",
+                        percent);
+}
+
+// The part of such a plan that fits would leave every disk at its limit.
+static bool lacks_room(const struct draft *d)
+{
+    for (int32_t i = 0; i < d->input.partitions_count; i++)
+        if (d->input.partitions[i].obstacle == PLANNER_NO_ROOM)
+            return true;
+    return false;
+}
+
 static void report_obstacles(const struct draft *d, bool others_move)
 {
     const char *outcome = others_move ? "These stay where they are." : "Nothing was moved.";
@@ -154,8 +197,7 @@ static void report_obstacles(const struct draft *d, bool others_move)
                      "Add a broker in the same rack, or use 'kraft-admin brokers drain --broker %s "
                      "--allow-fewer-racks'.",
                      admin_numbers(d->a, draining.ids, draining.count)));
-    report_obstacle(d, PLANNER_NO_ROOM, "no disk has room", outcome,
-                    "Free some space, or add a disk or a broker.");
+    report_obstacle(d, PLANNER_NO_ROOM, "no disk has room", outcome, room_remedy(d));
 }
 
 static void count_replicas(const struct draft *d, struct totals *totals, struct broker_list replicas,
@@ -207,7 +249,7 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
         arena_alloc(&d->a->arena, (size_t)d->input.partitions_count * sizeof *request->moves + 1);
     request->moves_count = 0;
     for (int32_t i = 0; i < d->input.partitions_count; i++) {
-        const struct planner_partition *p = &d->input.partitions[i];
+        struct planner_partition *p = &d->input.partitions[i];
         const partition_info *now = d->chosen[i].info;
         bool needed = !reached && needs_move(d, p, now);
         bool taken =
@@ -216,8 +258,10 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
         count_replicas(d, d->after, taken ? p->target : p->replicas, taken ? p->target.ids[0] : now->leader,
                        p->size);
         deferred += needed && !taken;
-        if (!taken)
+        if (!taken) {
+            p->target = p->replicas;
             continue;
+        }
         struct kp_alter_move_plan_request_move *m = &request->moves[request->moves_count++];
         *m = (struct kp_alter_move_plan_request_move){.topic_id = d->chosen[i].topic->topic_id,
                                                       .partition_index = now->partition_index,
@@ -235,27 +279,111 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
                                              "bytes_partial", partial, "deferred", deferred, "moves", moves));
 }
 
-static int report_brokers(const struct draft *d, json_t *report)
+static int larger_first(const void *a, const void *b)
+{
+    int64_t x = ((const struct planner_partition *)a)->size, y = ((const struct planner_partition *)b)->size;
+    return (x < y) - (x > y);
+}
+
+// Puts the planned copies on the disks, from the largest down. Returns a broker where some do not fit; NULL
+// if all fit.
+static struct disk_forecast *place_copies(struct draft *d, struct disk_forecast *forecasts)
+{
+    const struct inventory *inv = &d->inventory;
+    size_t count = (size_t)d->input.partitions_count;
+    struct planner_partition *sorted = mem_dup(d->input.partitions, count * sizeof *sorted + 1);
+    struct disk_forecast *overfull = NULL;
+    qsort(sorted, count, sizeof *sorted, larger_first);
+    for (const struct planner_partition *p = sorted; p < sorted + count; p++) {
+        for (int32_t i = 0; i < p->target.count; i++) {
+            if (broker_list_has(p->replicas, p->target.ids[i]))
+                continue;
+            struct disk_forecast *f = &forecasts[inventory_broker(inv, p->target.ids[i]) - inv->brokers];
+            disk_forecast_add(f, p->size);
+            overfull = f->is_overfull ? f : overfull;
+        }
+    }
+    mem_free(sorted);
+    return overfull;
+}
+
+// The planner adds up a broker's disks, although a replica needs one. Where that has misled it, it runs again
+// with the bytes that did fit.
+static bool run_planner(struct draft *d)
+{
+    struct arena *arena = &d->a->arena;
+    size_t count = (size_t)d->input.brokers_count;
+    struct planner_broker *brokers = arena_dup(arena, d->input.brokers, count * sizeof *brokers + 1);
+    struct disk_forecast *trial = arena_alloc(arena, count * sizeof *trial + 1);
+    d->input.brokers = brokers;
+    for (int run = 1;; run++) {
+        bool feasible = planner_run(&d->input, arena);
+        for (size_t i = 0; i < count; i++)
+            disk_forecast_init(&trial[i], &d->inventory, &d->inventory.brokers[i], arena);
+        if (run == PLANNER_RUNS_MAX || !place_copies(d, trial))
+            return feasible;
+        for (size_t i = 0; i < count; i++) {
+            if (!trial[i].is_overfull)
+                continue;
+            brokers[i].room = brokers[i].room < trial[i].placed ? brokers[i].room : trial[i].placed;
+            brokers[i].reserve = trial[i].placed - brokers[i].room;
+        }
+    }
+}
+
+static int larger_move_first(const void *a, const void *b)
+{
+    const struct kp_alter_move_plan_request_move *x = a, *y = b;
+    return (x->size < y->size) - (x->size > y->size);
+}
+
+// On a broker with several disks, the copies may fit only in the order of the forecast.
+static void order_moves(const struct draft *d, struct kp_alter_move_plan_request *request)
+{
+    bool matters = false;
+    for (int32_t i = 0; i < d->inventory.brokers_count; i++)
+        matters |= d->forecasts[i].count > 1;
+    if (matters)
+        qsort(request->moves, (size_t)request->moves_count, sizeof *request->moves, larger_move_first);
+}
+
+// Refuses if a copy fits on no disk of its broker.
+static int forecast_disks(struct draft *d)
+{
+    const struct inventory *inv = &d->inventory;
+    struct arena *arena = &d->a->arena;
+    size_t count = (size_t)d->input.partitions_count;
+    const struct disk_forecast *overfull = place_copies(d, d->forecasts);
+    if (overfull)
+        return admin_refused(d->a, "broker %d has no room for its copies (%s)\nNothing was moved. %s",
+                             overfull->broker->info.broker_id, disk_forecast_text(overfull, arena),
+                             room_remedy(d));
+    struct broker_list *targets = arena_alloc(arena, (size_t)inv->partitions_count * sizeof *targets + 1);
+    for (int32_t i = 0; i < inv->partitions_count; i++)
+        targets[i] = BROKER_LIST(inv->partitions[i].info, replicas);
+    for (size_t i = 0; i < count; i++)
+        targets[&d->chosen[i] - inv->partitions] = d->input.partitions[i].target;
+    for (int32_t i = 0; i < inv->brokers_count; i++)
+        disk_forecast_release(&d->forecasts[i], targets);
+    return ADMIN_OK;
+}
+
+static void report_brokers(const struct draft *d, json_t *report)
 {
     json_t *rows = json_array();
     json_object_set_new(report, "brokers", rows);
     for (int32_t i = 0; i < d->inventory.brokers_count; i++) {
         const struct inventory_broker *b = &d->inventory.brokers[i];
         const struct totals *before = &d->before[i], *after = &d->after[i];
-        if (b->free_bytes >= 0 && after->bytes - before->bytes > b->free_bytes)
-            return admin_refused(d->a,
-                                 "broker %d would grow by %s but has %s free\nNothing was moved. Free some "
-                                 "space, or add a disk or a broker.",
-                                 b->info.broker_id, units_bytes(after->bytes - before->bytes).text,
-                                 units_bytes(b->free_bytes).text);
         json_array_append_new(
-            rows, json_pack("{s:i, s:s, s:s, s:i, s:i, s:i, s:i, s:I, s:I}", "broker", b->info.broker_id,
-                            "state", inventory_broker_state(b), "status", inventory_broker_status(b),
-                            "replicas", before->replicas, "replicas_after", after->replicas, "leaders",
-                            before->leaders, "leaders_after", after->leaders, "bytes",
-                            (json_int_t)before->bytes, "bytes_after", (json_int_t)after->bytes));
+            rows,
+            json_pack("{s:i, s:s, s:s, s:i, s:i, s:i, s:i, s:I, s:I, s:o, s:s}", "broker", b->info.broker_id,
+                      "state", inventory_broker_state(b), "status", inventory_broker_status(b), "replicas",
+                      before->replicas, "replicas_after", after->replicas, "leaders", before->leaders,
+                      "leaders_after", after->leaders, "bytes", (json_int_t)before->bytes, "bytes_after",
+                      (json_int_t)after->bytes, "disks", disk_forecast_json(&d->forecasts[i]), "disk_use",
+                      disk_forecast_text(&d->forecasts[i], &d->a->arena)));
     }
-    return ADMIN_OK;
 }
 
 // Before 0.4.0, min.insync.replicas is capped by the number of all replicas, which a move raises before the
@@ -291,18 +419,21 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         status = take_target(&d);
     if (status != ADMIN_OK)
         return status;
-    request->partial = goal->target.count == 0 && !planner_run(&d.input, &a->arena);
+    request->partial = goal->target.count == 0 && !run_planner(&d);
     d.before = arena_zalloc(&a->arena, 2 * (size_t)d.inventory.brokers_count * sizeof *d.before + 1);
     d.after = d.before + d.inventory.brokers_count;
     collect_moves(&d, request, report);
+    order_moves(&d, request);
     json_object_set_new(report, "complete", json_boolean(!request->partial));
+    bool others_move = request->moves_count > 0 && !lacks_room(&d);
     if (request->partial)
-        report_obstacles(&d, request->moves_count > 0);
-    if (request->partial && request->moves_count == 0)
+        report_obstacles(&d, others_move);
+    if (request->partial && !others_move)
         return ADMIN_REFUSED;
     if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run && !min_isr_confirm_pause(a))
         return admin_refused(a, "no replica was moved");
-    status = report_brokers(&d, report);
+    status = forecast_disks(&d);
+    report_brokers(&d, report);
     // A change of the factor is one step of a command that has asked already.
     bool assesses = status == ADMIN_OK && goal->factor == 0 && (goal->dry_run || admin_may_ask(a));
     if (assesses && impact_of_moves(a, json_object_get(report, "moves")) && !goal->dry_run &&
@@ -321,7 +452,7 @@ const struct planner_input *moves_try(struct admin *a, const struct inventory *i
     a->muted = muted;
     if (status != ADMIN_OK)
         return NULL;
-    (void)planner_run(&d.input, &a->arena);
+    (void)run_planner(&d);
     return arena_dup(&a->arena, &d.input, sizeof d.input);
 }
 
@@ -341,7 +472,8 @@ void moves_print_plan(json_t *report, bool with_moves)
                     {"STATE", "{status}"},
                     {"REPLICAS", "{replicas} -> {replicas_after}"},
                     {"LEADERS", "{leaders} -> {leaders_after}"},
-                    {"SIZE", "{bytes/size} -> {bytes_after/size}"}}};
+                    {"SIZE", "{bytes/size} -> {bytes_after/size}"},
+                    {"DISKS", "{disk_use}"}}};
     static const struct view deferred = {
         .line = "One plan has no room for {deferred} more partition{deferred#}: run the "
                 "command again when this one is done."};

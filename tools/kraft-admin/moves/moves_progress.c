@@ -5,6 +5,7 @@
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/text/progress.h"
 #include "tools/kraft-admin/text/units.h"
@@ -76,6 +77,10 @@ static void measure_broker(struct admin *a, broker_id id, const plan_status *pla
             copies[i].copied += size;
             if (space >= 0 && space < LOW_SPACE_BYTES)
                 copies[i].problem = arena_printf(&a->arena, "the disk of broker %d is full", id);
+            else if (kp_tag_has(&r.results[d].unknown_tags, KP_TAG_DIR_LACKS_ROOM))
+                copies[i].problem = arena_printf(
+                    &a->arena, "broker %d has no room in " SLICE_FMT ": moves fill a disk to %d %%", id,
+                    SLICE_ARG(r.results[d].log_dir), kp_tag_get_fill_percent(&r.results[d].unknown_tags));
         }
     }
 }

@@ -4,10 +4,12 @@
 
 #include <stdlib.h>
 
+#include "core/base/disk_room.h"
 #include "core/protocol/gen/alter_replica_log_dirs_request.h"
 #include "core/protocol/gen/alter_replica_log_dirs_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/storage/log_dirs_aside.h"
 #include "tools/kraft-admin/text/progress.h"
@@ -76,9 +78,15 @@ int disks_read(struct admin *a, broker_id broker, struct disks *out)
     out->items = arena_alloc(&a->arena, ((size_t)r.results_count + 1) * sizeof *out->items);
     out->replicas = arena_alloc(&a->arena, logs * sizeof *out->replicas);
     for (const log_dir *dir = r.results; dir < r.results + r.results_count; dir++) {
-        out->items[out->count] = (struct disk){arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(dir->log_dir)),
-                                               dir->error_code == KE_NONE, dir->is_cordoned,
-                                               dir->usable_bytes < 0 ? INT64_MAX : dir->usable_bytes};
+        int32_t percent = kp_tag_get_fill_percent(&dir->unknown_tags);
+        out->items[out->count] = (struct disk){
+            arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(dir->log_dir)),
+            dir->error_code == KE_NONE,
+            dir->is_cordoned,
+            dir->usable_bytes < 0 ? INT64_MAX
+                                  : disk_room_for_moves(dir->total_bytes, dir->usable_bytes, percent),
+            percent,
+            kp_tag_has(&dir->unknown_tags, KP_TAG_DIR_LACKS_ROOM)};
         add_logs(a, out, dir, &out->items[out->count++], false);
     }
     qsort(out->replicas, (size_t)out->replicas_count, sizeof *out->replicas, by_partition);
@@ -124,9 +132,10 @@ int disks_assign(struct admin *a, struct disk_replica *replica, struct disk *tar
         return ADMIN_OK;
     if (target->cordoned)
         return admin_refused(a, "%s is cordoned; 'kraft-admin log-dirs undrain' lifts that", target->path);
-    if (replica->bytes > target->free_bytes)
-        return admin_refused(a, "%s has no room for %s-%d (%s). Nothing was moved.", target->path,
-                             replica->topic, replica->partition, units_bytes(replica->bytes).text);
+    if (replica->bytes > 0 && replica->bytes > target->free_bytes)
+        return admin_refused(
+            a, "%s has no room for %s-%d (%s): moves fill a disk to %d %%. Nothing was moved.", target->path,
+            replica->topic, replica->partition, units_bytes(replica->bytes).text, target->fill_percent);
     target->free_bytes -= replica->bytes;
     return ADMIN_OK;
 }
@@ -268,6 +277,10 @@ static enum waiting_outcome check_arrived(struct admin *a, void *data, int *stat
         return WAITING_FAILED;
     if (counts.partitions_total > 0) // the progress display says enough
         a->said.text[0] = 0;
+    for (int32_t i = 0; i < now.count; i++)
+        if (now.items[i].lacks_room)
+            *status = admin_refused(a, "%s has no room: moves fill a disk to %d %%", now.items[i].path,
+                                    now.items[i].fill_percent);
     return WAITING_AGAIN;
 }
 

@@ -9,10 +9,12 @@
 #include "tools/kraft-admin/session/admin.h"
 
 struct disk {
-    const char *path;   // as the broker reports it
-    bool online;        // has not failed
-    bool cordoned;      // takes no replicas
-    int64_t free_bytes; // less what is yet to be copied there; INT64_MAX if unknown
+    const char *path;     // as the broker reports it
+    bool online;          // has not failed
+    bool cordoned;        // takes no replicas
+    int64_t free_bytes;   // for moves, less what is yet to be copied there; INT64_MAX if unknown
+    int32_t fill_percent; // to which moves fill it
+    bool lacks_room;      // a move waits for that
 };
 
 struct disk_replica {

@@ -212,11 +212,7 @@ static int configs_describe(struct admin *a)
     int8_t type;
     const char *name, *key = args_value(&a->args, "key");
     bool all = args_flag(&a->args, "all") || key, docs = args_flag(&a->args, "docs");
-    bool found = false;
-    const struct view view = {.columns = {{"KEY", "{key}"},
-                                          {"VALUE", "{value}{sensitive?(hidden):}"},
-                                          {"FROM", "{source}"},
-                                          {docs ? "MEANING" : NULL, "{documentation}"}}};
+    bool found = false, any_overruled = false;
     if (!resource_of(a, &type, &name))
         return ADMIN_USAGE;
     int status = configs_fetch(a, type, slice_str(name), docs, &r);
@@ -231,20 +227,29 @@ static int configs_describe(struct admin *a)
         if (c->config_source == SOURCE_CLUSTER && slice_equal_str(c->name, "min.insync.replicas") &&
             slice_equal_str(c->value, "1"))
             own = false; // the default, which the controller writes out for eligible leader replicas
-        if ((key && !slice_equal_str(c->name, key)) || (!all && !own))
+        struct slice overruled = kp_tag_get(&c->unknown_tags, KP_TAG_STORED_DEFAULT);
+        if ((key && !slice_equal_str(c->name, key)) || (!all && !own && slice_is_null(overruled)))
             continue;
         found = true;
         struct slice in_vain = kp_tag_get(&c->unknown_tags, KP_TAG_NO_EFFECT);
         if (!slice_is_null(in_vain))
             warn_in_vain(a, slice_str(name), c->name, in_vain);
+        any_overruled |= !slice_is_null(overruled);
         json_array_append_new(
-            rows, json_pack("{s:o, s:o, s:s, s:b, s:b, s:o, s:o, s:o}", "key", admin_text(c->name), "value",
-                            configs_value_json(a, c->name, c->value), "source", source_name(c->config_source),
-                            "read_only", c->read_only, "sensitive", c->is_sensitive, "documentation",
-                            admin_text(c->documentation), "synonyms", synonyms_json(c), "no_effect",
-                            admin_text(in_vain)));
+            rows,
+            json_pack("{s:o, s:o, s:s, s:b, s:b, s:o, s:o, s:o, s:o}", "key", admin_text(c->name), "value",
+                      configs_value_json(a, c->name, c->value), "source", source_name(c->config_source),
+                      "read_only", c->read_only, "sensitive", c->is_sensitive, "documentation",
+                      admin_text(c->documentation), "synonyms", synonyms_json(c), "no_effect",
+                      admin_text(in_vain), "why", admin_text(overruled)));
     }
     admin_sort(rows, "key");
+    struct view view = {.columns = {{"KEY", "{key}"},
+                                    {"VALUE", "{value}{sensitive?(hidden):}"},
+                                    {"FROM", "{source}"},
+                                    {docs ? "MEANING" : NULL, "{documentation}"}}};
+    if (any_overruled)
+        view.columns[docs ? 4 : 3] = (struct view_column){"WHY", "{why|-}"};
     (void)admin_print(a, rows, &view);
     const char *similar = key && type != CONFIG_RESOURCE_BROKER_LOGGER
                               ? config_nearest((enum config_kind)type, slice_str(key))

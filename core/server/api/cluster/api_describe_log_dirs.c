@@ -7,6 +7,7 @@
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
+#include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/format/known_dirs.h"
 #include "storage/log/log_presence.h"
@@ -152,6 +153,10 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
     if (log_dir_is_full(dir)) {
         kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_FULL, &f->rq->arena);
     }
+    if (copy_room_is_lacking(&b->env, &b->env.dirs[index])) {
+        kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_LACKS_ROOM, &f->rq->arena);
+    }
+    kp_tag_add_fill_percent(&a->unknown_tags, copy_room_percent(&b->env.dirs[index]), &f->rq->arena);
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;
     if (is_mounted && log_dir_space(dir, &free_bytes, &total_bytes) == 0) {

@@ -94,6 +94,21 @@ static bool is_set_in_vain(const struct describing *d, const struct config_key *
            config_is_for_other_role(k, d->config->is_broker, d->config->is_controller);
 }
 
+// Of a broker's keys for one default, only the one that applies and the one of the file are tagged.
+static void tag_stored_default(struct describing *d, const struct config_key *k,
+                               const struct config_answer *a, described_key *out)
+{
+    struct arena *arena = &d->rq->arena;
+    struct default_line file = default_line_of_file(a->overruled, &d->config->values);
+    bool applies = a->source == CONFIG_SOURCE_FILE && !slice_is_null(a->value);
+    if (d->config->is_broker &&
+        (k->kind == CONFIG_KIND_TOPIC || applies || slice_equal_str(file.key, k->name)))
+        kp_tag_add(&out->unknown_tags, KP_TAG_STORED_DEFAULT,
+                   slice_str(arena_printf(arena, "stored for the cluster; the file of broker %d means %s",
+                                          d->config->id, default_line_text(a->overruled, file, arena))),
+                   arena);
+}
+
 static void add_key(struct describing *d, const struct config_chain *chain, const struct config_key *k,
                     struct slice name, described_resource *to)
 {
@@ -117,6 +132,8 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
     out->documentation = d->in->include_documentation ? slice_str(config_documentation(k)) : SLICE_NULL;
     if (is_set_in_vain(d, k, a.source))
         kp_tag_add(&out->unknown_tags, KP_TAG_NO_EFFECT, slice_str(config_role_advice(k)), &d->rq->arena);
+    if (a.overruled && (a.source == CONFIG_SOURCE_FILE || a.source == CONFIG_SOURCE_DEFAULT))
+        tag_stored_default(d, k, &a, out);
     if (k->flags & CONFIG_INTERNAL && a.source == CONFIG_SOURCE_DEFAULT)
         to->configs_count--; // shown only where it is set
 }

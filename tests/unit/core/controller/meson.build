@@ -22,6 +22,7 @@ groups = [
   'move_plan',
   'partition_invariant',
   'partitions',
+  'defaults',
   'planner',
   'protected_topics',
   'random',

@@ -81,6 +81,7 @@ static int start(void **state)
     cluster_brokers(&k, 1, 1);
     cluster_brokers(&k, 3, 3);
     struct kp_broker_registration_request *in = cluster_registration(&k, 2, 102, "r2");
+    in->features[in->features_count - 1].max_supported_version = RELEASE_0_5; // so that its own file applies
     void *features = arena_zalloc(&k.arena, ((size_t)in->features_count + 2) * sizeof *in->features);
     in->features = memcpy(features, in->features, (size_t)in->features_count * sizeof *in->features);
     in->features[in->features_count++].name = SLICE_LIT(FEATURE_DEFAULT "log.retention.hours=720");

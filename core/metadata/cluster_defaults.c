@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads the stored defaults, and those that brokers have registered.
+#include "core/metadata/cluster_defaults.h"
+
+#include <stdio.h>
+
+#include "core/config/cleanup_change.h"
+#include "core/metadata/release.h"
+
+bool cluster_defaults_bind(const struct image_broker *b)
+{
+    for (int32_t i = 0; i < b->features_count; i++)
+        if (slice_equal(b->features[i].name, SLICE_LIT(FEATURE_STORED_DEFAULTS)))
+            return true;
+    return false;
+}
+
+bool cluster_defaults_exist(const struct image *img)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
+        if (cluster_defaults_bind(b))
+            return true;
+    return false;
+}
+
+struct default_line cluster_default(const struct image *img, const struct topic_default *d)
+{
+    return default_line_parse(private_state_get(img, PRIVATE_TOPIC_DEFAULTS, slice_str(d->name)));
+}
+
+bool broker_tells_default(const struct image_broker *b, const struct topic_default *d)
+{
+    return release_broker_can(b, CAPABILITY_STORED_DEFAULTS) ||
+           (release_broker_can(b, CAPABILITY_PROTECTION) && cleanup_change_depends_on(slice_str(d->name)));
+}
+
+struct default_line broker_file_default(const struct image_broker *b, const struct topic_default *d)
+{
+    struct default_line strongest = {0}, line;
+    int first = CONFIG_BROKER_KEYS_MAX;
+    for (int32_t i = 0; i < b->features_count; i++) {
+        int place = feature_is_default(b->features[i].name, &line.key, &line.value)
+                        ? topic_default_place(d, line.key)
+                        : -1;
+        if (place >= 0 && place < first) {
+            first = place;
+            strongest = line;
+        }
+    }
+    return strongest;
+}
+
+struct default_line broker_applied_default(const struct image *img, const struct image_broker *b,
+                                           const struct topic_default *d)
+{
+    if (!cluster_defaults_bind(b))
+        return broker_file_default(b, d);
+    struct slice retained = private_section_get(img, retained_defaults_section(b->id), slice_str(d->name));
+    return slice_is_null(retained) ? cluster_default(img, d) : default_line_parse(retained);
+}
+
+bool broker_default_is_hidden(const struct image *img, broker_id id, const struct topic_default *d)
+{
+    char name[12];
+    (void)snprintf(name, sizeof name, "%d", id);
+    return !slice_is_null(
+               image_config_value(img, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), slice_str(d->name))) ||
+           !slice_is_null(
+               image_config_value(img, CONFIG_RESOURCE_BROKER, slice_str(name), slice_str(d->name)));
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// The rule of room (core/base/disk_room.h) on the broker that receives a move's copy. Any thread.
+#ifndef KRAFT_SERVER_REPLICAS_COPY_ROOM_H
+#define KRAFT_SERVER_REPLICAS_COPY_ROOM_H
+
+#include "core/server/partition/broker_env.h"
+
+int32_t copy_room_percent(const struct replica_dir *d); // to which copies may fill the disk
+// Whether a copy may write these bytes now. If not, it asks again later, and the directory counts as lacking
+// room.
+bool copy_room_admits(struct broker_env *env, struct log_dir *dir, size_t bytes);
+bool copy_room_is_lacking(const struct broker_env *env, const struct replica_dir *d);
+
+#endif

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Problems of the brokers' files and of topics' configs."""
+import kraft
+import replicated
+from cases_nodes import pair
+from problem_cases import case
+
+
+def restart_with(node, settings):
+    node.stop()
+    node.extra = node.extra | settings
+    node.write_config()
+    node.start()
+
+
+@case('defaults_differ', slow=False)
+def one_file_with_another_retention(cluster, operator):
+    brokers = pair(cluster)
+    brokers.create_topic('t', [[1, 2]])
+    restart_with(brokers[2], {'log.retention.ms': 60000})
+    assert operator.sees(brokers[1]).endswith('the cluster applies log.retention.ms=-1 but the file of broker 2 means log.retention.ms=60000')
+    assert 'stored for the cluster; the file of broker 2 means log.retention.ms=60000' in operator.follows()
+    assert "the cluster's default applies until" in brokers[2].log_tail(200)
+    restart_with(brokers[1], {'log.retention.ms': 60000})
+    assert '60000' in operator.admin('configs', 'describe', 't', '--key', 'retention.ms').stdout
+    operator.admin('configs', 'alter', '--all-brokers', '--set', 'log.retention.ms=90000')
+    restart_with(brokers[2], {})
+    assert 'a dynamic config hides' in brokers[2].log_tail(200)
+
+
+@case('internal_topic_policy', slow=False)
+def offsets_that_expire(cluster, operator):
+    node = cluster.single(extra={'offsets.topic.num.partitions': 1, 'group.initial.rebalance.delay.ms': 0})
+    replicated.Brokers([node]).create_topic('t', [[1]])
+    kraft.admin(node.address, 'consume', 't', '--group', 'g', '-e')
+    kraft.admin(node.address, 'configs', 'alter', '--topic', '__consumer_offsets', '--set', 'cleanup.policy=delete')
+    assert operator.sees(node).endswith('__consumer_offsets needs cleanup.policy=compact')
+    operator.follows()
+    operator.admin('configs', 'alter', '--topic', '__consumer_offsets', '--set', 'cleanup.policy=compact')
+
+
+@case('no_spare_replica', slow=False)
+def as_many_replicas_as_the_minimum(cluster, operator):
+    brokers = pair(cluster)
+    brokers.create_topic('strict', [[1, 2]], {'min.insync.replicas': 2})
+    assert operator.sees(brokers[1]).endswith(': strict-0')
+    operator.follows()
+    operator.admin('configs', 'alter', '--topic', 'strict', '--set', 'min.insync.replicas=1')
