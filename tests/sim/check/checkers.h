@@ -29,6 +29,7 @@ extern const struct sim_checker check_one_leader_per_term;
 extern const struct sim_checker check_terms_and_votes;
 extern const struct sim_checker check_voters_committed;
 extern const struct sim_checker check_addresses;
+extern const struct sim_checker check_move_room;
 extern const struct sim_checker check_upkeep;
 extern const struct sim_checker check_elections;
 extern const struct sim_checker check_committed_is_replicated;

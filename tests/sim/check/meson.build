@@ -7,7 +7,7 @@ sim_check_lib = static_library('sim_check', files('check.c', 'check_answers_in_t
   'check_mirror_copies.c', 'check_mirror_failback.c', 'check_mirror_promotion.c', 'mirror_pair.c',
   'check_autopilot.c', 'check_fatal_errors.c', 'pending_moves.c',
   'excuses.c', 'ledger.c', 'ledger_commits.c', 'ledger_losses.c', 'transactions.c', 'records.c', 'check_image_equality.c', 'check_one_leader_per_term.c',
-  'check_terms_and_votes.c', 'check_metadata_told.c', 'check_upkeep.c', 'check_voters.c', 'check_lost_objects.c', 'check_tier.c', 'reference.c', 'remote_log.c', 'table.c'),
+  'check_terms_and_votes.c', 'check_metadata_told.c', 'check_move_room.c', 'check_upkeep.c', 'check_voters.c', 'check_lost_objects.c', 'check_tier.c', 'reference.c', 'remote_log.c', 'table.c'),
   include_directories: root_inc, implicit_include_directories: false, dependencies: [server_dep, shard_model_dep, world_dep])
 sim_check_dep = declare_dependency(link_with: [sim_check_lib, sim_store_lib], include_directories: root_inc,
   link_args: ['-Wl,--wrap=plog_load,--wrap=plog__need'],

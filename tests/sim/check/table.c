@@ -34,6 +34,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_last_copy,
     &check_hand_over,
     &check_move_plans,
+    &check_move_room,
     &check_autopilot,
     &check_mirror_stops,
     // tiered storage

@@ -9,6 +9,7 @@
 #include "storage/journal/log_journal.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/store.h"
+#include "tests/sim/cluster/uneven.h"
 #include "tests/sim/share.h"
 
 // ---- properties -----------------------------------------------------------------------------------------
@@ -268,6 +269,7 @@ struct sim_cluster *sim_cluster_new(struct sim *s)
         c->nodes[i]->wanted = true;
         cluster_draw_dirs(c->nodes[i]);
         cluster_write_properties(c->nodes[i]);
+        sim_uneven_disk(c->nodes[i], true);
     }
     for (unsigned i = 0; i < c->count; i++)
         cluster_format_node(c->nodes[i]);

@@ -7,6 +7,7 @@
 #include "storage/format/meta_properties.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/store.h"
+#include "tests/sim/cluster/uneven.h"
 
 #define CLOSE_US 50000 // between the end of the server's work and its files' being closed
 
@@ -92,6 +93,7 @@ static int make_config(struct sim_node *n, struct errmsg *msg)
     struct config_values values;
     config_values_init(&values);
     int err = config_values_add_file(&values, strbuf_slice(&n->properties), msg);
+    sim_uneven_file(n, &values);
     if (err == 0)
         err = server_config_make(&values, NULL, &n->config, msg);
     config_values_fini(&values);

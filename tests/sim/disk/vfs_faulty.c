@@ -31,14 +31,15 @@ struct vfs_faulty {
     uint64_t rotten;         // reads that answered wrong bytes
     uint64_t lost;           // files that lost something by a failed sync
     uint64_t calls[VFS_CALLS + 1];
-    uint64_t failed;     // calls that a rule failed
-    char *fail_path;     // rules count only paths that contain this; NULL all
-    uint64_t capacity;   // bytes; 0 no limit
-    unsigned generation; // raised by crash and kill: older handles are dead
-    unsigned cold_epoch; // raised by set_cached(false)
-    bool cached;         // what `cached` answers for files that were not read ahead
-    unsigned open_files; // handles out
-    unsigned open_max;   // of them; 0 no limit
+    uint64_t failed;        // calls that a rule failed
+    char *fail_path;        // rules count only paths that contain this; NULL all
+    uint64_t capacity;      // bytes; 0 no limit
+    uint64_t size, foreign; // see vfs_faulty_set_size
+    unsigned generation;    // raised by crash and kill: older handles are dead
+    unsigned cold_epoch;    // raised by set_cached(false)
+    bool cached;            // what `cached` answers for files that were not read ahead
+    unsigned open_files;    // handles out
+    unsigned open_max;      // of them; 0 no limit
 };
 
 struct faulty_file {
@@ -557,8 +558,8 @@ static int faulty_lock(struct vfs *fs, const char *path, struct vfs_file **out)
 static int faulty_space(struct vfs *fs, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
 {
     struct vfs_faulty *v = enter(fs);
-    uint64_t used = fdisk_used(&v->disk);
-    *total_bytes = v->capacity ? v->capacity : (uint64_t)1 << 40;
+    uint64_t used = fdisk_used(&v->disk) + (v->capacity ? 0 : v->foreign);
+    *total_bytes = v->capacity ? v->capacity : v->size ? v->size : (uint64_t)1 << 40;
     *free_bytes = *total_bytes > used ? *total_bytes - used : 0;
     return leave(v, 0);
 }
@@ -677,6 +678,18 @@ uint64_t vfs_faulty_failed(const struct vfs_faulty *v)
 {
     return v->failed;
 }
+void vfs_faulty_set_size(struct vfs_faulty *v, uint64_t bytes, uint64_t foreign)
+{
+    v->size = bytes;
+    v->foreign = foreign;
+}
+
+uint64_t vfs_faulty_free_percent(const struct vfs_faulty *v)
+{
+    uint64_t used = fdisk_used(&v->disk) + v->foreign;
+    return v->size == 0 ? 100 : used < v->size ? 100 * (v->size - used) / v->size : 0;
+}
+
 void vfs_faulty_set_capacity(struct vfs_faulty *v, uint64_t bytes)
 {
     v->capacity = bytes;

@@ -83,6 +83,9 @@ uint64_t vfs_faulty_failed(const struct vfs_faulty *v); // calls that a rule has
 void vfs_faulty_set_capacity(struct vfs_faulty *v,
                              uint64_t bytes); // most bytes of all files, 0 = no limit: ERR_NOSPACE past it
 bool vfs_faulty_is_limited(const struct vfs_faulty *v); // by a capacity
+// What `space` reports while there is no capacity: the size, and how much of it other programs use.
+void vfs_faulty_set_size(struct vfs_faulty *v, uint64_t bytes, uint64_t foreign);
+uint64_t vfs_faulty_free_percent(const struct vfs_faulty *v); // of that size, rounded down
 void vfs_faulty_set_time(struct vfs_faulty *v, time_ms now);
 void vfs_faulty_set_cached(struct vfs_faulty *v,
                            bool cached); // what `cached` answers (readahead makes a range cached again)

@@ -369,6 +369,9 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "autopilot");
     if (f->autopilot && plan_is_replicated(p))
         draw_autopilot(p, &r);
+    r = plan_random_make(seed, "brokers");
+    p->uneven = plan_is_replicated(p) && plan_chance(&r, 50);
+    p->crowded = p->uneven && !p->mirror && !p->mistakes && plan_chance(&r, 50);
     if (p->keeps_promises)
         configure_for_promises(p);
     if (p->mirror)

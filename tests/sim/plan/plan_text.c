@@ -55,6 +55,8 @@ static const struct setting settings[] = {
     NUMBER("autopilot-ms", autopilot_ms, 0, 600000),
     NUMBER("dead-after-ms", dead_after_ms, 0, 3600000),
     FLAG("balances", balances),
+    FLAG("uneven", uneven),
+    FLAG("crowded", crowded),
     FLAG("mistakes", mistakes),
     FLAG("elr", elr),
     FLAG("tiered", tiered),

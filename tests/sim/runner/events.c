@@ -5,6 +5,7 @@
 // younger fault of the same kind has hit the node, or the link, since.
 #include <stdlib.h>
 #include "raft/quorum_impl.h"
+#include "tests/sim/cluster/uneven.h"
 #include "tests/sim/runner/runner.h"
 
 #include "core/base/assert.h"
@@ -356,6 +357,7 @@ void run_heal_disk(struct run *r, struct sim_node *n)
     struct vfs_faulty *disk = world_host_disk(n->host);
     vfs_faulty_heal(disk);
     vfs_faulty_set_capacity(disk, 0);
+    sim_uneven_disk(n, false);
     vfs_faulty_set_open_max(disk, 0);
     x->rots = false;
     memset(x->faults, 0, sizeof x->faults);
