@@ -66,7 +66,8 @@ def test_no_link_is_dead():
 
 def test_the_index_lists_every_page():
     """The reference of kraft-admin lists its own pages."""
-    listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'reference/commands/kraft-admin.md') for path, _ in re.findall(LINK, index.read_text())}
+    listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'reference/commands/kraft-admin.md')
+              for path, _ in re.findall(LINK, index.read_text())}
     assert [page.name for page in MANUAL if page not in (INDEX, *FORWARDS) and page.resolve() not in listed] == []
 
 
