@@ -134,9 +134,11 @@ int source_expect_end(struct source *s)
 
 bool record_header_next(struct slice *headers, struct record_header *out)
 {
+    if (headers->len == 0) {
+        return false;
+    }
     const uint8_t *p = headers->data, *end = p + headers->len;
-    if (headers->len == 0 || !record__take_bytes(&p, end, false, &out->key) ||
-        !record__take_bytes(&p, end, true, &out->value)) {
+    if (!record__take_bytes(&p, end, false, &out->key) || !record__take_bytes(&p, end, true, &out->value)) {
         return false;
     }
     *headers = slice_of(p, (size_t)(end - p));
