@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/metadata/release.h"
@@ -75,6 +76,8 @@ static void find_closure(const struct model *m, struct model_broker *b)
     } else if (!image_broker_active(b->info)) {
         b->closed = b->watch->up ? "is stopping" : "is down";
         b->closed_briefly = true;
+    } else if (controller_defaults_keep_less(m->d->image, b->info)) {
+        b->closed = "would delete records that the others keep; 'kraft-admin health' names its default";
     } else if (!b->fresh) {
         int64_t silent =
             b->load ? (int64_t)(m->d->now - b->load->received) / 1000 : model_age(m, b->watch->since);

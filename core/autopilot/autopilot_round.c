@@ -8,7 +8,6 @@
 #include "core/autopilot/autopilot_goals.h"
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
-#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/plan_runner.h"
 
 #define ROOM_PLENTY (INT64_MAX / 2)
@@ -47,7 +46,6 @@ static void describe_broker(struct model *m, int32_t at, int32_t mark, int32_t l
     struct planner_broker *plan = &m->plan_brokers[at];
     plan->reluctant = b->shedding.offset >= 0;
     plan->role = b->closed || (plan->reluctant && last_mark == mark) ? PLANNER_FROZEN : PLANNER_OPEN;
-    plan->reluctant |= controller_defaults_keep_less(m->d->image, b->info);
     plan->room = plan->reserve = 0;
     plan->disk = 0;
     if (m->unhindered) {

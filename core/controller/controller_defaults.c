@@ -79,20 +79,36 @@ static struct default_line choose(const struct poll *p)
     return best ? best->file : (struct default_line){0};
 }
 
-// Whether the value of the first file shall apply everywhere. A missing line may be an accident, so it counts
-// only `at_edit`, and never because the other brokers have left.
+// At an upgrade, what most brokers have applied is the cluster's value.
+static struct default_line choose_at_upgrade(const struct poll *p)
+{
+    struct default_line leading = {0};
+    int32_t lead = 0, count = 0;
+    for (const struct vote *v = p->votes; v < p->votes + p->count; v++) { // Boyer and Moore's majority vote
+        leading = lead == 0 ? v->file : leading;
+        lead += default_lines_agree(p->d, v->file, leading) ? 1 : -1;
+    }
+    for (const struct vote *v = p->votes; v < p->votes + p->count; v++)
+        count += default_lines_agree(p->d, v->file, leading);
+    return 2 * count > p->count ? leading : choose(p);
+}
+
+// Whether the value of the first file shall apply everywhere. Without an edit at this moment, only the
+// others' leaving can have brought that about. Then nothing counts that may be an accident: a missing line, a
+// file that came with its machine, or a single edit.
 static bool is_carried(const struct poll *p, bool at_edit)
 {
-    bool is_edited = false, all_apply = p->is_complete;
+    int32_t edits = 0;
+    bool all_apply = p->is_complete;
     for (const struct vote *v = p->votes; v < p->votes + p->count; v++) {
         bool applies = default_lines_agree(p->d, v->applied, v->file);
-        if (!default_lines_agree(p->d, v->file, p->votes[0].file) ||
-            !(applies || is_stated(v->file) || (v->is_edited && at_edit)))
+        bool asks = at_edit ? is_stated(v->file) || v->is_edited : is_stated(v->file) && v->is_edited;
+        if (!default_lines_agree(p->d, v->file, p->votes[0].file) || !(applies || asks))
             return false;
-        is_edited |= v->is_edited;
+        edits += v->is_edited;
         all_apply &= applies;
     }
-    return p->count > 0 && (is_edited || all_apply);
+    return p->count > 0 && (edits >= (at_edit ? 1 : 2) || all_apply);
 }
 
 // NULL deletes the entry. The cluster's section needs none to say "built in".
@@ -114,12 +130,17 @@ static void forget_broker(struct poll *p, broker_id id)
     store(p, edited_section(id), NULL);
 }
 
+static bool has_room_for_all(const struct poll *p)
+{
+    return p->records->count + 2 * (uint32_t)image_broker_count(p->c->image) + DEFAULTS_RECORDS_MAX + 2 <
+           CONTROLLER_RECORDS_MAX;
+}
+
 // Makes the line apply on every broker. False, and nothing is written, if the batch may lack the room.
 static bool settle(struct poll *p, struct default_line line)
 {
     const struct image *img = p->c->image;
-    if (p->records->count + 2 * (uint32_t)image_broker_count(img) + DEFAULTS_RECORDS_MAX + 2 >=
-        CONTROLLER_RECORDS_MAX)
+    if (!has_room_for_all(p))
         return false;
     if (!default_lines_agree(p->d, line, cluster_default(img, p->d)))
         store(p, cluster_section(PRIVATE_TOPIC_DEFAULTS), &line);
@@ -134,7 +155,25 @@ static struct default_line standing_line(struct poll *p, struct default_line arr
     if (cluster_defaults_exist(p->c->image) || image_broker_count(p->c->image) == 0)
         return cluster_default(p->c->image, p->d);
     collect_votes(p, -1);
-    return p->count > 0 ? choose(p) : arriving;
+    return p->count > 0 ? choose_at_upgrade(p) : arriving;
+}
+
+// An upgraded broker has told its file for the first time, so the choice is made again. The other brokers
+// retain what they apply.
+static struct default_line choose_again(struct poll *p, broker_id upgraded, struct default_line stored)
+{
+    const struct image *img = p->c->image;
+    struct default_line line = choose_at_upgrade(p);
+    if (!default_lines_agree(p->d, line, p->votes[p->count - 1].file) ||
+        default_lines_agree(p->d, line, stored) || !has_room_for_all(p))
+        return stored;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
+        struct vote v = vote_of(p, b);
+        if (b->id != upgraded && cluster_defaults_bind(b))
+            store(p, retained_defaults_section(b->id),
+                  default_lines_agree(p->d, v.applied, line) ? NULL : &v.applied);
+    }
+    return line;
 }
 
 static void register_default(struct poll *p, const struct image_broker *arriving, bool in_place)
@@ -158,6 +197,8 @@ static void register_default(struct poll *p, const struct image_broker *arriving
     if (image_topic_count(p->c->image) == 0 ? settle(p, choose(p))
                                             : is_carried(p, at_edit) && settle(p, own.file))
         return;
+    if (old && in_place && !broker_tells_default(old, p->d))
+        stored = choose_again(p, old->id, stored);
     store(p, cluster_section(PRIVATE_TOPIC_DEFAULTS), &stored);
     if (!old)
         return;
@@ -207,7 +248,15 @@ static bool has_own_defaults(const struct image *img, const struct image_broker 
                  private_section_entries(img, retained_defaults_section(b->id))->entries_count > 0);
 }
 
-static const char *const deleting[] = {"log.cleanup.policy", "log.retention.ms", "log.retention.bytes"};
+// The defaults that no move may lower for a partition.
+static const struct {
+    const char *name, *harm;
+    bool deletes;
+} guarded[] = {
+    {"log.cleanup.policy", "delete records", true},      {"log.retention.ms", "delete records", true},
+    {"log.retention.bytes", "delete records", true},     {"message.max.bytes", "refuse large records", false},
+    {"log.flush.interval.messages", "sync less", false},
+};
 
 // Neither policy keeps all that the other does.
 static bool keeps_less(const struct image *img, const struct topic_default *d, const struct image_broker *b,
@@ -224,9 +273,9 @@ bool controller_defaults_keep_less(const struct image *img, const struct image_b
 {
     if (!has_own_defaults(img, b) || !cluster_defaults_exist(img))
         return false;
-    for (size_t i = 0; i < sizeof deleting / sizeof *deleting; i++) {
-        const struct topic_default *d = topic_default_named(slice_str(deleting[i]));
-        if (keeps_less(img, d, b, cluster_default(img, d)))
+    for (size_t i = 0; i < sizeof guarded / sizeof *guarded; i++) {
+        const struct topic_default *d = topic_default_named(slice_str(guarded[i].name));
+        if (guarded[i].deletes && keeps_less(img, d, b, cluster_default(img, d)))
             return true;
     }
     return false;
@@ -242,15 +291,15 @@ const char *controller_defaults_obstacle(struct controller *c, const struct imag
     if (!b || !leader || !(has_own_defaults(img, b) || has_own_defaults(img, leader)) ||
         topic_name_is_internal(topic_name(t)))
         return NULL;
-    for (size_t i = 0; i < sizeof deleting / sizeof *deleting; i++) {
-        const struct topic_default *d = topic_default_named(slice_str(deleting[i]));
+    for (size_t i = 0; i < sizeof guarded / sizeof *guarded; i++) {
+        const struct topic_default *d = topic_default_named(slice_str(guarded[i].name));
         if (slice_is_null(
                 image_config_value(img, CONFIG_RESOURCE_TOPIC, topic_name(t), slice_str(d->topic_key))) &&
             broker_tells_default(leader, d) && keeps_less(img, d, b, broker_applied_default(img, leader, d)))
             return arena_printf(
-                c->arena,
-                "applies %s, and would delete records; give all brokers one value, or set %s on the topic",
-                default_line_text(d, broker_applied_default(img, b, d), c->arena), d->topic_key);
+                c->arena, "applies %s, and would %s; give all brokers one value, or set %s on the topic",
+                default_line_text(d, broker_applied_default(img, b, d), c->arena), guarded[i].harm,
+                d->topic_key);
     }
     return NULL;
 }

@@ -190,7 +190,8 @@ PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
     "run 'kraft-admin quorum add {node}'")
 PROBLEM(BROKEN_LINK, "broken_link", FAILING, "brokers",
     "node {node} cannot connect to {detail}", "{count} links between nodes are broken",
-    "open that port in the firewall, or correct the address that the node advertises")
+    "open that port in the firewall, or correct the address that the node advertises; the log says if its "
+    "name does not resolve")
 PROBLEM(UNDER_REPLICATED, "under_replicated_partitions", FAILING, "partitions",
     "1 partition is under-replicated", "{count} partitions are under-replicated",
     "restart no other broker; 'kraft-admin partitions explain {topic} {partition}' says what each replica "
@@ -271,7 +272,8 @@ PROBLEM(DEFAULTS_DIFFER, "defaults_differ", WARNING, "brokers",
     "1 default of topics differs between the cluster and a broker's file",
     "{count} defaults of topics differ between the cluster and the brokers' files",
     "write the same value into the file of every broker, and restart those that you change; 'kraft-admin configs describe "
-    "--broker {node}' shows what applies there. Or set the key for all brokers with kraft-admin configs alter")
+    "--broker {node}' shows what applies there. If the files are equal already, set the value with "
+    "kraft-admin configs alter --all-brokers, which takes times in ms, as in log.retention.ms")
 PROBLEM(INTERNAL_TOPIC_POLICY, "internal_topic_policy", WARNING, "topics",
     "the configs of 1 internal topic delete state that is still in use",
     "the configs of {count} internal topics delete state that is still in use",

@@ -2,6 +2,7 @@
 // DescribeReplicas and DescribeMovePlan: the input of the planner, and the progress of the plan.
 #include "core/controller/best_log.h"
 #include "core/controller/broker_load.h"
+#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/moves/plan_runner.h"
@@ -30,6 +31,7 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
         .stopping = b->in_controlled_shutdown,
         .drained = drain__marked(c->image, b->id),
         .accepts_replicas = !drain__why_closed(c->image, b->id),
+        .keeps_less = controller_defaults_keep_less(c->image, b),
         .steady_min_isr = release_broker_can(b, CAPABILITY_STEADY_MIN_ISR),
         .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
         .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "core/controller/autopilot/autopilot_notes.h"
-#include "core/controller/moves/move_room.h"
 #include "core/controller/moves/plan_runner.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/metadata/release.h"
@@ -170,9 +169,6 @@ static bool advance(struct step *s, const struct plan_move *planned)
     if (!slots_free(s, &m, p) || plan_move_obstacle(c, &m, p))
         return false;
     slots_take(s, &m, p, true);
-    for (int32_t i = 0; i < m.to.count; i++)
-        if (plan_move_copies_to(&m, m.to.ids[i]))
-            (void)move_room_charge(c, m.to.ids[i], plan_move_size(c, &m));
     (void)controller__seen(&s->busy, key_of(s, &m));
     change->plan.bytes_total += m.size * (plan_move_copies(&m) - plan_move_copies(planned));
     throttle_add_move(&change->throttle, &change->plan, &m);

@@ -265,7 +265,7 @@ const struct admin_verb autopilot_verbs[] = {
     {{.name = "autopilot confirm",
       .purpose = "let the autopilot heal although many brokers are down",
       .details =
-          "It holds still while a whole rack or over a third of the brokers is down. This confirms that "
+          "It holds still while a large rack or over a third of the brokers is down. This confirms that "
           "the brokers that are down now are lost.",
       .example = "kraft-admin autopilot confirm"},
      confirm},

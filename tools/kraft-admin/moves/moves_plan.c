@@ -100,6 +100,7 @@ static int make_input(struct draft *d)
         brokers[i] = (struct planner_broker){.id = b->info.broker_id,
                                              .rack = b->info.rack,
                                              .role = role_of(goal, &b->info),
+                                             .reluctant = b->info.keeps_less,
                                              .other_replicas = goal->topic ? b->replicas : 0};
     }
     set_room(d, brokers);

@@ -57,6 +57,12 @@ static int64_t days_on(struct cluster *k, broker_id id)
     return default_line_rank(d, broker_applied_default(k->img, image_broker(k->img, id), d)) / 86400000;
 }
 
+static const char *obstacle(struct cluster *k, broker_id target)
+{
+    return controller_defaults_obstacle(cluster_op(k), image_topic_named(k->img, SLICE_LIT("t")),
+                                        cluster_part(k, "t", 0), target);
+}
+
 // Brokers 1 and 2, and a topic on the first.
 static struct cluster *pair(void **state, const char *first, const char *second, enum machine machine)
 {
@@ -108,8 +114,10 @@ static void a_rolling_change_applies_with_the_last_broker(void **state)
 static void a_change_waits_for_a_dead_broker_until_it_is_unregistered(void **state)
 {
     struct cluster *k = pair(state, MONTH, MONTH, SAME_DISK);
+    boot(k, 3, MONTH, SAME_DISK);
     cluster_gone(k, 2);
     boot(k, 1, DAY, SAME_DISK);
+    boot(k, 3, DAY, SAME_DISK);
     assert_int_equal(days_on(k, 1), 30);
     retire(k, 2);
     assert_int_equal(days_on(k, 1), 1);
@@ -140,6 +148,26 @@ static void what_all_remaining_brokers_have_retained_becomes_the_default(void **
     assert_int_equal(days_on(k, 3), 1);
 }
 
+static void one_edit_does_not_carry_the_files_of_new_brokers(void **state)
+{
+    struct cluster *k = pair(state, MONTH, MONTH, SAME_DISK);
+    boot(k, 3, DAY, SAME_DISK);
+    boot(k, 2, DAY, SAME_DISK);
+    retire(k, 1);
+    boot(k, 2, DAY, SAME_DISK);
+    assert_int_equal(days_on(k, 3), 30);
+}
+
+static void the_first_upgraded_broker_does_not_decide_what_the_others_have_yet_to_tell(void **state)
+{
+    struct cluster *k = pair(state, STOCK, STOCK, OLD_RELEASE);
+    boot(k, 2, STOCK, SAME_DISK);
+    boot(k, 1, "message.max.bytes=5000000", SAME_DISK);
+    boot(k, 3, STOCK, SAME_DISK);
+    assert_null(obstacle(k, 3));
+    assert_non_null(strstr(obstacle(k, 2), "would refuse large records"));
+}
+
 static void a_lost_line_does_not_win_by_staying_last(void **state)
 {
     struct cluster *k = pair(state, MONTH, MONTH, SAME_DISK);
@@ -153,12 +181,6 @@ static void a_broker_that_joins_during_an_upgrade_follows_the_old_ones(void **st
     struct cluster *k = pair(state, DAY, DAY, OLD_RELEASE);
     boot(k, 3, MONTH, SAME_DISK);
     assert_int_equal(days_on(k, 3), 1);
-}
-
-static const char *obstacle(struct cluster *k, broker_id target)
-{
-    return controller_defaults_obstacle(cluster_op(k), image_topic_named(k->img, SLICE_LIT("t")),
-                                        cluster_part(k, "t", 0), target);
 }
 
 static void an_upgrade_keeps_each_brokers_value_and_no_move_shortens_one(void **state)
@@ -222,6 +244,8 @@ TEST_GROUP("defaults")
         T(a_change_waits_for_a_dead_broker_until_it_is_unregistered),
         T(files_that_never_had_the_line_must_all_state_a_new_value),
         T(what_all_remaining_brokers_have_retained_becomes_the_default),
+        T(one_edit_does_not_carry_the_files_of_new_brokers),
+        T(the_first_upgraded_broker_does_not_decide_what_the_others_have_yet_to_tell),
         T(a_lost_line_does_not_win_by_staying_last),
         T(a_broker_that_joins_during_an_upgrade_follows_the_old_ones),
         T(an_upgrade_keeps_each_brokers_value_and_no_move_shortens_one),
