@@ -97,6 +97,12 @@ enum election {
     ELECTION_PREFERRED, // the preferred one if it is in sync, else leave it
     ELECTION_UNCLEAN    // any in sync, else any that is alive
 };
+struct placed_copy {
+    broker_id broker;
+    struct uuid directory;
+    const struct placed_copy *next;
+};
+
 struct partition_change {
     struct controller *c;            // image, sessions, options
     const struct image_topic *topic; // whose partition
@@ -114,7 +120,8 @@ struct partition_change {
     broker_id *replicas, *isr, *elr, *last_elr, *removing, *adding; // targets, in the arena
     int32_t replicas_count, isr_count, elr_count, last_elr_count, removing_count, adding_count; // sizes
     int8_t recovery;                                                                            // target
-    struct uuid *directories; // target, one for each replica of `p`; NULL: no change
+    struct uuid *directories;         // target, one for each replica of `p`; NULL: no change
+    const struct placed_copy *copies; // of new replicas whose directory the controller has chosen
 };
 void partition_change__init(struct partition_change *b, struct controller *c, const struct image_topic *t,
                             partition_id index, const struct image_partition *p);

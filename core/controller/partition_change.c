@@ -110,6 +110,14 @@ static struct uuid target_directory(const struct partition_change *b, broker_id 
     return partition_directory_of(b->p, id);
 }
 
+static struct uuid new_directory(const struct partition_change *b, broker_id id)
+{
+    for (const struct placed_copy *copy = b->copies; copy; copy = copy->next)
+        if (copy->broker == id)
+            return copy->directory;
+    return controller__default_dir(b->c->image, id);
+}
+
 bool partition_change__acceptable(const struct partition_change *b, broker_id id)
 {
     const struct image_broker *broker = image_broker(b->c->image, id);
@@ -375,7 +383,7 @@ static void write_directories(struct partition_change *b, struct kp_partition_ch
     for (int32_t i = 0; i < b->replicas_count; i++) {
         broker_id id = b->replicas[i];
         bool old = partition_has_replica(b->p, id);
-        dirs[i] = old ? target_directory(b, id) : controller__default_dir(b->c->image, id);
+        dirs[i] = old ? target_directory(b, id) : new_directory(b, id);
         differ = differ || !uuid_equal(dirs[i], partition_directory_of(b->p, id));
     }
     if (!differ)

@@ -76,7 +76,7 @@ static struct refusal admit_copies(struct controller *c, const struct image_topi
     return NO_REFUSAL;
 }
 
-// The copies of a request all run at once, so they must fit together.
+// The copies of a request all run at once, so they must fit together. The charges are only a trial.
 static struct refusal admit_request(struct controller *c,
                                     const struct kp_alter_partition_reassignments_request *in)
 {
@@ -94,7 +94,7 @@ static struct refusal admit_request(struct controller *c,
         }
     }
     const struct charge *made = (const struct charge *)(void *)charges.data;
-    for (size_t i = 0; no.code != KE_NONE && i < charges.len / sizeof *made; i++)
+    for (size_t i = 0; i < charges.len / sizeof *made; i++)
         *made[i].room += made[i].size;
     strbuf_fini(&charges);
     return no;

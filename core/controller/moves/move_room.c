@@ -61,7 +61,7 @@ static int larger_first(const void *a, const void *b)
                               : (x->place > y->place) - (x->place < y->place);
 }
 
-// A broker chooses a copy's directory without knowing its size. Returns the one to change to; -1 if it stays.
+// The copy or its disk may have grown since it began. Returns the directory to change to; -1 if it stays.
 static int32_t charge_begun(struct broker_load *load, const replica_load *r, int64_t size)
 {
     int64_t *own = room_of(load, r->moving_to >= 0 ? r->moving_to : r->dir);
@@ -143,6 +143,18 @@ const char *move_room_stoppage(struct controller *c, broker_id id, struct uuid t
             room = disk_room_for_moves(d->capacity, d->free, load->fill_percent);
     return d->capacity > 0 && rest > 0 && rest > room && room < FETCH_BYTES ? no_room_for(c, load, rest)
                                                                             : NULL;
+}
+
+struct uuid move_room_directory(const struct controller *c, broker_id id, int64_t size)
+{
+    struct broker_load *load = load_of(c, id);
+    int32_t dir = roomiest_dir(load);
+    bool has_choice = false;
+    for (int32_t i = 0; dir >= 0 && i < load->dirs_count; i++)
+        has_choice |= load->dirs[i].disk != load->dirs[dir].disk;
+    if (!has_choice || size == 0 || !image_broker_dir_online(image_broker(c->image, id), load->dirs[dir].id))
+        return UUID_ZERO;
+    return load->dirs[dir].id;
 }
 
 int64_t *move_room_charge(struct controller *c, broker_id id, int64_t size)

@@ -20,6 +20,8 @@ int64_t move_room_size(const struct controller *c, struct uuid topic, partition_
 const char *move_room_obstacle(struct controller *c, broker_id id, int64_t size);
 // The same for a running copy, whose disk was at its limit in the last report.
 const char *move_room_stoppage(struct controller *c, broker_id id, struct uuid topic, partition_id index);
+// The directory that move_room_charge would charge. Zero if the broker may as well choose one itself.
+struct uuid move_room_directory(const struct controller *c, broker_id id, int64_t size);
 // Returns the figure that it has lowered, for a caller that may take the charge back; NULL if there is none.
 int64_t *move_room_charge(struct controller *c, broker_id id, int64_t size);
 

@@ -175,7 +175,8 @@ static bool advance(struct step *s, const struct plan_move *planned)
     if (plan_move_renews(&m))
         renew(c, &m, p, change->records);
     else
-        reassignment__start(c, image_topic(c->image, m.topic), m.index, m.to, change->records);
+        reassignment__start_sized(c, image_topic(c->image, m.topic), m.index, m.to, plan_move_size(c, &m),
+                                  change->records);
     if (!broker_list_equal(m.to, planned->to)) {
         struct plan_move diverted = {.topic = m.topic, .index = m.index, .from = planned->to, .to = m.to};
         autopilot_note_diversion(c, &diverted, change->records);

@@ -4,6 +4,7 @@
 
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/controller/moves/move_room.h"
 #include "core/metadata/release.h"
 
 struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index)
@@ -60,8 +61,22 @@ static struct broker_list dropped_at_once(struct controller *c, const struct ima
     return broker_list_minus(c->arena, unwanted, PARTITION_LIST(p, last_elr));
 }
 
+static void place_copy(struct controller *c, struct partition_change *b, broker_id id, int64_t size)
+{
+    struct uuid dir = move_room_directory(c, id, size);
+    if (!uuid_is_zero(dir))
+        b->copies = arena_dup(c->arena, &(struct placed_copy){id, dir, b->copies}, sizeof *b->copies);
+    (void)move_room_charge(c, id, size);
+}
+
 void reassignment__start(struct controller *c, const struct image_topic *t, partition_id index,
                          struct broker_list target, struct record_list *records)
+{
+    reassignment__start_sized(c, t, index, target, move_room_size(c, topic_id(t), index), records);
+}
+
+void reassignment__start_sized(struct controller *c, const struct image_topic *t, partition_id index,
+                               struct broker_list target, int64_t size, struct record_list *records)
 {
     const struct image_partition *p = topic_partition(t, index);
     struct broker_list dropped = dropped_at_once(c, t, p, target);
@@ -77,6 +92,9 @@ void reassignment__start(struct controller *c, const struct image_topic *t, part
     BROKER_LIST_STORE(&b, isr, broker_list_minus(c->arena, PARTITION_LIST(p, isr), dropped));
     BROKER_LIST_STORE(&b, adding, adding);
     BROKER_LIST_STORE(&b, removing, removing);
+    for (int32_t i = 0; i < target.count; i++)
+        if (!partition_has_replica(p, target.ids[i]))
+            place_copy(c, &b, target.ids[i], size);
     (void)partition_change__finish(&b, records);
 }
 

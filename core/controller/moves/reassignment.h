@@ -22,6 +22,10 @@ struct broker_list reassignment__target(struct arena *arena, const struct image_
 // Reassigns an existing partition to a valid `target`, replacing a running reassignment. Never loses data.
 void reassignment__start(struct controller *c, const struct image_topic *t, partition_id index,
                          struct broker_list target, struct record_list *records);
+// The same for a caller that knows the bytes of a replica better than the load reports. Each copy is charged
+// to a disk (move_room.h).
+void reassignment__start_sized(struct controller *c, const struct image_topic *t, partition_id index,
+                               struct broker_list target, int64_t size, struct record_list *records);
 // Returns to the original replicas. If none of them is in sync this loses data, and is refused unless the
 // topic allows unclean elections.
 struct refusal reassignment__cancel(struct controller *c, const struct image_topic *t, partition_id index,

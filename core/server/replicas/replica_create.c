@@ -80,7 +80,8 @@ static bool is_better_dir(const struct replica_dir *a, const struct replica_dir 
 }
 
 // The image's directory where it names one of ours, else the one that AlterReplicaLogDirs asked for, else the
-// one with the fewest partitions. A crowded or cordoned one is the last resort. A move's copy goes `by_room`.
+// one with the fewest partitions. A crowded or cordoned one is the last resort. A move's copy goes `by_room`,
+// and the directory that the controller has chosen for it yields to a request or a cordon.
 static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted,
                            bool by_room)
 {
@@ -91,12 +92,15 @@ static unsigned choose_dir(struct replica_manager *m, const struct delta_partiti
         // The replica may have been written before this start without the controller learning where.
         best = find_offline_dir(m);
     }
-    if (best < m->dirs_count) {
+    if (best < m->dirs_count && !(by_room && m->seen_image)) {
         return best;
     }
     int asked = replica_take_preferred_dir(m, topic_name(d->topic), d->index);
     if (asked >= 0 && replica_manager_dir_is_online(m, (unsigned)asked) && !m->dirs[asked].cordoned) {
         return (unsigned)asked;
+    }
+    if (best < m->dirs_count && !(m->dirs[best].cordoned && replica_manager_dir_is_online(m, best))) {
+        return best;
     }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i) &&

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Removes the files of deleted segments and partitions once their delay is over, or their disk is full.
 #include "core/base/mem.h"
+#include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_internal.h"
 
 #define REMOVAL_AGAIN_MS 10000 // after one that failed
@@ -125,6 +126,11 @@ static bool is_on_full_disk(struct replica_manager *m, const struct doomed *d)
     return false;
 }
 
+static bool holds_up_a_move(struct replica_manager *m, const struct doomed *d)
+{
+    return d->dir != NULL && copy_room_is_lacking(m->env, replica_dir_of(m->env, d->dir));
+}
+
 void replica_removal_run(struct replica_manager *m)
 {
     mono_us now = node_clock(m->env->node);
@@ -133,7 +139,7 @@ void replica_removal_run(struct replica_manager *m)
     mutex_lock(&m->lock);
     for (struct doomed **at = &m->doomed; *at != NULL;) {
         struct doomed *d = *at;
-        if (d->due > now && (d->has_failed || !is_on_full_disk(m, d))) {
+        if (d->due > now && (d->has_failed || !(is_on_full_disk(m, d) || holds_up_a_move(m, d)))) {
             at = &d->next;
         } else {
             *at = d->next;

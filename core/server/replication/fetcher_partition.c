@@ -20,6 +20,7 @@
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
 #define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
 #define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
+#define MOVE_WAITS "the move waits for room on the disk"
 
 static void end_waits(struct followed *e)
 {
@@ -289,13 +290,16 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
         if (is_copy_without_room(e, a->records.len))
             refuse_records(e, a, "the disk is nearly full, and the partition is a mirror's copy", why);
         else if (is_move_without_room(e, a->records.len))
-            refuse_records(e, a, "the move waits for room on the disk", why);
+            refuse_records(e, a, MOVE_WAITS, why);
         else
             change_log(e, a, why);
         break;
     case FOLLOWER_RESTART:
-    case FOLLOWER_TRUNCATE:
-        change_log(e, a, why);
+    case FOLLOWER_TRUNCATE: // may bring the batch that begins below the log start
+        if (is_move_without_room(e, a->records.len))
+            retry(e, MOVE_WAITS, true);
+        else
+            change_log(e, a, why);
         break;
     case FOLLOWER_ASK_END:
         enter(e, FOLLOWED_ASKING_END);

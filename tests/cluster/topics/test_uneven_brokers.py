@@ -110,20 +110,39 @@ def test_no_command_starts_copies_that_do_not_fit(cluster, new_disk):
     for command in 'brokers drain 11', 'topics alter t --replication-factor 2', 'partitions move t 1 --to 12':
         assert 'Nothing was moved. Moves fill a disk to 90 %' in refusal(brokers, command)
     assert re.search(r' 80 % -> 81 %\n', run(brokers, 'partitions move t 0 --to 12 --dry-run').stdout)
-    kraft.wait_for('load report', lambda: sum(row['bytes'] for row in ask(brokers, 'autopilot')['brokers']) > 27_000_000)
+    wait_for_reports(brokers, 27)
     assert reassign(brokers[11], 't', [12, 12]).count(b'For t-1, broker 12 has no room') == 2
     assert [partition.replicas for partition in replicated.partitions(brokers[11], 't')] == [[11], [11]]
     assert b'no room' not in reassign(brokers[11], 't', [12])
     brokers.wait_isr('t', [12])
 
 
-def test_a_copy_ends_on_the_disk_where_it_fits(cluster, new_disk):
-    """The broker gives the second copy to the smaller disk, since it does not know their sizes."""
-    large, small = new_disk(70), new_disk(50)
+def wait_for_reports(brokers, megabytes):
+    def have_come():
+        rows = ask(brokers, 'autopilot')['brokers']
+        return len(rows) == len(brokers.nodes) and all(row['capacity'] > 0 for row in rows) and sum(row['bytes'] for row in rows) > megabytes * 1e6
+    kraft.wait_for('load reports', have_come)
+
+
+def test_small_copies_leave_the_only_disk_for_a_large_one(cluster, new_disk):
+    large, small = new_disk(56), new_disk(44)
     brokers = start(cluster, new_disk(200), f'{large},{small}')
-    fill(brokers, 't', [[11]] * 2, [1, 40])
+    fill(brokers, 't', [[11]] * 3, [9, 9, 32])
+    wait_for_reports(brokers, 50)
     run(brokers, 'brokers drain 11 --wait')
-    kraft.wait_for('the replica on the larger disk', lambda: os.path.isdir(f'{large}/t-1'))
+    assert [os.path.isdir(f'{large}/t-{partition}') for partition in range(3)] == [False, False, True]
+
+
+def test_a_copy_leaves_a_disk_that_fills(cluster, new_disk):
+    large, small = new_disk(70), new_disk(60)
+    brokers = start(cluster, new_disk(200), f'{large},{small}')
+    fill(brokers, 't', [[11]], [20])
+    wait_for_reports(brokers, 20)
+    run(brokers, 'brokers drain 11 --throttle 10KB')
+    kraft.wait_for('start of the copy', lambda: os.path.isdir(f'{large}/t-0'))
+    Path(large).with_name('ballast').write_bytes(bytes(40 << 20))
+    run(brokers, 'rebalance --resume --throttle 100MB --wait')
+    assert os.path.isdir(f'{small}/t-0')
 
 
 def test_a_plan_knows_that_a_replica_needs_one_disk(cluster, new_disk):
