@@ -3,8 +3,7 @@
 //
 // - While there is no topic, and at an upgrade, it is chosen from the files.
 // - Later it changes after an edit, once every file states the new value or has had its line removed. So a
-// rolling change works, but neither new brokers nor the loss of the old ones change it, whatever their files
-// say.
+//   rolling change works, but new brokers change nothing, whatever their files say.
 // - A broker that ran by its own file until now retains that value, so an upgrade changes no topic.
 #include "core/controller/controller_defaults.h"
 
