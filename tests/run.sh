@@ -161,7 +161,13 @@ clang="$(command -v ccache) clang"
 configure() { [ -f "$1/build.ninja" ] || CFLAGS="-g1 ${CFLAGS:-}" meson setup "$@"; } # line numbers alone compile faster
 configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false --optimization=g; }
 
-build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
+build_programs() {
+    configure build || return
+    # The quickstart may have set it up before zstd was installed, and so without the tests of the fuzzers' seeds.
+    grep -q corpus.stamp build/build.ninja || meson setup --reconfigure build || return
+    ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so
+}
+
 build_fuzzers() { CC=$clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers; }
 build_clang_sim() { CC=$clang configure build-clang -Dwerror=false -Ddebug=false --optimization=1 && ninja -C build-clang "$sim"; }
 
