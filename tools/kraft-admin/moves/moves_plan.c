@@ -44,7 +44,10 @@ static void add_disk(struct planner_broker *b, const struct forecast_disk *disk,
 {
     int64_t most = disk->room > 0 ? disk->room : 0;
     int64_t room = disk->capacity / 100 * percent - disk->used_after;
-    room = room < 0 ? 0 : room < most ? room : most;
+    if (room < 0)
+        room = 0;
+    if (room > most)
+        room = most;
     b->capacity += disk->capacity;
     b->room += room;
     b->reserve += most - room;
