@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kafka/AckTimes.java with librdkafka. Usage: ack_times.py BOOTSTRAP TOPIC PARTITIONS [PERIOD_MS]"""
+"""kafka/AckTimes.java with librdkafka. Usage: ack_times.py BOOTSTRAP TOPIC PARTITIONS [PERIOD_MS [RECORD_BYTES]]"""
 import functools
 import select
 import sys
@@ -13,7 +13,7 @@ def report(sent, error, message):
         print(message.partition(), sent, time.monotonic_ns(), flush=True)
 
 
-def main(bootstrap, topic, partitions, period_ms=5):
+def main(bootstrap, topic, partitions, period_ms=5, record_bytes=1):
     config = {'bootstrap.servers': bootstrap}
     producer = confluent_kafka.Producer(config)
     while True:
@@ -23,7 +23,7 @@ def main(bootstrap, topic, partitions, period_ms=5):
             producer.list_topics(topic, 30)
             print('renewed', flush=True)
         for partition in range(int(partitions)):
-            producer.produce(topic, b'v', partition=partition, on_delivery=functools.partial(report, time.monotonic_ns()))
+            producer.produce(topic, b'v' * int(record_bytes), partition=partition, on_delivery=functools.partial(report, time.monotonic_ns()))
         due = time.monotonic() + int(period_ms) / 1000
         while (left := due - time.monotonic()) > 0:
             producer.poll(max(left, 0.001))

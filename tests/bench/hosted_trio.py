@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import threading
 
-from brokers import START_SECONDS, kraft, new_cluster_id, wire
+from brokers import START_SECONDS, Kafka, kraft, new_cluster_id, wire
 
 import hosts
 import replicated
@@ -42,11 +42,13 @@ def side_by_side(jobs):
 
 
 class HostedTrio:
-    """A new cluster of the peer "kraft" or "baseline". As a context manager it starts, and is killed and removed."""
+    """A new cluster of the peer "kraft", "baseline" or "kafka". As a context manager it starts, and is killed and removed."""
 
     def __init__(self, bench, peer, network, port=9092, settings=None):
         self.name, self.hosts = peer, network
         self.tools = os.path.join(bench.opts.baseline if peer == 'baseline' else bench.opts.build, 'tools')
+        self.kafka = Kafka(bench.opts, bench.work) if peer == 'kafka' else None
+        self.format_options = []
         self.root = os.path.join(bench.work, f'{network.prefix}{port}')
         voters = ','.join(f'{i}@{network.addresses[name]}:{port + 1}' for i, name in enumerate(NAMES, 1))
         extra = {'controller.quorum.bootstrap.servers': None, 'controller.quorum.voters': voters, 'min.insync.replicas': 2,
@@ -55,14 +57,21 @@ class HostedTrio:
                       for i, name in enumerate(NAMES, 1)]
         self.bootstrap = ','.join(node.address for node in self.nodes)
 
+    def prepare(self, node, *options):
+        node.write_config()
+        if self.kafka:
+            node.program, *node.extra_arguments = *self.kafka.java(self.kafka.heap), 'kafka.Kafka'
+            self.kafka.format(*options)
+        else:
+            node.program = f'{self.tools}/kraft-server'
+            hosts.run(f'{self.tools}/kraft-format', 'format', *options)
+
     def __enter__(self):
         try:
             os.makedirs(self.root)
             cluster_id = new_cluster_id()
             for node in self.nodes:
-                node.program = f'{self.tools}/kraft-server'
-                node.write_config()
-                hosts.run(f'{self.tools}/kraft-format', 'format', '--cluster-id', cluster_id, '--config', node.config)
+                self.prepare(node, '--cluster-id', cluster_id, '--config', node.config, *self.format_options)
             for node in self.nodes:
                 node.start()
             for node in self.nodes:
@@ -98,10 +107,13 @@ class HostedTrio:
         except (OSError, EOFError):
             return 0
 
+    def run_admin(self, *words):
+        command = [*self.hosts.command('clients'), f'{self.tools}/kraft-admin', *words, '--output', 'json']
+        return subprocess.run([*command, '--bootstrap-server', self.bootstrap], capture_output=True, text=True, check=False)
+
     def admin(self, *words):
         """The command's JSON output, or None if it failed."""
-        command = [*self.hosts.command('clients'), f'{self.tools}/kraft-admin', *words, '--output', 'json']
-        done = subprocess.run([*command, '--bootstrap-server', self.bootstrap], capture_output=True, text=True, check=False)
+        done = self.run_admin(*words)
         return json.loads(done.stdout) if done.returncode == 0 else None
 
     def quorum(self):
@@ -112,8 +124,10 @@ class HostedTrio:
         with self.hosts.within('clients'):
             return next(iter(replicated.partitions(node, topic)), None)
 
-    def create_topic(self, topic, replicas, partitions=1, configs=()):
-        assignment = ','.join([':'.join(str(node.id) for node in replicas)] * partitions)
+    def create_topic(self, topic, replicas, partitions=1, configs=(), rotate=False):
+        """The first replica leads every partition, or with `rotate` each in turn."""
+        firsts = [index % len(replicas) if rotate else 0 for index in range(partitions)]
+        assignment = ','.join(':'.join(str(node.id) for node in replicas[first:] + replicas[:first]) for first in firsts)
         options = [word for config in configs for word in ('--config', config)]
         wait(f'topic {topic}', lambda: self.admin('topics', 'create', '--topic', topic, '--if-not-exists',
                                                   '--replica-assignment', assignment, *options) is not None)

@@ -309,7 +309,7 @@ def main():
     args.add_argument('--baseline', help='build directory of another Kraft version, measured as peer "baseline"')
     args.add_argument('--kafka', default='', help="folder of Apache Kafka's jars; fetched by Maven when it is missing")
     args.add_argument('--idle', type=float, default=60, help='seconds to wait in M1')
-    args.add_argument('--duration', type=float, default=600, help='seconds that N6, N7 and N8 run')
+    args.add_argument('--duration', type=float, default=600, help='seconds that N6, N7, N8, N11 and N12 run')
     args.add_argument('--soak-seconds', type=int, default=1800, help='length of Q3')
     args.add_argument('--json', help='file for every run of every peer')
     args.add_argument('--markdown', help='file for the table')

@@ -16,9 +16,9 @@ PACKETS_MAX = 10000    # on their way; further ones are dropped, as a router wou
 
 
 class DelayLine:
-    """Every packet from one of `names` to another arrives `seconds` late. Other hosts are reached as before."""
+    """Every packet from one of `names` to another arrives `seconds` late, or with `only` each to and from that host. Other hosts are reached as before."""
 
-    def __init__(self, hosts, names, seconds):
+    def __init__(self, hosts, names, seconds, only=None):
         self.seconds, self.devices, self.closing = seconds, {}, False
         for name in names:
             with hosts.within(name):
@@ -27,7 +27,7 @@ class DelayLine:
             self.devices[socket.inet_aton(hosts.addresses[name])] = device
             hosts.inside(name, 'ip', 'link', 'set', 'delay0', 'mtu', str(MTU), 'up')
             for other in names:
-                if other != name:
+                if other != name and only in (None, name, other):
                     hosts.inside(name, 'ip', 'route', 'add', hosts.addresses[other], 'dev', 'delay0', 'src', hosts.addresses[name])
         self.thread = threading.Thread(target=self.carry, daemon=True)
         self.thread.start()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """SASL for tests: settings of nodes and clients, a client that logs in by hand, and an OAuth provider on loopback."""
 import base64
+import functools
 import hashlib
 import hmac
 import http.server
@@ -22,6 +23,7 @@ PASSWORDS = {'node': 'node-secret', 'alice': 'alice-secret'}
 ADD_SCRAM = [f'--add-scram={m}=[name={user},password={password}]' for m in MECHANISMS[1:3] for user, password in PASSWORDS.items()]
 PACKAGE = 'org.apache.kafka.common.security.'
 MODULES = {'PLAIN': 'plain.PlainLoginModule', 'SCRAM': 'scram.ScramLoginModule', 'OAUTH': 'oauthbearer.OAuthBearerLoginModule'}
+salted_password = functools.cache(hashlib.pbkdf2_hmac)
 
 
 def jaas(mechanism, **options):
@@ -69,7 +71,7 @@ def scram_final(mechanism, password, client_first, server_first):
     """The client's final message, and the one that the server must answer with."""
     digest = 'sha' + mechanism[-3:]
     nonce, salt, iterations = (field[2:] for field in server_first.split(b','))
-    salted = hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(salt), int(iterations))
+    salted = salted_password(digest, password.encode(), base64.b64decode(salt), int(iterations))
     head, key = b'c=biws,r=' + nonce, hmac.digest(salted, b'Client Key', digest)
     transcript = b','.join([client_first.split(b',', 2)[2], server_first, head])
     proof = bytes(a ^ b for a, b in zip(key, hmac.digest(hashlib.new(digest, key).digest(), transcript, digest), strict=True))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A producer on default settings that prints "PARTITION SENT ACKED" (monotonic nanoseconds) for each record.
 // Each line on standard input replaces the producer and prints "renewed". KEY=VALUE words in it set the new one's config.
-// Usage: AckTimes BOOTSTRAP TOPIC PARTITIONS [PERIOD_MS]
+// Usage: AckTimes BOOTSTRAP TOPIC PARTITIONS [PERIOD_MS [RECORD_BYTES]]
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
@@ -37,11 +37,12 @@ public class AckTimes {
     }
 
     static void sendUntilInterrupted(KafkaProducer<String, String> producer, String[] args) {
+        String value = "v".repeat(args.length > 4 ? Integer.parseInt(args[4]) : 1);
         try {
             while (true) {
                 for (int partition = 0; partition < Integer.parseInt(args[2]); partition++) {
                     long sent = System.nanoTime();
-                    producer.send(new ProducerRecord<>(args[1], partition, null, "v"), (stored, error) -> {
+                    producer.send(new ProducerRecord<>(args[1], partition, null, value), (stored, error) -> {
                         if (error == null)
                             System.out.println(stored.partition() + " " + sent + " " + System.nanoTime());
                     });
