@@ -2,6 +2,7 @@
 // The handicap of a replica, and the hand-over to one with less.
 #include "core/controller/leader_fitness.h"
 
+#include "core/base/hash.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/silent_brokers.h"
@@ -30,15 +31,6 @@ static bool is_on_full_disk(const struct controller_session *session, const stru
     return session->full_dirs_count > 0 && (int32_t)session->full_dirs_count >= b->log_dirs_count;
 }
 
-// A list that is at its limit stands for all brokers.
-static bool misses(const struct controller_session *session, broker_id id)
-{
-    for (uint32_t i = 0; i < session->missed_count; i++)
-        if (session->missed[i] == id)
-            return true;
-    return session->missed_count == SESSION_MISSED_MAX;
-}
-
 static enum handicap handicap_of(const struct controller *c, const struct image_topic *t,
                                  const struct image_partition *p, broker_id id, broker_id leaving)
 {
@@ -55,8 +47,8 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
             session_of(c, b)->attendance == ATTENDANCE_MISSING)
             continue; // it would follow no other leader either
         peers++;
-        inbound += !misses(session, b->id);
-        outbound += !misses(session_of(c, b), id);
+        inbound += !silent_brokers_misses(session, self, b->id);
+        outbound += !silent_brokers_misses(session_of(c, b), b, id);
     }
     if (inbound < peers && (1 + inbound < COMMITTERS_MIN ||
                             1 + inbound < min_isr_effective_of(c->image, p, controller__min_isr(c, t))))
@@ -101,21 +93,92 @@ bool leader_fitness_is_in_question(struct controller *c)
     return false;
 }
 
-// A broker that does not answer is left to the rules of fencing.
-static bool may_be_unfit(struct controller *c, const struct image_broker *b)
+// Covers everything that find_successor reads.
+static uint64_t digest_inputs(struct controller *c)
 {
-    const struct controller_session *session = session_of(c, b);
-    return silent_brokers_is_responsive(c, b) &&
-           (session->full_dirs_count > 0 || session->missed_count > 0 || silent_brokers_is_named(c, b->id));
+    uint64_t digest = hash_u64((uint64_t)image_offset(c->image));
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        const struct controller_session *s = session_of(c, b);
+        digest = hash_bytes_seeded(&s->attendance, sizeof s->attendance, digest);
+        digest = hash_bytes_seeded(s->missed, s->missed_count * sizeof *s->missed, digest);
+        digest = hash_bytes_seeded(s->full_dirs, s->full_dirs_count * sizeof *s->full_dirs, digest);
+    }
+    return digest;
+}
+
+// NULL for a broker that may be down: its silence says nothing about a link.
+static struct controller_session *link_end(struct controller *c, broker_id id)
+{
+    const struct image_broker *b = image_broker(c->image, id);
+    struct controller_session *s = b && !b->fenced ? session_of(c, b) : NULL;
+    return s && s->attendance != ATTENDANCE_ASKED && s->attendance != ATTENDANCE_MISSING ? s : NULL;
+}
+
+static void each_broken_link(struct controller *c,
+                             void (*visit)(struct controller_session *from, struct controller_session *to))
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        struct controller_session *to = link_end(c, b->id);
+        for (uint32_t i = 0; to && i < to->missed_count; i++) {
+            struct controller_session *from = link_end(c, to->missed[i]);
+            if (from)
+                visit(from, to);
+        }
+    }
+}
+
+static void count_link(struct controller_session *from, struct controller_session *to)
+{
+    from->broken_links++;
+    to->broken_links++;
+}
+
+// A link matters only to partitions that both ends hold, so those of one end are enough.
+static void blame_link(struct controller_session *from, struct controller_session *to)
+{
+    (to->broken_links > from->broken_links ? to : from)->blamed = true;
+}
+
+static void find_successors(struct controller *c, enum image_set set, broker_id id)
+{
+    for (struct image_walk w = {0}; image_walk_next(c->image, set, id, &w);) {
+        const struct image_broker *leader = image_broker(c->image, w.partition->leader);
+        struct controller_session *s = leader ? session_of(c, leader) : NULL;
+        if (s && !s->has_successor)
+            s->has_successor = find_successor(c, &w) != LEADER_NONE;
+    }
+}
+
+int64_t leader_fitness_survey(struct controller *c)
+{
+    uint64_t digest = digest_inputs(c);
+    if (digest == c->sessions->fitness_digest)
+        return 0;
+    c->sessions->fitness_digest = digest;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        struct controller_session *s = session_of(c, b);
+        s->broken_links = 0;
+        s->blamed = s->has_successor = false;
+    }
+    each_broken_link(c, count_link);
+    each_broken_link(c, blame_link);
+    int64_t visited = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        const struct controller_session *s = session_of(c, b);
+        if (!s->blamed && s->full_dirs_count == 0)
+            continue;
+        enum image_set set = s->blamed ? IMAGE_SET_REPLICA : IMAGE_SET_LEADER;
+        find_successors(c, set, b->id);
+        visited += image_set_count(c->image, set, b->id);
+    }
+    return visited;
 }
 
 bool leader_fitness_review(struct controller *c, const struct image_broker *b, uint32_t patience_ms)
 {
     struct controller_session *session = session_of(c, b);
-    bool unfit = may_be_unfit(c, b), found = false;
-    for (struct image_walk w = {0};
-         unfit && !found && image_walk_next(c->image, IMAGE_SET_LEADER, b->id, &w);)
-        found = find_successor(c, &w) != LEADER_NONE;
+    // A broker that does not answer is left to the rules of fencing.
+    bool found = session->has_successor && silent_brokers_is_responsive(c, b);
     if (!found || session->unfit_since == 0)
         session->unfit_since = found ? c->now : 0;
     return found &&

@@ -24,6 +24,9 @@ void leader_fitness_note_heartbeat(struct controller_session *session, const str
 enum handicap leader_fitness_handicap(const struct partition_change *change, broker_id id);
 // Whether any broker reports something that can be a handicap.
 bool leader_fitness_is_in_question(struct controller *c);
+// Finds the leaders that have a fitter successor; call it before each round of reviews. Returns how many
+// partitions it visited: those of the brokers at fault, and none if nothing has changed since the last call.
+int64_t leader_fitness_survey(struct controller *c);
 // Whether `b` should hand over partitions now. For a link, a successor must have been there at every call for
 // `patience_ms`, which outlasts the reports of a peer that was only paused.
 bool leader_fitness_review(struct controller *c, const struct image_broker *b, uint32_t patience_ms);

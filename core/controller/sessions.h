@@ -13,7 +13,7 @@
 #include "core/controller/log_survey.h"
 #include "core/controller/roll_call.h"
 
-#define SESSION_MISSED_MAX 32    // silent brokers that one heartbeat can name
+#define SESSION_MISSED_MAX 1024  // silent brokers that one heartbeat can name
 #define SESSION_FULL_DIRS_MAX 64 // log.dirs has no more
 
 struct controller_session {
@@ -35,11 +35,16 @@ struct controller_session {
     struct last_removal last_removal; // from an ISR, by this controller
 
     enum attendance attendance;                   // at the last roll call
-    broker_id missed[SESSION_MISSED_MAX];         // brokers that its last heartbeat named as silent
+    broker_id missed[SESSION_MISSED_MAX];         // brokers that its last heartbeat named as silent, sorted
     uint32_t missed_count;                        // of them
     struct uuid full_dirs[SESSION_FULL_DIRS_MAX]; // in its last heartbeat
     uint32_t full_dirs_count;                     // of them
     mono_us unfit_since; // since when one of its partitions has had a fitter replica; 0 none has
+
+    // Of the last leader_fitness_survey.
+    uint32_t broken_links; // that begin or end at it
+    bool blamed;           // for one of them, so its partitions were visited
+    bool has_successor;    // a partition that it leads has a fitter replica
 };
 struct controller_sessions {
     struct hmap by_id;          // broker id -> struct controller_session
@@ -48,6 +53,7 @@ struct controller_sessions {
     struct hmap removals;       // see forced_removals_note
     struct hmap loads;          // broker id -> struct broker_load, with one reference
     struct log_surveys surveys; // of leaderless partitions
+    uint64_t fitness_digest;    // of what the last leader_fitness_survey read
 };
 
 void controller_sessions_init(struct controller_sessions *s, mono_us now);

@@ -2,14 +2,38 @@
 // The rules of quick fencing.
 #include "core/controller/silent_brokers.h"
 
+#include <stdlib.h>
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/metadata/release.h"
 #include "core/protocol/kraft_tags.h"
+
+#define SHORT_LIST_MAX 32 // brokers that a heartbeat names without CAPABILITY_LARGE_CLUSTERS
+
+static int compare_ids(const void *a, const void *b)
+{
+    broker_id x = *(const broker_id *)a, y = *(const broker_id *)b;
+    return (x > y) - (x < y);
+}
+
+static bool lists(const struct controller_session *session, broker_id id)
+{
+    return bsearch(&id, session->missed, session->missed_count, sizeof id, compare_ids) != NULL;
+}
+
+bool silent_brokers_misses(const struct controller_session *session, const struct image_broker *witness,
+                           broker_id id)
+{
+    return lists(session, id) || session->missed_count == SESSION_MISSED_MAX ||
+           (session->missed_count == SHORT_LIST_MAX &&
+            !release_broker_can(witness, CAPABILITY_LARGE_CLUSTERS));
+}
 
 void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)
 {
     session->missed_count = kp_tag_get_silent_brokers(tags, session->missed, SESSION_MISSED_MAX);
+    qsort(session->missed, session->missed_count, sizeof *session->missed, compare_ids);
     if (session->attendance == ATTENDANCE_MISSING)
         session->attendance = ATTENDANCE_ASKED;
 }
@@ -22,8 +46,7 @@ static const struct controller_session *session_of(struct controller *c, const s
 static bool names(struct controller *c, const struct image_broker *witness, broker_id id)
 {
     const struct controller_session *session = session_of(c, witness);
-    return !witness->fenced && witness->id != id &&
-           broker_list_has(broker_list_of(session->missed, (int32_t)session->missed_count), id);
+    return !witness->fenced && witness->id != id && lists(session, id);
 }
 
 bool silent_brokers_is_named(struct controller *c, broker_id id)
@@ -67,7 +90,7 @@ bool silent_brokers_is_responsive(struct controller *c, const struct image_broke
 }
 
 struct census {
-    struct broker_list responsive; // in the arena
+    struct broker_list responsive; // sorted, in the arena
     int32_t members; // all brokers but the fenced ones without replicas, which may be gone for good
 };
 
@@ -87,7 +110,8 @@ static bool has_successor(const struct partition_change *change, struct broker_l
 {
     for (int32_t i = 0; i < change->isr_count; i++) {
         broker_id id = change->isr[i];
-        if (broker_list_has(responsive, id) && partition_change__acceptable(change, id) &&
+        if (bsearch(&id, responsive.ids, (size_t)responsive.count, sizeof id, compare_ids) &&
+            partition_change__acceptable(change, id) &&
             log_mark_of(change->c->image, change->topic, change->index, id) == LOG_MARK_NONE)
             return true;
     }

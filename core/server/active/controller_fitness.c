@@ -58,6 +58,8 @@ static void review_cb(struct node_timer *t)
     controller_node_context(cn, NULL, &c);
     c.image = cn->latest;
     bool busy = cn->fitness_ops > 0;
+    if (!busy)
+        (void)leader_fitness_survey(&c);
     for (const struct image_broker *b = NULL; !busy && (b = image_broker_next(c.image, b)) != NULL;)
         if (leader_fitness_review(&c, b, cn->opts.quick_fencing_ms))
             submit(cn, b);

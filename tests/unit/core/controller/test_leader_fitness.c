@@ -60,6 +60,7 @@ static void report(struct cluster *k, struct reports reports)
 
 static void review(struct cluster *k)
 {
+    (void)leader_fitness_survey(cluster_op(k));
     for (broker_id id = 1; id <= BROKERS; id++) {
         if (leader_fitness_review(cluster_op(k), image_broker(k->img, id), PATIENCE_MS))
             leader_fitness_hand_over(&k->c, id, &k->records);
@@ -194,9 +195,27 @@ static void a_damaged_leader_cannot_hand_over_to_a_full_replica(void **state)
     cluster_fini(&k);
 }
 
+static void a_survey_visits_the_partitions_of_the_broker_at_fault_once(void **state)
+{
+    static const struct reports faults[] = {{{"3", "3", ""}}, {{"", "", "12"}}};
+    struct cluster k;
+    start(&k, 3);
+    cluster_create_on(&k, "elsewhere", (int32_t[]){1, 2}, 2);
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        report(&k, faults[i]);
+        assert_int_equal(leader_fitness_survey(cluster_op(&k)), 1);
+        report(&k, faults[i]);
+        assert_int_equal(leader_fitness_survey(cluster_op(&k)), 0);
+        attend(&k, 3, ATTENDANCE_ASKED);
+        assert_int_equal(leader_fitness_survey(cluster_op(&k)), 0);
+    }
+    cluster_fini(&k);
+}
+
 TEST_GROUP("leader_fitness")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_survey_visits_the_partitions_of_the_broker_at_fault_once),
         cmocka_unit_test(the_fittest_replica_leads_after_one_move_at_most),
         cmocka_unit_test(followers_that_were_only_paused_take_nothing_over),
         cmocka_unit_test(only_an_in_sync_replica_takes_over),
