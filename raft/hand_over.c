@@ -73,9 +73,10 @@ void quorum__hand_over_tick(struct quorum *q)
     if (!successor || quorum_transfer_leadership(q, successor->node_id) != 0)
         return;
     const char *disk = quorum_disk_is_full(q) ? "disk_full" : "disk_hangs";
+    const char *other = handicap == QUORUM_HANDICAP_DEMOTED ? "demoted" : "broken_links";
     log_warn(q->log, "raft", "this controller cannot do its job, handing over to another voter",
              "successor=%d reason=%s", (int)successor->node_id,
-             handicap & QUORUM_HANDICAP_DISK ? disk : "broken_links");
+             handicap & QUORUM_HANDICAP_DISK ? disk : other);
     h->tried_at = now;
     h->tries++;
 }

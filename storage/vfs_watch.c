@@ -16,17 +16,22 @@
 // 0 while free; else the tick at which the call began (bits 32-63), its directory (8-23) and kind (0-7).
 struct slot {
     alignas(64) _Atomic uint64_t call;
+    struct vfs_watch *watch; // constant
+    uint64_t began;          // by its clock
 };
 
 struct vfs_watch {
-    struct vfs fs;            // first: handed out
-    struct vfs_ops ops;       // has the optional operations that `inner` has
-    struct vfs *inner;        // does the work
-    char **dirs;              // without trailing slashes
-    unsigned dirs_count;      // of them
-    _Atomic uint32_t tick;    // starts at 1
-    struct slot slots[SLOTS]; // calls in progress
-    atomic_uint refs;         // the creator's and one for each open file
+    struct vfs fs;                // first: handed out
+    struct vfs_ops ops;           // has the optional operations that `inner` has
+    struct vfs *inner;            // does the work
+    char **dirs;                  // without trailing slashes
+    unsigned dirs_count;          // of them
+    _Atomic uint32_t tick;        // starts at 1
+    uint64_t (*now)(void *data);  // NULL: calls are not timed
+    void *now_data;               // its argument
+    _Atomic uint32_t *longest_ms; // for each directory
+    struct slot slots[SLOTS];     // calls in progress
+    atomic_uint refs;             // the creator's and one for each open file
 };
 
 struct watched_file {
@@ -45,17 +50,26 @@ static struct slot *enter(struct vfs_watch *w, uint16_t dir, enum vfs_watch_kind
     for (unsigned i = 0; i < SLOTS && dir != UNWATCHED; i++) {
         struct slot *s = &w->slots[(first + i) % SLOTS];
         uint64_t vacant = 0;
-        if (atomic_compare_exchange_strong_explicit(&s->call, &vacant, call, memory_order_relaxed,
-                                                    memory_order_relaxed))
+        if (atomic_compare_exchange_strong_explicit(&s->call, &vacant, call, memory_order_acquire,
+                                                    memory_order_relaxed)) {
+            s->began = w->now ? w->now(w->now_data) : 0;
             return s;
+        }
     }
     return NULL;
 }
 
+// Of two long calls that end at the same moment, either may count.
 static int leave(struct slot *s, int result)
 {
-    if (s)
-        atomic_store_explicit(&s->call, 0, memory_order_relaxed);
+    if (!s)
+        return result;
+    struct vfs_watch *w = s->watch;
+    uint32_t took_ms = w->now ? (uint32_t)((w->now(w->now_data) - s->began) / 1000) : 0;
+    uint16_t dir = (uint16_t)(atomic_load_explicit(&s->call, memory_order_relaxed) >> 8);
+    if (took_ms > 0 && took_ms > atomic_load(&w->longest_ms[dir]))
+        atomic_store(&w->longest_ms[dir], took_ms);
+    atomic_store_explicit(&s->call, 0, memory_order_release);
     return result;
 }
 
@@ -366,7 +380,10 @@ struct vfs_watch *vfs_watch_create(struct vfs *inner, const char *const *dirs, u
                             .dirs = mem_calloc(count + 1, sizeof *w->dirs),
                             .dirs_count = count,
                             .tick = 1,
+                            .longest_ms = mem_calloc(count + 1, sizeof *w->longest_ms),
                             .refs = 1};
+    for (unsigned i = 0; i < SLOTS; i++)
+        w->slots[i].watch = w;
     for (unsigned i = 0; i < count; i++) {
         w->dirs[i] = mem_strdup(dirs[i]);
         for (size_t len = strlen(dirs[i]); len > 0 && dirs[i][len - 1] == '/'; len--)
@@ -381,6 +398,7 @@ void vfs_watch_release(struct vfs_watch *w)
         return;
     for (unsigned i = 0; i < w->dirs_count; i++)
         mem_free(w->dirs[i]);
+    mem_free(w->longest_ms);
     mem_free(w->dirs);
     mem_free(w);
 }
@@ -390,10 +408,17 @@ struct vfs *vfs_watch_fs(struct vfs_watch *w)
     return &w->fs;
 }
 
+void vfs_watch_set_clock(struct vfs_watch *w, uint64_t (*now)(void *data), void *data)
+{
+    w->now = now;
+    w->now_data = data;
+}
+
 void vfs_watch_tick(struct vfs_watch *w, struct vfs_watch_ages *ages)
 {
     uint32_t now = atomic_load(&w->tick);
-    memset(ages, 0, w->dirs_count * sizeof *ages);
+    for (unsigned i = 0; i < w->dirs_count; i++)
+        ages[i] = (struct vfs_watch_ages){.longest_ms = atomic_exchange(&w->longest_ms[i], 0)};
     for (unsigned i = 0; i < SLOTS; i++) {
         uint64_t call = atomic_load_explicit(&w->slots[i].call, memory_order_relaxed);
         uint32_t *oldest = &ages[(uint16_t)(call >> 8)].ticks[(uint8_t)call],
@@ -404,16 +429,18 @@ void vfs_watch_tick(struct vfs_watch *w, struct vfs_watch_ages *ages)
     atomic_store(&w->tick, now == UINT32_MAX ? 1 : now + 1);
 }
 
-void vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name)
+bool vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name)
 {
     char *path = path_join(w->dirs[dir], name), bytes[CHECK_BYTES];
     struct vfs_file *f;
     size_t got;
+    bool read = false;
     struct slot *s = enter(w, (uint16_t)dir, VFS_WATCH_CHECK);
     if (w->inner->ops->open(w->inner, path, VFS_READ | VFS_DIRECT, &f, NULL) == 0) {
-        (void)w->inner->ops->pread(f, bytes, sizeof bytes, 0, &got);
+        read = w->inner->ops->pread(f, bytes, sizeof bytes, 0, &got) == 0;
         vfs_file_unref(f);
     }
     (void)leave(s, 0);
     mem_free(path);
+    return read;
 }

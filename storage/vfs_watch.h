@@ -16,17 +16,20 @@ enum vfs_watch_kind {
 
 struct vfs_watch_ages {
     uint32_t ticks[VFS_WATCH_KINDS]; // whole ticks that the oldest call of each kind has lasted; 0 none
+    uint32_t longest_ms;             // of the calls that have ended since the last tick
 };
 
 // Calls on paths in or below one of `dirs` count for it. The paths are copied; `inner` outlives every file.
 struct vfs_watch *vfs_watch_create(struct vfs *inner, const char *const *dirs, unsigned count);
 void vfs_watch_release(struct vfs_watch *w); // files that are still open stay usable
 struct vfs *vfs_watch_fs(struct vfs_watch *w);
+// Has the calls timed, by a clock of microseconds; with NULL, no longer. No call may be under way.
+void vfs_watch_set_clock(struct vfs_watch *w, uint64_t (*now)(void *data), void *data);
 
 // Fills one entry of `ages` for each directory. One thread only; never blocks.
 void vfs_watch_tick(struct vfs_watch *w, struct vfs_watch_ages *ages);
 // Reads the start of the file `name` in a directory, past the page cache if possible. A disk that is only
-// busy answers this during a long sync, and a hung one does not. Blocks; errors are ignored.
-void vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name);
+// busy answers this during a long sync, and a hung one does not. Blocks, and returns whether it could read.
+bool vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name);
 
 #endif

@@ -73,7 +73,7 @@ admin_sources = files(
   'kraft-admin/security/quotas.c', 'kraft-admin/security/tokens.c', 'kraft-admin/security/trial.c',
   'kraft-admin/security/users.c',
   'kraft-admin/brokers/autopilot.c', 'kraft-admin/brokers/brokers.c', 'kraft-admin/brokers/brokers_restart.c',
-  'kraft-admin/brokers/brokers_roll.c', 'kraft-admin/moves/moves.c', 'kraft-admin/moves/moves_plan.c',
+  'kraft-admin/brokers/brokers_roll.c', 'kraft-admin/brokers/brokers_demote.c', 'kraft-admin/moves/moves.c', 'kraft-admin/moves/moves_plan.c',
   'kraft-admin/moves/disk_forecast.c', 'kraft-admin/moves/move_advice.c', 'kraft-admin/moves/moves_progress.c', 'kraft-admin/brokers/node_command.c',
   'kraft-admin/brokers/partitions_explain.c', 'kraft-admin/moves/partitions_move.c',
   'kraft-admin/brokers/damage_survey.c', 'kraft-admin/brokers/partitions_give_up.c',

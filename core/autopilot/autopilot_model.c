@@ -7,6 +7,7 @@
 #include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/reassignment.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/release.h"
 
 #define GROWTH_INTERVALS 6   // sizes are taken as they will be after this long at the present write rate
@@ -76,6 +77,9 @@ static void find_closure(const struct model *m, struct model_broker *b)
     } else if (!image_broker_active(b->info)) {
         b->closed = b->watch->up ? "is stopping" : "is down";
         b->closed_briefly = true;
+    } else if (broker_is_demoted(m->d->image, b->watch->id)) {
+        b->closed = "is demoted";
+        b->closed_briefly = demotion_of(m->d->image, b->watch->id).state <= DEMOTION_PROBATION;
     } else if (controller_defaults_keep_less(m->d->image, b->info)) {
         b->closed = "would delete records that the others keep; 'kraft-admin health' names its default";
     } else if (!b->fresh) {

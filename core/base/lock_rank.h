@@ -39,6 +39,7 @@
     X(LOCK_TIER, "the tier's tasks") \
     X(LOCK_SCHEDULER, "a scheduler") \
     X(LOCK_THROTTLE, "a throttle") \
+    X(LOCK_PACE_METER, "the partitions whose copies are timed") \
     X(LOCK_FAILURE_DETECTOR, "the failure detector") \
     X(LOCK_ROLL_CALL, "the roll call client") \
     X(LOCK_REACH, "the reachability of other nodes") \

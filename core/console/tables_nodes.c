@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tables of brokers, quorum members and disks.
 #include "core/controller/moves/drain.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/release.h"
 #include "core/monitor/restart_check.h"
 #include "core/console/table.h"
@@ -15,7 +16,7 @@ static const char *state_of(const struct view *v, const struct image_broker *b)
         return "unreachable";
     if (drain__marked(v->image, b->id))
         return image_set_count(v->image, IMAGE_SET_REPLICA, b->id) > 0 ? "draining" : "drained";
-    return "up";
+    return broker_is_demoted(v->image, b->id) ? "demoted" : "up";
 }
 
 static const char *restart_advice(const struct view *v, const struct image_broker *b, bool blocked)

@@ -102,9 +102,10 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
                                   partition_preferred(p));
     if (type == ELECT_PREFERRED && p->leader != LEADER_NONE &&
         leader_fitness_handicap(&b, partition_preferred(p)) > leader_fitness_handicap(&b, p->leader))
-        return controller__refuse(c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
-                                  "The preferred replica %d has a full disk or a broken link to the others.",
-                                  partition_preferred(p));
+        return controller__refuse(
+            c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
+            "The preferred replica %d is demoted, or has a full disk or a broken link to the others.",
+            partition_preferred(p));
     if (!partition_change__finish(&b, records))
         return controller__refuse(c, KE_ELIGIBLE_LEADERS_NOT_AVAILABLE, "No replica is available to lead.");
     return NO_REFUSAL;

@@ -13,6 +13,7 @@
 //                     replayed what moved its leaders
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/demotion/demotions.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/silent_brokers.h"
@@ -118,6 +119,7 @@ static enum state enter(struct controller *c, const struct image_broker *b, enum
 {
     switch (next) {
     case UNFENCED:
+        demotions_note_unfencing(c, b);
         unfence(c, b, records);
         session->unfenced = c->now;
         break;
@@ -203,6 +205,8 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     session->contacted = true;
     silent_brokers_note_heartbeat(session, &in->unknown_tags);
     leader_fitness_note_heartbeat(session, &in->unknown_tags);
+    kp_tag_add_demotion(&out->unknown_tags, demotions_note_heartbeat(c, session, &in->unknown_tags),
+                        c->arena);
     session->metadata_offset = in->current_metadata_offset;
     enum state now = state_of(b), next = next_state(c, b, in, session);
     if (next != now || now == CONTROLLED_SHUTDOWN)

@@ -9,6 +9,7 @@
 // within each rack until its brokers have equal shares of the new replicas.
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/drain.h"
+#include "core/metadata/demotion.h"
 
 struct ring {
     broker_id *ids; // brokers, in order
@@ -308,6 +309,8 @@ bool controller__add_partition(struct controller *c, struct record_list *records
     r->isr = isr;
     r->isr_count = isr_count;
     r->leader = isr[0];
+    for (int32_t i = 1; i < isr_count && broker_is_demoted(c->image, r->leader); i++)
+        r->leader = isr[i];
     r->leader_epoch = 0;
     r->partition_epoch = 0;
     if (version < 1)

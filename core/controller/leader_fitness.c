@@ -38,7 +38,8 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
     if (!self) // an inherited partition may have a leader that is not registered
         return HANDICAP_CANNOT_COMMIT;
     const struct controller_session *session = session_of(c, self);
-    if (is_on_full_disk(session, self, p))
+    enum demotion_state demotion = demotion_of_replica(c->image, p, id);
+    if (demotion == DEMOTION_HUNG || is_on_full_disk(session, self, p))
         return HANDICAP_CANNOT_COMMIT;
     int32_t peers = 0, inbound = 0, outbound = 0;
     for (int32_t i = 0; i < p->replicas_count; i++) {
@@ -53,7 +54,7 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
     if (inbound < peers && (1 + inbound < COMMITTERS_MIN ||
                             1 + inbound < min_isr_effective_of(c->image, p, controller__min_isr(c, t))))
         return HANDICAP_CANNOT_COMMIT;
-    return peers > 0 && outbound == 0 ? HANDICAP_CANNOT_DIAL : HANDICAP_NONE;
+    return peers > 0 && outbound == 0 ? HANDICAP_CANNOT_DIAL : (enum handicap)demotion;
 }
 
 enum handicap leader_fitness_handicap(const struct partition_change *change, broker_id id)

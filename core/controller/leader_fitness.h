@@ -2,20 +2,24 @@
 // Keeps leadership with the replicas that can do the job.
 //
 // Heartbeats name a broker's full directories and the brokers whose connections do not reach it. From them
-// each replica gets a handicap. Every election takes a replica with the least, a preferred election never
-// raises it, and a leader is replaced by a responsive member of the ISR that has less. Replicas that are
-// equally bad therefore never exchange a partition, and a handicap does not depend on who leads.
+// and from demotions each replica gets a handicap. Every election takes a replica with the least, a preferred
+// election never raises it, and a leader is replaced by a responsive member of the ISR that has less.
+// Replicas that are equally bad therefore never exchange a partition, and a handicap does not depend on who
+// leads.
 #ifndef KRAFT_CONTROLLER_LEADER_FITNESS_H
 #define KRAFT_CONTROLLER_LEADER_FITNESS_H
 
 #include "core/controller/controller.h"
+#include "core/metadata/demotion.h"
 
 struct partition_change;
 
 enum handicap {
     HANDICAP_NONE,
-    HANDICAP_CANNOT_DIAL,   // it reaches no other replica: it can commit, but not coordinate transactions
-    HANDICAP_CANNOT_COMMIT, // its disk is full, or too few of the other replicas reach it
+    // Each enum demotion_state below DEMOTION_HUNG is a handicap of its own.
+    HANDICAP_CANNOT_DIAL =
+        DEMOTION_HUNG,      // it reaches no other replica: it can commit, but not coordinate transactions
+    HANDICAP_CANNOT_COMMIT, // its disk is full or hangs, or too few of the other replicas reach it
 };
 
 // Takes the full directories from the tags of a heartbeat.

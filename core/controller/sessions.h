@@ -9,6 +9,7 @@
 #include "core/base/hmap.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
+#include "core/controller/demotion/pace.h"
 #include "core/controller/forced_removal.h"
 #include "core/controller/log_survey.h"
 #include "core/controller/roll_call.h"
@@ -33,6 +34,7 @@ struct controller_session {
     log_offset
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none
     struct last_removal last_removal; // from an ISR, by this controller
+    struct pace pace;
 
     enum attendance attendance;                   // at the last roll call
     broker_id missed[SESSION_MISSED_MAX];         // brokers that its last heartbeat named as silent, sorted
@@ -47,11 +49,12 @@ struct controller_session {
     bool has_successor;    // a partition that it leads has a fitter replica
 };
 struct controller_sessions {
-    struct hmap by_id;          // broker id -> struct controller_session
-    mono_us started;            // when this controller became active
-    bool repair;                // elections may be left over: the next tick looks for them
-    struct hmap removals;       // see forced_removals_note
-    struct hmap loads;          // broker id -> struct broker_load, with one reference
+    struct hmap by_id;    // broker id -> struct controller_session
+    mono_us started;      // when this controller became active
+    bool repair;          // elections may be left over: the next tick looks for them
+    struct hmap removals; // see forced_removals_note
+    struct hmap loads;    // broker id -> struct broker_load, with one reference
+    struct cluster_pace pace;
     struct log_surveys surveys; // of leaderless partitions
     uint64_t fitness_digest;    // of what the last leader_fitness_survey read
 };

@@ -32,6 +32,10 @@ PROBLEM(UNDER_MIN_ISR, "under_min_isr_partitions", CRITICAL, "partitions",
     "1 partition has too few in-sync replicas for acks=all",
     "{count} partitions have too few in-sync replicas for acks=all",
     "bring a replica back; 'kraft-admin partitions explain {topic} {partition}' says what each one needs")
+PROBLEM(WRITES_STALLED, "writes_stalled", CRITICAL, "brokers",
+    "writes to 1 broker have been waiting for seconds", "writes to {count} brokers have been waiting for seconds",
+    "repair the broker that is listed as slow, or else lower the load; 'kraft-admin brokers list' shows "
+    "whether a demoted broker is still in an ISR")
 PROBLEM(WRONG_LISTENERS, "wrong_listeners", CRITICAL, "brokers",
     "{detail}", "clients cannot reach {count} brokers",
     "give each broker the listener that the clients use, with an address of its own in "
@@ -338,6 +342,13 @@ PROBLEM(AUTOPILOT_PAUSED, "autopilot_paused", WARNING, "autopilot",
     "the autopilot is paused, so no lost replica is replaced",
     "the autopilot is paused, so no lost replica is replaced",
     "when the maintenance is over, run 'kraft-admin autopilot resume'")
+PROBLEM(SLOW_BROKER, "slow_broker", WARNING, "brokers",
+    "{detail}", "{count} brokers are slow",
+    "check that resource. A demoted broker returns by itself once it keeps pace; "
+    "'kraft-admin brokers list' shows what it still serves")
+PROBLEM(BROKER_DEMOTED, "broker_demoted", WARNING, "brokers",
+    "broker {node} is demoted for maintenance", "{count} brokers are demoted for maintenance",
+    "when the work is done, run 'kraft-admin brokers demote {node} --end'")
 PROBLEM(TINY_THROTTLE, "tiny_throttle", WARNING, "brokers",
     "broker {node} copies throttled replicas at under 1 kB/s", "{count} brokers copy throttled replicas at under 1 kB/s",
     "raise or remove its replication throttle, which is in bytes per second; "

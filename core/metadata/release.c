@@ -45,6 +45,7 @@ static const struct {
     [CAPABILITY_RESTORES] = {RELEASE_0_4, false, "set a replaced log aside", NULL, NULL},
     [CAPABILITY_AUTOPILOT_NOTES] = {RELEASE_0_4, false, "heal beside a plan or within a broker", NULL, NULL},
     [CAPABILITY_LARGE_CLUSTERS] = {RELEASE_0_6, false, "keep its own plots", NULL, NULL},
+    [CAPABILITY_DEMOTION] = {RELEASE_0_6, false, "demote a broker", NULL, NULL},
     [CAPABILITY_HISTORY] = {RELEASE_0_5, false, "keep a history for an undo", NULL, NULL},
     [CAPABILITY_LINKED_SEEDS] = {RELEASE_0_6, false, "undo a removal without a copy", NULL, NULL},
     [CAPABILITY_STORED_DEFAULTS] = {RELEASE_0_6, false, "follow the cluster's defaults", NULL, NULL},

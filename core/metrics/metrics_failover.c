@@ -34,6 +34,8 @@ static void write_removals(struct exposition *e)
                           total.of[TRAFFIC_ISR_SILENT]);
         exposition_sample(e, LABEL(e, "reason", isr_removal_reason_name(ISR_REMOVAL_DISK_FULL)),
                           total.of[TRAFFIC_ISR_FULL]);
+        exposition_sample(e, LABEL(e, "reason", isr_removal_reason_name(ISR_REMOVAL_DEMOTED)),
+                          total.of[TRAFFIC_ISR_DEMOTED]);
     }
     for (enum forced_removal r = FORCED_NONE + 1; m->controller_watch && r < FORCED_REMOVAL_COUNT; r++)
         exposition_sample(e, LABEL(e, "reason", forced_removal_name(r)),

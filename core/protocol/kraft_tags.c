@@ -9,6 +9,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/disk_room.h"
+#include "core/protocol/gen/pace_report.h"
 
 static_assert(sizeof(struct uuid) == 16, "ids are copied as they are");
 
@@ -329,6 +330,45 @@ uint32_t kp_tag_get_full_dirs(const struct kp_unknown_tags *tags, struct uuid *i
     for (const uint8_t *entry; count < max && (entry = take_entry(&rest, sizeof *ids)) != NULL;)
         memcpy(&ids[count++], entry, sizeof *ids);
     return count;
+}
+
+void kp_tag_add_pace(struct kp_unknown_tags *tags, const struct kp_pace_report *report, struct arena *arena)
+{
+    struct rope rope;
+    rope_init(&rope);
+    if (kp_pace_report_encode(report, &rope, 0) == 0) {
+        uint8_t *bytes = arena_alloc(arena, rope.len);
+        (void)rope_flatten(&rope, bytes);
+        kp_tag_add(tags, KP_TAG_PACE, slice_of(bytes, rope.len), arena);
+    }
+    rope_clear(&rope);
+}
+
+bool kp_tag_get_pace(const struct kp_unknown_tags *tags, struct kp_pace_report *out, struct arena *arena)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_PACE);
+    struct kp_reader reader;
+    kp_pace_report_init(out);
+    if (value.len == 0)
+        return false;
+    kp_reader_init(&reader, value, arena, NULL);
+    return kp_pace_report_decode(out, &reader, 0) == 0;
+}
+
+// int8: 1 if it is demoted, else 0.
+void kp_tag_add_demotion(struct kp_unknown_tags *tags, enum kp_demotion demotion, struct arena *arena)
+{
+    uint8_t value = demotion == KP_DEMOTION_YES;
+    if (demotion != KP_DEMOTION_OFF)
+        kp_tag_add(tags, KP_TAG_DEMOTION, slice_of(&value, 1), arena);
+}
+
+enum kp_demotion kp_tag_get_demotion(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_DEMOTION);
+    if (value.len == 0)
+        return KP_DEMOTION_OFF;
+    return value.data[0] ? KP_DEMOTION_YES : KP_DEMOTION_NO;
 }
 
 // KP_TAG_SAME_FILE_SYSTEM. A value of another length counts as absent.

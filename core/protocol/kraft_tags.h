@@ -209,6 +209,22 @@ void kp_tag_add_full_dirs(struct kp_unknown_tags *tags, const struct uuid *ids, 
                           struct arena *arena);
 uint32_t kp_tag_get_full_dirs(const struct kp_unknown_tags *tags, struct uuid *ids, uint32_t max);
 
+// Heartbeat request: an encoded PaceReport. The reader returns false if there is none.
+#define KP_TAG_PACE 10020
+struct kp_pace_report;
+void kp_tag_add_pace(struct kp_unknown_tags *tags, const struct kp_pace_report *report, struct arena *arena);
+bool kp_tag_get_pace(const struct kp_unknown_tags *tags, struct kp_pace_report *out, struct arena *arena);
+
+// Heartbeat response: a broker whose disk hangs cannot learn this from the metadata.
+#define KP_TAG_DEMOTION 10020
+enum kp_demotion {
+    KP_DEMOTION_OFF, // the tag is absent: this controller does not demote
+    KP_DEMOTION_NO,
+    KP_DEMOTION_YES, // the broker or one of its log directories is demoted
+};
+void kp_tag_add_demotion(struct kp_unknown_tags *tags, enum kp_demotion demotion, struct arena *arena);
+enum kp_demotion kp_tag_get_demotion(const struct kp_unknown_tags *tags);
+
 // ---- requests of the tools ----
 
 // DescribeLogDirs response, per directory: the index of an earlier one on the same file system; -1 if absent.

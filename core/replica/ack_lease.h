@@ -11,6 +11,7 @@
 //  - A doubt ends after a broker session, when Kafka's timeouts would replace the leader too. The detector
 //    counts that time for each peer, so all partitions wait it out together. If it still misses the peer,
 //    that is absent, and nothing waits for it.
+// A demoted leader gets no lease while a better follower is in sync, since that one is about to take over.
 //
 // Pure. The clock may jump in either direction; that ends the lease.
 #ifndef KRAFT_REPLICA_ACK_LEASE_H
@@ -32,6 +33,8 @@ struct ack_lease {
     time_ms sampled;       // the time of that append
     log_offset last_end;   // of the newest append
     time_ms last_append;   // its time
+    log_offset early_end;  // of the records that the followers were not waited for; 0 once they are known to
+                           // have them
 };
 
 static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)

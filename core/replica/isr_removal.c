@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// A leader's decisions about followers that are silent or have a full disk.
+// A leader's decisions about followers that are silent, demoted or have a full disk.
 #include "core/replica/isr_removal.h"
 
 #include "core/base/backoff.h"
+#include "core/metadata/demotion.h"
 #include "core/replica/partition_state.h"
 
 #define QUICK_ISR_MIN 2 // a leader that is wrong about its followers must not end up with the only copy
@@ -14,7 +15,8 @@ const char *isr_removal_reason_name(enum isr_removal_reason reason)
     static const char *const names[ISR_REMOVAL_COUNT] = {[ISR_REMOVAL_NONE] = "none",
                                                          [ISR_REMOVAL_LAG] = "lag",
                                                          [ISR_REMOVAL_SILENT] = "silent",
-                                                         [ISR_REMOVAL_DISK_FULL] = "disk_full"};
+                                                         [ISR_REMOVAL_DISK_FULL] = "disk_full",
+                                                         [ISR_REMOVAL_DEMOTED] = "demoted"};
     return (unsigned)reason < ISR_REMOVAL_COUNT ? names[reason] : "unknown";
 }
 
@@ -76,6 +78,44 @@ int32_t isr_without_full(const struct partition_state *s, broker_id *out)
         else
             out[left++] = s->isr[i];
     }
+    return left;
+}
+
+// Members that are about to leave for another reason cannot take its place.
+bool isr_spares_demoted(const struct partition_state *s, broker_id id)
+{
+    struct isr_follower followers[PARTITION_STATE_REPLICAS_MAX];
+    int32_t count = 0, place = -1;
+    for (const struct replica_progress *o = s->others;
+         o < s->others + s->others_count && count < PARTITION_STATE_REPLICAS_MAX; o++) {
+        if (o->id == id)
+            place = count;
+        else if (!o->eligible || o->standing.silent || o->disk_full || !partition_state_in_isr(s, o->id))
+            continue;
+        followers[count++] =
+            (struct isr_follower){.id = o->id, .state = o->demotion, .other_rack = o->other_rack};
+    }
+    if (place < 0)
+        return false;
+    demotion_choose_leavers(followers, count, s->demotion, partition_state_min_isr(s));
+    return followers[place].leaves;
+}
+
+static bool may_leave(const struct partition_state *s, broker_id id)
+{
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
+        if (o->id == id)
+            return o->demotion >= DEMOTION_PROBATION && isr_spares_demoted(s, id);
+    return false;
+}
+
+// One goes at a time, since each was judged with the others present.
+int32_t isr_without_demoted(const struct partition_state *s, broker_id *out)
+{
+    int32_t left = 0;
+    for (int32_t i = 0; i < s->isr_count; i++)
+        if (s->isr_change != ISR_SETTLED || left < i || !may_leave(s, s->isr[i]))
+            out[left++] = s->isr[i];
     return left;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a leader does about followers that are silent or have a full disk: removes them from the ISR and
-// delays their return.
+// What a leader does about followers that are silent, demoted or have a full disk: removes them from the ISR
+// and delays their return.
 //
 // Pure. Each decision only leads to an AlterPartition proposal, so a wrong one cannot lose a record.
 #ifndef KRAFT_REPLICA_ISR_REMOVAL_H
@@ -15,6 +15,7 @@ enum isr_removal_reason {
     ISR_REMOVAL_LAG,       // behind for longer than replica.lag.time.max.ms
     ISR_REMOVAL_SILENT,    // writes waited for it, and it showed no sign of life
     ISR_REMOVAL_DISK_FULL, // it has reported that it cannot write
+    ISR_REMOVAL_DEMOTED,   // by the controller
     ISR_REMOVAL_COUNT
 };
 const char *isr_removal_reason_name(enum isr_removal_reason reason);
@@ -35,8 +36,13 @@ bool isr_has_enough_members(const struct partition_state *s);
 int32_t isr_without_silent(const struct partition_state *s, broker_id *out);
 // The same for the followers with a full disk, of which as many go as min.insync.replicas allows.
 int32_t isr_without_full(const struct partition_state *s, broker_id *out);
+// The same for the demoted followers that the ISR can do without (core/metadata/demotion.h).
+int32_t isr_without_demoted(const struct partition_state *s, broker_id *out);
+// Whether a demoted follower is one of those, or would be as soon as it had joined.
+bool isr_spares_demoted(const struct partition_state *s, broker_id id);
 
-// The wait of one follower before it rejoins any ISR of one leader. All zeros at first.
+// The wait of one follower before it rejoins any ISR of one leader. It serves where demotion cannot: for
+// a single link, and under controllers that do not demote. All zeros at first.
 struct rejoin_backoff {
     uint32_t removals; // recent ones; each doubles the wait
     bool pending;      // it was removed and has not been heard since

@@ -100,6 +100,22 @@ void liveness_await_fetch(struct liveness *l, mono_us now)
     l->awaited_until = now + (mono_us)(AWAIT_PERIODS * l->period);
 }
 
+// Queues and pauses make round trips vary, and a longer route does not.
+static void measure_distance(struct liveness *l, int64_t taken)
+{
+    int64_t shortest = taken, longest = taken;
+    for (int i = LIVENESS_STEADY_TRIPS - 1; i > 0; i--) {
+        l->latest[i] = l->latest[i - 1];
+        shortest = least(shortest, l->latest[i]);
+        longest = l->latest[i] > longest ? l->latest[i] : longest;
+    }
+    l->latest[0] = taken;
+    if (longest - shortest <= shortest / 4)
+        l->distance = shortest;
+    else if (l->distance == 0 || taken < l->distance)
+        l->distance = taken;
+}
+
 static void measure_round_trip(struct liveness *l, mono_us now)
 {
     if (elapsed(l->window, now) >= ROUND_TRIP_WINDOW_US) {
@@ -108,6 +124,7 @@ static void measure_round_trip(struct liveness *l, mono_us now)
         l->window = now;
     }
     int64_t taken = l->unanswered + least(elapsed(l->listened, now), l->period / 2);
+    measure_distance(l, taken + 1);
     if (taken > l->round_trip[0])
         l->round_trip[0] = taken;
 }

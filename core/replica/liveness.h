@@ -15,6 +15,7 @@
 #include "core/base/types.h"
 
 #define LIVENESS_KEEPALIVE_MS 5000 // longest time between two probes of a connection
+#define LIVENESS_STEADY_TRIPS 3
 
 enum peer_state {
     PEER_UNKNOWN, // no verdict, so the ordinary timeouts apply
@@ -37,13 +38,15 @@ struct liveness {
     int64_t quiet;         // the part of it since the last sign of life or pause
     int64_t one_way_in;    // listening time left until PEER_ONE_WAY; 0: no such doubt
     int64_t round_trip[2]; // the longest of this window and of the one before
-    mono_us window;        // when this window began
-    mono_us doubted;       // since when, if `in_doubt`
-    bool in_doubt;         // see liveness_doubt_us
-    bool overdue;          // the reply that is owed is late
-    bool trusted;          // the probe connection has worked, so a missing reply means something
-    bool connected;        // there is a probe connection
-    bool refused;          // its address has refused a connection since the last sign of life
+    int64_t latest[LIVENESS_STEADY_TRIPS]; // round trips, the newest first
+    int64_t distance; // the last round trip that was steady, or a shorter one since; 0 none yet
+    mono_us window;   // when this window began
+    mono_us doubted;  // since when, if `in_doubt`
+    bool in_doubt;    // see liveness_doubt_us
+    bool overdue;     // the reply that is owed is late
+    bool trusted;     // the probe connection has worked, so a missing reply means something
+    bool connected;   // there is a probe connection
+    bool refused;     // its address has refused a connection since the last sign of life
 };
 
 static inline bool peer_is_missed(enum peer_state state)

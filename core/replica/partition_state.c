@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/protocol/gen/errors.h"
 
@@ -128,7 +129,11 @@ int32_t partition_state_min_isr(const struct partition_state *s)
 
 static bool is_kept_out(const struct partition_state *s, const struct replica_progress *o)
 {
-    return o->standing.silent || o->disk_full || (o->standing.barred && isr_has_enough_members(s));
+    if (o->standing.silent || o->disk_full) {
+        return true;
+    }
+    return o->demotion >= DEMOTION_PROBATION ? isr_spares_demoted(s, o->id)
+                                             : o->standing.barred && isr_has_enough_members(s);
 }
 
 static bool waits_for(const struct partition_state *s, const struct replica_progress *o, time_ms now)
@@ -288,6 +293,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     s->role = REPLICA_LEADER;
     s->epoch_start = s->log_end;
     s->lease = (struct ack_lease){.sample_end = 0};
+    s->sync_timer = (struct copy_timer){0};
     rebuild_others(s, true);
     start_lag_clocks(s, now);
     (void)advance_high_watermark(s, now);
@@ -313,6 +319,7 @@ bool partition_state_is_stale_broker(const struct partition_state *s, broker_id 
 static void forget_pace(struct replica_progress *o)
 {
     o->kept_pace = false;
+    o->timer = (struct copy_timer){0};
     o->leader_end_at_fetch = -1;
 }
 
@@ -353,9 +360,17 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end, tim
     MUST(log_end >= s->log_end);
     // A fetch session does not read idle partitions, so a follower at the log end was caught up until now.
     for (int32_t i = 0; i < s->others_count; i++) {
-        if (s->others[i].log_end == s->log_end && partition_state_in_maximal_isr(s, s->others[i].id)) {
-            s->others[i].caught_up_ms = now;
+        struct replica_progress *o = &s->others[i];
+        bool in_sync = partition_state_in_maximal_isr(s, o->id);
+        if (o->log_end == s->log_end && in_sync) {
+            o->caught_up_ms = now;
         }
+        if (o->log_end < log_end && (in_sync || o->demotion != DEMOTION_NONE)) {
+            copy_timer_start(&o->timer, log_end, now);
+        }
+    }
+    if (s->unsynced_from < log_end) {
+        copy_timer_start(&s->sync_timer, log_end, now);
     }
     s->log_end = log_end;
     return advance_high_watermark(s, now);
@@ -364,6 +379,7 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end, tim
 bool partition_state_synced(struct partition_state *s, log_offset unsynced_from, time_ms now)
 {
     s->unsynced_from = unsynced_from;
+    copy_timer_reached(&s->sync_timer, unsynced_from, s->log_end, now);
     return advance_high_watermark(s, now);
 }
 
@@ -391,6 +407,7 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
         o->kept_pace = true;
         o->caught_up_ms = o->caught_up_ms > o->last_fetch_ms ? o->caught_up_ms : o->last_fetch_ms;
     }
+    copy_timer_reached(&o->timer, offset, s->log_end, now);
     o->disk_full = o->disk_full && offset == o->log_end;
     o->epoch = epoch;
     o->log_end = offset;

@@ -13,6 +13,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/replica/ack_lease.h"
+#include "core/replica/copy_timer.h"
 #include "core/replica/isr_removal.h"
 
 #define PARTITION_STATE_REPLICAS_MAX                                                                         \
@@ -40,6 +41,9 @@ struct replica_progress {
     struct follower_standing standing;      // by the failure detector
     enum isr_removal_reason removal_reason; // why this leader has removed it from the ISR, or proposes to
     time_ms removed_at;                     // when this leader proposed the removal
+    struct copy_timer timer;                // runs while it is in sync or demoted
+    uint8_t demotion;                       // enum demotion_state, by the newest image
+    bool other_rack;                        // than the leader's
 };
 
 enum isr_change {
@@ -55,6 +59,7 @@ struct partition_state {
     leader_epoch epoch;      // leader epoch; -1 before the first assignment
     int32_t partition_epoch; // version of the assignment in metadata; -1 before the first
     bool recovering;         // elected uncleanly and not yet reported as recovered (KIP-704)
+    uint8_t demotion;        // as leader: our own enum demotion_state
     broker_id *replicas;     // assignment, preferred first
     int32_t replicas_count;
     int32_t elr_count; // number of eligible leader replicas
@@ -68,15 +73,16 @@ struct partition_state {
     int32_t pending_isr_count;
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
     int32_t others_count;
-    int32_t min_isr;            // min.insync.replicas of the topic
-    int32_t uncounted;          // replicas that do not count towards it (core/metadata/min_isr.h)
-    struct ack_lease lease;     // for acks=1
-    log_offset epoch_start;     // log end when we became leader of `epoch`; -1 as follower
-    log_offset log_start;       // first offset that may be read
-    log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
-    log_offset log_end;         // next offset to be written
-    log_offset unsynced_from;   // as leader: the high watermark waits there for our own disk; or INT64_MAX
-    log_offset high_watermark;  // what consumers may see ends here
+    int32_t min_isr;              // min.insync.replicas of the topic
+    int32_t uncounted;            // replicas that do not count towards it (core/metadata/min_isr.h)
+    struct ack_lease lease;       // for acks=1
+    struct copy_timer sync_timer; // of our own disk, if the high watermark waits for it
+    log_offset epoch_start;       // log end when we became leader of `epoch`; -1 as follower
+    log_offset log_start;         // first offset that may be read
+    log_offset unchecked_start;   // the log start that was read from disk, until a leader confirms it; or 0
+    log_offset log_end;           // next offset to be written
+    log_offset unsynced_from;     // as leader: the high watermark waits there for our own disk; or INT64_MAX
+    log_offset high_watermark;    // what consumers may see ends here
 };
 
 // A member of a proposed ISR.
@@ -165,7 +171,7 @@ bool partition_state_log_start(struct partition_state *s, log_offset log_start);
 
 // May this replica be proposed for the ISR now? (not in it, no proposal under way, eligible, epoch as
 // registered, log end at or past both the high watermark and the start of this leader epoch, log start not
-// below ours, not silent or full, not waiting after a removal for silence unless the ISR needs it)
+// below ours, not silent or full, not demoted or waiting after a removal for silence unless the ISR needs it)
 bool partition_state_may_expand(const struct partition_state *s, broker_id id);
 // Writes to `out` (room for isr_count) the ISR without those that have not caught up within lag_ms; answers
 // how many are left, isr_count when nobody is to go or a proposal is under way.

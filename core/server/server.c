@@ -83,7 +83,7 @@ static int accept_broker(struct node_conn *c, void *data)
     struct server_listener *l = data;
     if (atomic_load(&l->server->turns_away))
         return ERR_STATE;
-    if (watchdog_wants_fence(l->server->watchdog)) // its metadata may be stuck and still name it as leader
+    if (watchdog_turns_away(l->server->watchdog)) // its metadata may be stuck and still name it as leader
         return ERR_STATE;
     if (!atomic_load(&l->server->broker_accepts))
         return server_copies_accept(l->server->copies, l, c);
@@ -534,6 +534,7 @@ void server_stop(struct server *s)
 
 void server_free(struct server *s)
 {
+    watchdog_end_timing(s->watchdog);
     share_leader_free(&s->broker);
     share_state_service_free(&s->broker);
     txn_service_free(&s->broker);
@@ -562,6 +563,7 @@ void server_free(struct server *s)
     controller_channel_free(s->heartbeats);
     controller_channel_free(s->forwards);
     controller_channel_free(s->isr_changes);
+    pace_meter_free(s->pace);
     isr_proposals_free(s->proposals);
     server_failover_free(s);
     log_reports_free(s->log_reports);

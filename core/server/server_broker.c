@@ -158,6 +158,12 @@ static void op_report_intact(struct broker *b, struct partition *p)
     isr_proposals_report_intact(s->proposals, p);
 }
 
+static void op_time_copies(struct broker *b, struct partition *p)
+{
+    struct server *s = b->ops_data;
+    pace_meter_add(s->pace, p);
+}
+
 static bool op_restart(struct broker *b)
 {
     struct server *s = b->ops_data;
@@ -182,6 +188,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .report_log = op_report_log,
                                       .propose_isr = op_propose_isr,
                                       .report_intact = op_report_intact,
+                                      .time_copies = op_time_copies,
                                       .follower_standing = server_failover_standing,
                                       .restart = op_restart,
                                       .controller_id = op_controller};
@@ -551,6 +558,7 @@ static void close_lines(struct server *s)
         controller_channel_close(s->metadata);
     replica_fetchers_stop(s->fetchers);
     mirror_service_stop(s->broker.mirrors);
+    pace_meter_stop(s->pace);
     isr_proposals_stop(s->proposals);
     log_reports_stop(s->log_reports);
     load_reports_stop(s->load_reports);
@@ -675,6 +683,7 @@ void server_broker_start(struct server *s)
     s->broker.tier = tier_create(&s->broker, s->incarnation, s->broker_loop, s->forwards);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
+    s->pace = pace_meter_start(&s->broker, s->broker_loop, server_pace_measured, s);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
     s->load_reports = load_reports_start(&s->broker, s->broker_loop, s->forwards);
     server_report_logins(s, s->broker_loop, s->forwards);
@@ -716,6 +725,8 @@ void server_broker_start(struct server *s)
                                       .served = server_failover_served,
                                       .id_taken = on_id_taken,
                                       .list_full_dirs = list_full_dirs,
+                                      .tag_pace = server_pace_tag,
+                                      .answered = server_pace_answered,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle = broker_lifecycle_start(&o);

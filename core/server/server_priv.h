@@ -36,6 +36,7 @@
 #include "core/server/controller_client/producer_ids.h"
 #include "core/server/liveness/roll_call_client.h"
 #include "core/server/controller_client/voter_directory.h"
+#include "core/server/replication/pace_meter.h"
 #include "core/server/replication/replica_fetchers.h"
 #include "core/server/health/problem_watch.h"
 #include "core/server/liveness/reach.h"
@@ -105,6 +106,8 @@ struct server {
     struct controller_channel *isr_changes;                      // never waits behind admin requests
     struct log_reports *log_reports;                             // losses, and logs for elections
     struct load_reports *load_reports;                           // for the autopilot
+    struct pace_meter *pace;                                     // of the partitions it leads
+    bool was_slow;                                               // by the last pace report
     struct isr_proposals *proposals;                             // of the partitions it leads
     struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats
@@ -189,6 +192,11 @@ uint32_t server_quotas_accept_delay(void *listener, unsigned pending); // for no
 // neither break the quorum nor block its own correction.
 void server_quotas_update(struct server *s, const struct image *image);
 void server_quotas_fini(struct server_quotas *q);
+
+// server_pace.c; on the broker loop
+void server_pace_measured(void *server);
+void server_pace_tag(void *server, struct kp_unknown_tags *tags, struct arena *arena); // for heartbeats
+void server_pace_answered(void *server, const struct kp_unknown_tags *tags);           // likewise
 
 // server_failover.c; on the broker loop, except for the last two
 void server_failover_start(struct server *s);

@@ -4,11 +4,19 @@
 
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/metadata/demotion.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/server_priv.h"
 #include "storage/dir/log_dir.h"
 
 #define CHECKED_FILE "meta.properties" // every directory has one
+#define GIVE_UP_TIMEOUTS 10            // then the autopilot may replace a hung directory's replicas
+#define RETURNS_PER_TIMEOUT 3 // a directory that was given up must respond for this part of the timeout
+// A late tick has the processor sampled more often for a while. Neither period divides a scheduler's.
+#define LATE_TICK_MS 10
+#define SAMPLE_MS 23
+#define SAMPLED_TICKS 10
+#define TICK_JITTER 14 // ticks are in turn longer and shorter by this part
 
 // A task for another loop, of which at most one is on its way.
 struct errand {
@@ -29,7 +37,10 @@ struct watched_dir {
     struct node_job check;     // vfs_watch_check
     struct watchdog *watchdog; // whose
     bool checking;             // the job is with the pool
-    atomic_bool given_up;      // it is to go offline
+    bool readable;             // what it has found
+    _Atomic enum { DIR_IN_USE, DIR_GIVEN_UP, DIR_RETURNED } state;
+    uint32_t ticks;   // for which it has been STALL_HUNG, or has responded since it was given up
+    uint32_t last_ms; // the longest call of the tick before
 };
 
 struct watchdog {
@@ -48,15 +59,27 @@ struct watchdog {
     struct node_pool *pool;         // a thread for each directory that needs a check
     struct node_timer timer;        // the next tick
     struct node_task start, stop;   // on `loop`
-    struct errand tell_broker;      // `wants_fence` or a `given_up` has changed
+    struct errand tell_broker;      // the step, the hang or a directory's state has changed
     _Atomic enum stall_level level; // of the node
-    atomic_bool wants_fence;        // it is stalled, and another broker can take over
+    _Atomic enum stall_step step;
+    _Atomic enum kp_demotion demotion;
+
+    struct node_timer sampler; // of the processor, between ticks
+    mono_us tick_due, sample_due;
+    uint32_t ticks, sampled_until; // count of ticks
+    int32_t late_ms[2];            // of the timers, in this tick and the one before
+    // For the pace report.
+    _Atomic int32_t processor_ms, disk_ms, stalls;
+    _Atomic int32_t slow_dir; // index; -1 none
+    _Atomic enum pace_hang hang;
 };
 
 struct stall {
     enum stall_level level; // the worst one found
     const char *kind;       // "dir" or "loop"
     const char *name;       // which
+    bool blocks_requests;   // as in stall_facts
+    unsigned hung_dirs;     // that the node can do without
 };
 
 // ---- on the other loops -----------------------------------------------------------------------------------
@@ -84,16 +107,24 @@ static void tell_broker_task(struct node_task *t)
     struct server *s = w->server;
     if (!s->lifecycle)
         return;
-    for (unsigned i = 0; i < w->log_dirs_count; i++)
-        if (atomic_load(&w->dirs[i].given_up))
+    bool returned = false, hangs = atomic_load(&w->hang) != PACE_HANG_NONE;
+    for (unsigned i = 0; i < w->log_dirs_count; i++) {
+        returned |= atomic_load(&w->dirs[i].state) == DIR_RETURNED;
+        if (atomic_load(&w->dirs[i].state) == DIR_GIVEN_UP) {
+            hangs = true;
             image_applier_abandon(s->applier, replica_manager_dir(s->broker.replicas, i));
-    broker_lifecycle_want_fence(s->lifecycle, watchdog_wants_fence(w));
+        }
+    }
+    broker_lifecycle_want_fence(s->lifecycle, atomic_load(&w->step) == STALL_ASKS_FENCE);
+    broker_lifecycle_hurry(s->lifecycle);
+    if (returned && !hangs && !s->leaving) // a start would wait for any disk that still hangs
+        (void)s->broker.env.ops->restart(&s->broker);
 }
 
 static void check_work(struct node_job *j)
 {
     struct watched_dir *d = LIST_ENTRY(j, struct watched_dir, check);
-    vfs_watch_check(d->watchdog->disks, (unsigned)(d - d->watchdog->dirs), CHECKED_FILE);
+    d->readable = vfs_watch_check(d->watchdog->disks, (unsigned)(d - d->watchdog->dirs), CHECKED_FILE);
 }
 
 // ---- a tick -----------------------------------------------------------------------------------------------
@@ -104,7 +135,7 @@ static void check_done(struct node_job *j)
 
 static bool is_online(const struct watchdog *w, unsigned dir)
 {
-    return dir < w->log_dirs_count && !atomic_load(&w->dirs[dir].given_up) &&
+    return dir < w->log_dirs_count && atomic_load(&w->dirs[dir].state) == DIR_IN_USE &&
            replica_manager_dir_is_online(w->server->broker.replicas, dir);
 }
 
@@ -119,26 +150,65 @@ static bool can_do_without(const struct watchdog *w, unsigned dir)
 static void note(struct stall *worst, enum stall_level level, const char *kind, const char *name)
 {
     if (level > worst->level)
-        *worst = (struct stall){level, kind, name};
+        *worst = (struct stall){level, kind, name, worst->blocks_requests, worst->hung_dirs};
+}
+
+static void check(struct watchdog *w, struct watched_dir *d)
+{
+    if (!d->checking) {
+        d->checking = true;
+        node_pool_run(w->pool, &d->check);
+    }
+}
+
+// Giving it up would not free a blocked loop, and where most brokers hang, its replicas may be the last ones.
+static void review_spare_dir(struct watchdog *w, unsigned i, enum stall_level level, struct stall *worst)
+{
+    struct watched_dir *d = &w->dirs[i];
+    struct broker *b = &w->server->broker;
+    bool blocks_metadata = atomic_load(&b->blocking_dir) == replica_manager_dir(b->replicas, i);
+    worst->hung_dirs++;
+    if (blocks_metadata)
+        note(worst, STALL_SUSPECTED, "dir", w->paths[i]);
+    if (level != STALL_HUNG || worst->blocks_requests || atomic_load(&w->demotion) == KP_DEMOTION_NO)
+        return;
+    if (blocks_metadata || atomic_load(&w->demotion) == KP_DEMOTION_OFF ||
+        d->ticks / (GIVE_UP_TIMEOUTS - 1) >= w->limits.hung) {
+        d->ticks = 0;
+        atomic_store(&d->state, DIR_GIVEN_UP);
+        send_errand(&w->tell_broker);
+    }
 }
 
 static void review_dir(struct watchdog *w, unsigned i, struct stall *worst)
 {
     struct watched_dir *d = &w->dirs[i];
-    if (stall_wants_check(&w->ages[i]) && !d->checking) {
-        d->checking = true;
-        node_pool_run(w->pool, &d->check);
-    }
+    if (stall_wants_check(&w->ages[i]))
+        check(w, d);
     enum stall_level level = stall_of_dir(&w->limits, &w->ages[i]);
-    if (level != STALL_NONE && !can_do_without(w, i)) {
+    d->ticks = level == STALL_HUNG ? d->ticks + 1 : 0;
+    if (level != STALL_NONE && can_do_without(w, i))
+        review_spare_dir(w, i, level, worst);
+    else
         note(worst, level, "dir", w->paths[i]);
-    } else if (level == STALL_HUNG) {
-        atomic_store(&d->given_up, true);
-        send_errand(&w->tell_broker);
-    }
     if (i == w->metadata_dir)
         reach_note_disk(w->server->reach,
                         level != STALL_NONE || stall_has_late_call(&w->limits, &w->ages[i]));
+}
+
+// A disk that ends its hang with errors has not returned.
+static void await_dir(struct watchdog *w, unsigned i)
+{
+    struct watched_dir *d = &w->dirs[i];
+    bool responds = !d->checking && d->readable && !stall_wants_check(&w->ages[i]);
+    d->ticks = responds ? d->ticks + 1 : 0;
+    check(w, d);
+    if (d->ticks > w->limits.hung / RETURNS_PER_TIMEOUT) {
+        log_info(w->server->log, "watchdog", "an offline log directory responds again", "dir=%s",
+                 w->paths[i]);
+        atomic_store(&d->state, DIR_RETURNED);
+        send_errand(&w->tell_broker);
+    }
 }
 
 // `late_dir`: a directory that the loop may be waiting for, or NULL.
@@ -148,63 +218,144 @@ static void review_loop(struct watchdog *w, struct watched_loop *l, const char *
     l->started |= !waiting;
     l->age = waiting && l->started ? l->age + 1 : 0;
     send_errand(&l->probe);
-    note(worst, stall_of_loop(&w->limits, l->age, late_dir != NULL), late_dir ? "dir" : "loop",
-         late_dir ? late_dir : l->name);
+    enum stall_level level = stall_of_loop(&w->limits, l->age, late_dir != NULL);
+    worst->blocks_requests |= level != STALL_NONE && l->probe.loop != w->server->controller_loop;
+    note(worst, level, late_dir ? "dir" : "loop", late_dir ? late_dir : l->name);
 }
 
-// Fencing a broker whose partitions have no other replica in sync would only take them all offline.
-static bool shares_an_isr(struct server *s)
+static int32_t smallest_shared_isr(struct server *s)
 {
     const struct image *image = s->broker_ready ? broker_image(&s->broker) : NULL;
-    bool shares = false;
-    for (struct image_walk at = {0};
-         image && !shares && image_walk_next(image, IMAGE_SET_ISR, s->config->id, &at);)
-        shares = at.partition->isr_count > 1;
+    int32_t smallest = 0;
+    for (struct image_walk at = {0}; image && image_walk_next(image, IMAGE_SET_ISR, s->config->id, &at);)
+        if (at.partition->isr_count > 1 && (smallest == 0 || at.partition->isr_count < smallest))
+            smallest = at.partition->isr_count;
+    // Its clients must leave even after it has left every ISR.
+    if (image && smallest == 0 &&
+        image_set_count(image, IMAGE_SET_REPLICA, s->config->id) >
+            image_set_count(image, IMAGE_SET_ISR, s->config->id) &&
+        broker_is_demoted(image, s->config->id))
+        smallest = INT32_MAX;
     image_unref(image);
-    return shares;
+    return smallest;
 }
 
+// No step is taken back while the stall lasts.
 static void conclude(struct watchdog *w, const struct stall *found)
 {
+    static const char *const lines[] = {
+        [STALL_WAITS] = "a disk or loop does not respond",
+        [STALL_TURNS_AWAY] = "a disk or loop does not respond, turning clients away until it does",
+        [STALL_ASKS_FENCE] = "a disk or loop does not respond, asking to be fenced until it does"};
     struct server *s = w->server;
-    bool stalled = found->level != STALL_NONE, asked = watchdog_wants_fence(w);
-    bool asks = stalled && (asked || shares_an_isr(s));
+    bool stalled = found->level != STALL_NONE;
+    enum stall_step taken = atomic_load(&w->step), step = STALL_WAITS;
+    if (stalled) {
+        step = stall_step_of(&(struct stall_facts){found->level, found->blocks_requests,
+                                                   atomic_load(&w->demotion), smallest_shared_isr(s)});
+        step = step > taken ? step : taken;
+    }
     enum stall_level before = atomic_exchange(&w->level, found->level);
-    if (found->level > before || asks > asked)
-        log_error(s->log, "watchdog",
-                  asks ? "a disk or loop does not respond, asking to be fenced until it does"
-                       : "a disk or loop does not respond",
-                  "%s=%s for_at_least_ms=%llu", found->kind, found->name,
+    if (found->level > before || step > taken)
+        log_error(s->log, "watchdog", lines[step], "%s=%s for_at_least_ms=%llu", found->kind, found->name,
                   (unsigned long long)(found->level == STALL_HUNG ? w->limits.hung : w->limits.quick) *
                       w->limits.tick_ms);
     else if (!stalled && before != STALL_NONE)
         log_info(s->log, "watchdog", "the disks and loops respond again", "node=%d", s->config->id);
-    if (asks != asked) {
-        atomic_store(&w->wants_fence, asks);
+    enum pace_hang hang = found->hung_dirs > 0 ? PACE_HANG_DIR : PACE_HANG_NONE;
+    if (stalled || found->hung_dirs > 1)
+        hang = PACE_HANG_NODE;
+    atomic_store(&w->step, step);
+    if (atomic_exchange(&w->hang, hang) != hang || step != taken)
         send_errand(&w->tell_broker);
-        // The broker's metadata may be stuck behind the disk and still name it as leader, which would keep
-        // clients here.
-        if (asks)
-            admission_shut_down_all(s->broker_quotas.admission);
+    if (stalled && before == STALL_NONE)
+        (void)atomic_fetch_add(&w->stalls, 1);
+    // The broker's metadata may be stuck behind the disk and still name it as leader, which would keep
+    // clients here.
+    if (taken == STALL_WAITS && step != STALL_WAITS)
+        admission_shut_down_all(s->broker_quotas.admission);
+}
+
+// ---- delays -----------------------------------------------------------------------------------------------
+static void measure_disks(struct watchdog *w)
+{
+    uint32_t longest = 0, second = 0;
+    unsigned slowest = 0;
+    for (unsigned i = 0; i < w->dirs_count; i++) {
+        uint32_t now_ms =
+            i == w->metadata_dir || is_online(w, i) ? stall_longest_call_ms(&w->limits, &w->ages[i]) : 0;
+        uint32_t ms = now_ms > w->dirs[i].last_ms ? now_ms : w->dirs[i].last_ms;
+        w->dirs[i].last_ms = now_ms;
+        if (ms > longest) {
+            second = longest;
+            longest = ms;
+            slowest = i;
+        } else if (ms > second) {
+            second = ms;
+        }
     }
+    bool stands_out = w->log_dirs_count > 1 && slowest != w->metadata_dir && longest / SLOW_FACTOR > second;
+    atomic_store(&w->disk_ms, (int32_t)longest);
+    atomic_store(&w->slow_dir, stands_out ? (int32_t)slowest : -1);
+}
+
+// This thread does almost nothing, so it is late only if the process lacks the processor.
+static void note_lateness(struct watchdog *w, mono_us due)
+{
+    mono_us now = node_clock(w->server->node), late_ms = now > due ? (now - due) / 1000 : 0;
+    if (late_ms > (mono_us)w->late_ms[0])
+        w->late_ms[0] = late_ms < INT32_MAX ? (int32_t)late_ms : INT32_MAX;
+    if (late_ms >= LATE_TICK_MS && w->log_dirs_count > 0)
+        w->sampled_until = w->ticks + SAMPLED_TICKS;
+    if (w->ticks < w->sampled_until && !node_timer_running(&w->sampler)) {
+        w->sample_due = now + ((mono_us)SAMPLE_MS * 1000);
+        node_timer_start(w->loop, &w->sampler, SAMPLE_MS);
+    }
+}
+
+static void sample_cb(struct node_timer *t)
+{
+    struct watchdog *w = LIST_ENTRY(t, struct watchdog, sampler);
+    note_lateness(w, w->sample_due);
+}
+
+static void measure_processor(struct watchdog *w)
+{
+    note_lateness(w, w->tick_due);
+    atomic_store(&w->processor_ms, w->late_ms[0] > w->late_ms[1] ? w->late_ms[0] : w->late_ms[1]);
+    w->late_ms[1] = w->late_ms[0];
+    w->late_ms[0] = 0;
+}
+
+static void await_tick(struct watchdog *w)
+{
+    uint32_t jitter = w->limits.tick_ms / TICK_JITTER;
+    uint32_t ms = ++w->ticks % 2 ? w->limits.tick_ms + jitter : w->limits.tick_ms - jitter;
+    w->tick_due = node_clock(w->server->node) + ((mono_us)ms * 1000);
+    node_timer_start(w->loop, &w->timer, ms);
 }
 
 static void tick_cb(struct node_timer *t)
 {
     struct watchdog *w = LIST_ENTRY(t, struct watchdog, timer);
-    struct stall worst = {STALL_NONE, NULL, NULL};
+    struct stall worst = {.level = STALL_NONE};
     const char *late_dir = NULL;
     vfs_watch_tick(w->disks, w->ages);
-    for (unsigned i = 0; i < w->dirs_count; i++) {
+    measure_processor(w);
+    measure_disks(w);
+    for (unsigned i = 0; i < w->dirs_count; i++)
         if (stall_has_late_call(&w->limits, &w->ages[i]))
             late_dir = w->paths[i];
-        if (i == w->metadata_dir || is_online(w, i))
-            review_dir(w, i, &worst);
-    }
     for (unsigned i = 0; i < w->loops_count; i++)
         review_loop(w, &w->loops[i], late_dir, &worst);
+    for (unsigned i = 0; i < w->dirs_count; i++) {
+        if (i == w->metadata_dir || is_online(w, i))
+            review_dir(w, i, &worst);
+        else if (atomic_load(&w->dirs[i].state) == DIR_GIVEN_UP)
+            await_dir(w, i);
+    }
     conclude(w, &worst);
-    node_timer_start(w->loop, &w->timer, w->limits.tick_ms);
+    await_tick(w);
 }
 
 // ---- life -------------------------------------------------------------------------------------------------
@@ -213,13 +364,19 @@ static void start_task(struct node_task *t)
     struct watchdog *w = LIST_ENTRY(t, struct watchdog, start);
     for (unsigned i = 0; i < w->loops_count; i++)
         send_errand(&w->loops[i].probe);
-    node_timer_start(w->loop, &w->timer, w->limits.tick_ms);
+    await_tick(w);
 }
 
 static void stop_task(struct node_task *t)
 {
     struct watchdog *w = LIST_ENTRY(t, struct watchdog, stop);
     node_timer_stop(w->loop, &w->timer);
+    node_timer_stop(w->loop, &w->sampler);
+}
+
+static uint64_t read_clock(void *node)
+{
+    return node_clock(node);
 }
 
 struct watchdog *watchdog_create(struct server *s)
@@ -240,6 +397,8 @@ struct watchdog *watchdog_create(struct server *s)
     w->dirs = mem_calloc(w->dirs_count, sizeof *w->dirs);
     w->ages = mem_calloc(w->dirs_count, sizeof *w->ages);
     w->disks = vfs_watch_create(s->opts.fs, w->paths, w->dirs_count);
+    vfs_watch_set_clock(w->disks, read_clock, s->node);
+    atomic_store(&w->slow_dir, -1);
     return w;
 }
 
@@ -270,6 +429,7 @@ void watchdog_start(struct watchdog *w)
     watch_loop(w, s->controller_loop, "controller");
     w->tell_broker = (struct errand){.task.run = tell_broker_task, .watchdog = w, .loop = s->broker_loop};
     w->timer.fire = tick_cb;
+    w->sampler.fire = sample_cb;
     w->start.run = start_task;
     w->stop.run = stop_task;
     node_loop_post(w->loop, &w->start);
@@ -279,6 +439,11 @@ void watchdog_stop(struct watchdog *w)
 {
     if (w->loop)
         node_loop_post(w->loop, &w->stop);
+}
+
+void watchdog_end_timing(struct watchdog *w)
+{
+    vfs_watch_set_clock(w->disks, NULL, NULL);
 }
 
 void watchdog_free(struct watchdog *w)
@@ -296,7 +461,23 @@ enum stall_level watchdog_level(const struct watchdog *w)
     return atomic_load(&w->level);
 }
 
-bool watchdog_wants_fence(const struct watchdog *w)
+bool watchdog_turns_away(const struct watchdog *w)
 {
-    return atomic_load(&w->wants_fence);
+    return atomic_load(&w->step) != STALL_WAITS;
+}
+
+void watchdog_report(const struct watchdog *w, struct kp_pace_report *report)
+{
+    int32_t slow_dir = atomic_load(&w->slow_dir);
+    report->stalls = atomic_load(&w->stalls);
+    report->hang = (int8_t)atomic_load(&w->hang);
+    report->processor_ms = atomic_load(&w->processor_ms);
+    report->disk_ms = atomic_load(&w->disk_ms);
+    if (slow_dir >= 0)
+        report->slow_dir = w->server->log_dir_ids[slow_dir];
+}
+
+void watchdog_note_demotion(struct watchdog *w, enum kp_demotion demotion)
+{
+    atomic_store(&w->demotion, demotion);
 }

@@ -6,6 +6,7 @@
 #include "core/controller/moves/drain.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/moves/plan_runner.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
@@ -32,6 +33,9 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
         .drained = drain__marked(c->image, b->id),
         .accepts_replicas = !drain__why_closed(c->image, b->id),
         .keeps_less = controller_defaults_keep_less(c->image, b),
+        .demotion = broker_is_demoted(c->image, b->id)
+                        ? slice_str(demotion_state_name(demotion_of(c->image, b->id).state))
+                        : SLICE_NULL,
         .steady_min_isr = release_broker_can(b, CAPABILITY_STEADY_MIN_ISR),
         .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
         .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,

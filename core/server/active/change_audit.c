@@ -8,6 +8,7 @@
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/acl_index.h"
+#include "core/protocol/gen/alter_demotion_request.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
@@ -183,6 +184,11 @@ static struct audit_line request_line(struct controller_op *op)
     if (anew)
         return LINE(op, "mirror changed", "mirror=%s action=recopy partitions=%d", AUDIT_TEXT(anew->name),
                     anew->partitions_count);
+    const struct kp_alter_demotion_request *demotion =
+        op->rq->api_key == KP_API_ALTER_DEMOTION ? op->in : NULL;
+    if (demotion)
+        return LINE(op, "demotion changed", "broker=%d action=%s", demotion->broker_id,
+                    demotion->demoted ? "demote" : "end");
     return LINE(op, "metadata changed", "request=%s", kp_api_find(op->rq->api_key)->name);
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The controller half's life: start, leadership, committed images, timers, observers of the log, and the end.
+#include "core/metadata/demotion.h"
 #include "core/server/active/controller_node_priv.h"
 
 #include "core/base/assert.h"
@@ -38,6 +39,7 @@ static void tick_cb(struct node_timer *t)
         controller_node_run(cn, &controller_op_expire);
     }
     controller_node_move_replicas(cn);
+    controller_node_review_pace(cn);
     autopilot_host_tick(cn);
     if (cn->state == CONTROLLER_ACTIVATING && cn->activate_again)
         controller_node_activate(cn);
@@ -149,7 +151,9 @@ static bool is_missing_hook(void *data, node_id leader)
 static uint32_t handicap_hook(void *data, node_id voter)
 {
     struct controller_node *cn = data;
-    return reach_handicap(cn->opts.reach, voter, node_now(cn->opts.loop));
+    bool demoted = cn->committed && broker_is_demoted(cn->committed, voter);
+    return reach_handicap(cn->opts.reach, voter, node_now(cn->opts.loop)) +
+           (demoted ? QUORUM_HANDICAP_DEMOTED : 0);
 }
 
 static void cut_off_hook(void *data, bool cut_off)

@@ -2,6 +2,7 @@
 server_sources += files(
   'autopilot_host.c',
   'change_audit.c',
+  'controller_demotion.c',
   'controller_fitness.c',
   'controller_mover.c',
   'controller_node.c',

@@ -29,6 +29,7 @@ API(ALTER_AUTOPILOT, forward_handler, api_alter_autopilot, CLUSTER(ALTER))
 API(ALTER_CLIENT_QUOTAS, forward_handler, api_alter_client_quotas, CLUSTER(ALTER_CONFIGS),
     DENY(api_alter_client_quotas_deny))
 API(ALTER_CONFIGS, forward_handler, api_alter_configs, PER_RESOURCE)
+API(ALTER_DEMOTION, forward_handler, api_alter_demotion, CLUSTER(ALTER))
 API(ALTER_HISTORY, forward_handler, api_alter_history, PER_RESOURCE)
 API(ALTER_MIRROR, forward_handler, api_alter_mirror, CLUSTER(ALTER))
 API(ALTER_MOVE_PLAN, forward_handler, api_alter_move_plan, CLUSTER(ALTER))

@@ -97,6 +97,7 @@ struct broker {
     const struct image *image;                // newest published image; one reference
     _Atomic broker_epoch epoch;    // of our registration; -1 before. Written by the lifecycle, read anywhere
     atomic_bool heartbeats_denied; // the last one lacked the right; the same
+    struct log_dir *_Atomic blocking_dir; // the next image waits for it; NULL none
     const struct scram_login *own_logins; // one for each enum node_listener_kind; may be NULL
     struct critical_count critical;
     _Atomic(const struct scram_login *) failing_login; // an own one that matches no credential; NULL: none

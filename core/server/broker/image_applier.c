@@ -105,6 +105,7 @@ static void finish(struct apply_job *job)
 {
     struct image_applier *a = job->applier;
     if (a->running == job) {
+        atomic_store(&a->broker->blocking_dir, NULL);
         node_timer_stop(a->loop, &a->watchdog);
         image_unref(a->applied);
         a->applied = image_ref(job->to);
@@ -233,12 +234,6 @@ static bool has_other_dir(const struct image_applier *a, const struct log_dir *d
     return false;
 }
 
-static void take_offline(struct image_applier *a, struct log_dir *dir)
-{
-    log_dir_abandon(dir, "the disk did not respond within kraft.log.dir.stall.timeout.ms");
-    probe_data_loops(a);
-}
-
 // Starts the running job anew if it waits for a directory that was abandoned.
 static bool replace_blocked_job(struct image_applier *a)
 {
@@ -260,15 +255,8 @@ static void watchdog_cb(struct node_timer *t)
     if (replace_blocked_job(a)) {
         return;
     }
-    struct stall_guard *guard = &a->running->guard;
-    struct log_dir *stalled =
-        has_other_dir(a, stall_guard_dir(guard)) ? stall_guard_tick(guard, TICKS_PER_TIMEOUT) : NULL;
-    if (stalled == NULL) {
-        node_timer_start(a->loop, &a->watchdog, timeout_ms(a) / TICKS_PER_TIMEOUT);
-        return;
-    }
-    take_offline(a, stalled);
-    start(a, image_ref(a->running->to), stalled);
+    atomic_store(&a->broker->blocking_dir, stall_guard_lingers(&a->running->guard));
+    node_timer_start(a->loop, &a->watchdog, timeout_ms(a) / TICKS_PER_TIMEOUT);
 }
 
 void image_applier_abandon(struct image_applier *a, struct log_dir *dir)
@@ -276,7 +264,8 @@ void image_applier_abandon(struct image_applier *a, struct log_dir *dir)
     if (a->stopped || log_dir_is_offline(dir) || !has_other_dir(a, dir)) {
         return;
     }
-    take_offline(a, dir);
+    log_dir_abandon(dir, "the disk did not respond within kraft.log.dir.stall.timeout.ms");
+    probe_data_loops(a);
     a->to_strand[a->to_strand_count++] = dir;
     if (a->running != NULL) {
         (void)replace_blocked_job(a);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies metadata images to this broker's partitions, in order, on a thread other than the heartbeat loop.
 //
-// One image is applied at a time; of those that arrive meanwhile only the newest is kept. When a step blocks
-// on a log directory for kraft.log.dir.stall.timeout.ms, and it is not the last one that is online:
+// One image is applied at a time; of those that arrive meanwhile only the newest is kept. A step that blocks
+// shows in the broker's `blocking_dir`. When the watchdog gives up a log directory:
 // 1. The directory goes offline. The next heartbeat reports it and the controller moves its leaders.
 // 2. The blocked thread is abandoned. Another one replaces the directory's partitions by offline ones and
 //    applies the same image again, which skips what was done already.
@@ -23,8 +23,7 @@ struct image_applier *image_applier_create(struct broker *b, struct node_loop *l
                                            image_applied_cb *applied);
 // Takes its own reference. An image that concerns no partition may be applied inside this call.
 void image_applier_submit(struct image_applier *a, struct image *image);
-// The same steps for a directory that was found hung elsewhere. Does nothing if it is offline or the last
-// one.
+// Gives up a hung directory. Does nothing if it is offline or the last one.
 void image_applier_abandon(struct image_applier *a, struct log_dir *dir);
 void image_applier_stop(struct image_applier *a); // starts nothing more and stops calling back
 void image_applier_free(struct image_applier *a); // after the loops and pools have ended; NULL allowed

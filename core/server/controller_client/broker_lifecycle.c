@@ -246,6 +246,7 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct a
         q.cordoned_log_dirs = lc->cordoned;
         q.cordoned_log_dirs_count = (int32_t)lc->cordoned_count;
     }
+    lc->opts.tag_pace(lc->opts.data, &q.unknown_tags, arena);
     name_full_dirs(lc, &q.unknown_tags, arena);
     name_silent_brokers(lc, &q.unknown_tags, arena);
     return kp_broker_heartbeat_request_encode(&q, out, version);
@@ -276,6 +277,7 @@ static void note_served(struct broker_lifecycle *lc)
 static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_heartbeat_response *a)
 {
     lc->heard = node_now(lc->opts.loop);
+    lc->opts.answered(lc->opts.data, &a->unknown_tags);
     if (lc->state == LC_STOPPING) {
         if (a->should_shut_down)
             finish_shutdown(lc);

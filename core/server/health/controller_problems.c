@@ -12,6 +12,7 @@
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_replicas.h"
 #include "core/server/active/quorum_size.h"
+#include "core/server/health/pace_problems.h"
 #include "core/server/liveness/reach.h"
 
 void problems_of_links(struct problems *list, struct reach *reach, mono_us now)
@@ -95,6 +96,13 @@ static void examine_administrators(struct problems *list, struct controller_node
         problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
 }
 
+static void examine_pace(struct problems *list, struct controller_node *cn)
+{
+    struct controller c;
+    controller_node_context(cn, list->arena, &c);
+    problems_of_pace(list, &c);
+}
+
 // The last decision may be older than a voter's return, so examine_membership judges the voters.
 static void examine_autopilot(struct problems *list, struct controller_node *cn)
 {
@@ -133,4 +141,5 @@ void problems_of_controller(struct problems *list, struct controller_node *cn)
         return;
     examine_administrators(list, cn);
     examine_autopilot(list, cn);
+    examine_pace(list, cn);
 }

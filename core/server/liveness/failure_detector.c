@@ -114,7 +114,8 @@ struct peer_view failure_detector_peer(struct failure_detector *d, broker_id id)
     const struct peer *p = lock_peer(d, id);
     if (!p)
         return (struct peer_view){.state = PEER_UNKNOWN};
-    struct peer_view view = {.state = state_of(p), .heard = p->liveness.heard};
+    struct peer_view view = {
+        .state = state_of(p), .heard = p->liveness.heard, .distance = p->liveness.distance};
     mutex_unlock(&d->lock);
     return view;
 }

@@ -24,6 +24,7 @@ struct request;
 struct peer_view {
     enum peer_state state; // PEER_UNKNOWN while it or this broker is fenced
     mono_us heard;         // its last sign of life; 0 never
+    int64_t distance;      // the steady round trip in microseconds; 0 not known
 };
 
 struct failure_detector_opts {

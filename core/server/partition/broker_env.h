@@ -98,6 +98,8 @@ struct broker_ops {
     void (*propose_isr)(struct broker *b, struct partition *p);
     // Tells the controller that the replica's log is intact. Any thread, with the partition's lock held.
     void (*report_intact)(struct broker *b, struct partition *p);
+    // A leader's copy timers have something to be read. Any thread, with the partition's lock held.
+    void (*time_copies)(struct broker *b, struct partition *p);
     // What the failure detector says about a follower. Any thread, with the partition's lock held.
     struct follower_standing (*follower_standing)(struct broker *b, broker_id id);
     // Stops the node in order and starts it again in the same process. False: it cannot. Any thread.

@@ -429,7 +429,8 @@ static void count_removals(const struct partition *p, const struct partition_ass
     static const enum traffic_counter counters[ISR_REMOVAL_COUNT] = {
         [ISR_REMOVAL_LAG] = TRAFFIC_ISR_LAGGING,
         [ISR_REMOVAL_SILENT] = TRAFFIC_ISR_SILENT,
-        [ISR_REMOVAL_DISK_FULL] = TRAFFIC_ISR_FULL};
+        [ISR_REMOVAL_DISK_FULL] = TRAFFIC_ISR_FULL,
+        [ISR_REMOVAL_DEMOTED] = TRAFFIC_ISR_DEMOTED};
     const struct partition_state *s = &p->state;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
         if (o->removal_reason != ISR_REMOVAL_NONE && partition_state_in_isr(s, o->id) &&

@@ -2,6 +2,7 @@
 // Expands and shrinks a leader's ISR.
 #include "core/server/partition/partition_isr.h"
 
+#include "core/metadata/demotion.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/partition_priv.h"
 
@@ -52,6 +53,7 @@ static void remove_stuck(struct partition *p, time_ms now)
     broker_id isr[PARTITION_STATE_REPLICAS_MAX];
     shrink(p, isr, isr_without_full(&p->state, isr), ISR_REMOVAL_DISK_FULL, now);
     shrink(p, isr, isr_without_silent(&p->state, isr), ISR_REMOVAL_SILENT, now);
+    shrink(p, isr, isr_without_demoted(&p->state, isr), ISR_REMOVAL_DEMOTED, now);
 }
 
 // Every proposal tells the controller that the leader has recovered from its unclean election. A leader that
@@ -115,6 +117,8 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
     const struct image_partition *assigned =
         leads_others(p) || p->tier_resyncing ? image_partition(image, p->topic_id, p->index) : NULL;
     if (assigned != NULL) {
+        const struct image_broker *self = image_broker(image, p->state.self);
+        p->state.demotion = (uint8_t)demotion_of_replica(image, assigned, p->state.self);
         for (int32_t i = 0; i < p->state.others_count; i++) {
             broker_id id = p->state.others[i].id;
             const struct image_broker *b = image_broker(image, id);
@@ -122,6 +126,8 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
                             image_broker_dir_online(b, partition_directory_of(assigned, id)) &&
                             !partition_abandons(assigned, id);
             partition_state_set_broker(&p->state, id, eligible, b != NULL ? b->epoch : -1);
+            p->state.others[i].demotion = (uint8_t)demotion_of_replica(image, assigned, id);
+            p->state.others[i].other_rack = brokers_differ_in_rack(self, b);
         }
         reconsider(p, now, wl);
     }
@@ -154,17 +160,36 @@ void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl
     mutex_unlock(&p->lock);
 }
 
+static bool is_handing_over(const struct partition_state *s)
+{
+    for (const struct replica_progress *o = s->others;
+         s->demotion != DEMOTION_NONE && o < s->others + s->others_count; o++)
+        if (o->demotion < s->demotion && partition_state_in_isr(s, o->id))
+            return true;
+    return false;
+}
+
+static bool has_lease(struct partition *p, struct ack_lease_times times, time_ms now)
+{
+    struct partition_state *s = &p->state;
+    if (!has_suspect_follower(s) && !is_handing_over(s) && ack_lease_covers(s, times, now))
+        return true;
+    update_standings(p);
+    if (is_handing_over(s))
+        return ack_lease_replicated(s) == s->log_end;
+    return ack_lease_covers(s, times, now) || ack_lease_excuse(s, times, now);
+}
+
 bool partition_may_ack_locked(struct partition *p, time_ms now)
 {
     MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
-    if (s->others_count == 0 || p->env == NULL)
+    if (s->others_count == 0 || p->env == NULL || p->env->settings->ack_lease.period_ms == 0)
         return true;
-    struct ack_lease_times times = p->env->settings->ack_lease;
-    if (times.period_ms == 0 || (!has_suspect_follower(s) && ack_lease_covers(s, times, now)))
-        return true;
-    update_standings(p);
-    return ack_lease_covers(s, times, now) || ack_lease_excuse(s, times, now);
+    bool may = has_lease(p, p->env->settings->ack_lease, now);
+    if (may && !is_handing_over(s))
+        s->lease.early_end = s->log_end;
+    return may;
 }
 
 void partition_review_held(struct partition *p, time_ms now, struct wake_list *wl)

@@ -12,11 +12,12 @@ struct image;
 // A follower fetched without divergence. Returns an enum kafka_error: a stale broker epoch is refused.
 int16_t partition_fetched_by_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
                                     struct wake_list *wl);
-// Takes from the image which replicas may join the ISR, and their broker epochs.
+// Takes from the image which replicas may join the ISR, their broker epochs, racks and demotions.
 void partition_set_brokers(struct partition *p, const struct image *image, time_ms now, struct wake_list *wl);
 // A follower reports that its disk has no room for the partition's next records.
 void partition_follower_is_full(struct partition *p, broker_id id, time_ms now, struct wake_list *wl);
-// Proposes to remove the followers that are silent, full, or lag for longer than replica.lag.time.max.ms.
+// Proposes to remove the followers that are silent, full, demoted, or lag for longer than
+// replica.lag.time.max.ms.
 void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl);
 // Whether what was appended with acks=1 may be acknowledged before the followers have it (ack_lease.h).
 bool partition_may_ack_locked(struct partition *p, time_ms now);

@@ -65,6 +65,8 @@ struct partition_meter {
     _Atomic int64_t read;      // the same to consumers
     int64_t rate_in, rate_out; // bytes per second
     _Atomic mono_us moved;     // when the partition was last seen moving; 0 never
+    int64_t paced;             // `written` and `read` when the copy timers were last read
+    bool timed;                // broker_ops.time_copies has it
 };
 
 // Of the present leadership (partition_outages.h).

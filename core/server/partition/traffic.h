@@ -21,6 +21,7 @@ enum traffic_counter {
     TRAFFIC_ISR_EXPANDS,
     TRAFFIC_ISR_SHRINKS,  // proposed by this leader
     TRAFFIC_ISR_LAGGING,  // of them, for lag
+    TRAFFIC_ISR_DEMOTED,  // of them, for a demotion
     TRAFFIC_ISR_SILENT,   // of them, for silence
     TRAFFIC_ISR_FULL,     // of them, for a full disk
     TRAFFIC_ISR_REMOVALS, // decided by the controller

@@ -447,7 +447,10 @@ static void take_roles(struct applying *a)
 
 static void apply_brokers(struct applying *a)
 {
-    if (a->delta->brokers_count > 0) {
+    const struct image *from = a->delta->from;
+    if (a->delta->brokers_count > 0 ||
+        (from != NULL &&
+         private_state_section(from, PRIVATE_DEMOTED) != private_state_section(a->image, PRIVATE_DEMOTED))) {
         replica_manager_each(a->m, set_brokers, a);
     }
 }

@@ -162,6 +162,7 @@ static const char *describe_change(const struct proposal *p, struct strbuf *fiel
     static const char *const shrinks[ISR_REMOVAL_COUNT] = {
         [ISR_REMOVAL_LAG] = "shrank the ISR: a follower exceeded replica.lag.time.max.ms",
         [ISR_REMOVAL_SILENT] = "shrank the ISR: writes waited for a silent follower",
+        [ISR_REMOVAL_DEMOTED] = "shrank the ISR: a follower is demoted",
         [ISR_REMOVAL_DISK_FULL] = "shrank the ISR: a follower's disk is full"};
     strbuf_add_str(fields, "isr=");
     print_ids(fields, p->members, p->count);

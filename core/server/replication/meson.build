@@ -7,6 +7,7 @@ server_sources += files(
   'fetcher_routes.c',
   'fetcher_session.c',
   'isr_proposals.c',
+  'pace_meter.c',
   'repair.c',
   'repair_attempt.c',
   'repair_ranges.c',

@@ -35,10 +35,10 @@ struct log_dir *stall_guard_tick(struct stall_guard *g, unsigned ticks_max)
     return stalled;
 }
 
-struct log_dir *stall_guard_dir(struct stall_guard *g)
+struct log_dir *stall_guard_lingers(struct stall_guard *g)
 {
     mutex_lock(&g->lock);
-    struct log_dir *dir = g->dir;
+    struct log_dir *dir = ++g->ticks > 1 ? g->dir : NULL;
     mutex_unlock(&g->lock);
     return dir;
 }

@@ -22,7 +22,8 @@ bool stall_guard_leave(struct stall_guard *g);
 // The watchdog's tick. If one step has lasted more than `ticks_max`, abandons the worker and returns the
 // directory. Counting ticks instead of time keeps a paused process from blaming its disk.
 struct log_dir *stall_guard_tick(struct stall_guard *g, unsigned ticks_max);
-struct log_dir *stall_guard_dir(struct stall_guard *g); // of the current step; NULL between steps
+// A tick that abandons nobody. Returns the directory if the step was under way at the last tick too.
+struct log_dir *stall_guard_lingers(struct stall_guard *g);
 // Abandons the worker if its current step is on `dir`, and tells whether it did.
 bool stall_guard_give_up(struct stall_guard *g, const struct log_dir *dir);
 

@@ -50,3 +50,24 @@ enum stall_level stall_of_loop(const struct stall_limits *limits, uint32_t probe
         return STALL_HUNG;
     return late_call && probe_age >= limits->quick ? STALL_SUSPECTED : STALL_NONE;
 }
+
+uint32_t stall_longest_call_ms(const struct stall_limits *limits, const struct vfs_watch_ages *dir)
+{
+    uint64_t longest = dir->longest_ms;
+    for (int kind = 0; kind < VFS_WATCH_KINDS; kind++)
+        if ((uint64_t)dir->ticks[kind] * limits->tick_ms > longest)
+            longest = (uint64_t)dir->ticks[kind] * limits->tick_ms;
+    return longest < INT32_MAX ? (uint32_t)longest : INT32_MAX;
+}
+
+// A controller that does not demote a stalled broker has found the others no better. A demoted replica stays
+// in an ISR of two, which only a fencing frees from it.
+enum stall_step stall_step_of(const struct stall_facts *f)
+{
+    if (f->level == STALL_NONE || f->smallest_isr == 0 ||
+        (f->demotion == KP_DEMOTION_NO && !f->blocks_requests))
+        return STALL_WAITS;
+    bool is_held = f->demotion == KP_DEMOTION_YES && f->smallest_isr == 2;
+    return f->demotion == KP_DEMOTION_OFF || f->level == STALL_HUNG || is_held ? STALL_ASKS_FENCE
+                                                                               : STALL_TURNS_AWAY;
+}

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_STALL_RULES_H
 #define KRAFT_SERVER_STALL_RULES_H
 
+#include "core/protocol/kraft_tags.h"
 #include "storage/vfs_watch.h"
 
 // Ordered by severity.
@@ -27,5 +28,22 @@ bool stall_has_late_call(const struct stall_limits *limits, const struct vfs_wat
 enum stall_level stall_of_dir(const struct stall_limits *limits, const struct vfs_watch_ages *dir);
 // `late_call`: stall_has_late_call holds for some directory. Without that the loop may only be busy.
 enum stall_level stall_of_loop(const struct stall_limits *limits, uint32_t probe_age, bool late_call);
+// The longest call of a tick, including those that go on.
+uint32_t stall_longest_call_ms(const struct stall_limits *limits, const struct vfs_watch_ages *dir);
+
+// What a stalled broker does by itself. Each step includes the one before.
+enum stall_step {
+    STALL_WAITS,      // it serves what it can
+    STALL_TURNS_AWAY, // it closes its connections, and refuses new ones
+    STALL_ASKS_FENCE,
+};
+
+struct stall_facts {
+    enum stall_level level;
+    bool blocks_requests;      // a data loop or the broker loop is blocked
+    enum kp_demotion demotion; // by the last heartbeat's response
+    int32_t smallest_isr;      // of those that it shares with another broker; 0 none
+};
+enum stall_step stall_step_of(const struct stall_facts *f);
 
 #endif

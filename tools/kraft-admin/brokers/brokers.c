@@ -52,6 +52,9 @@ static const char *hint_for(struct admin *a, const struct listing *l, const stru
                             "Broker %d is down%s, and has no replicas. If it will not return, run: "
                             "kraft-admin brokers unregister --broker %d",
                             id, why_fenced(a, b), id);
+    if (b->info.demotion.len > 0)
+        return arena_printf(&a->arena, "Broker %d is demoted (" SLICE_FMT "); 'kraft-admin health' says more",
+                            id, SLICE_ARG(b->info.demotion));
     if (is_empty(b) && broker_list_has(l->fillable, id))
         return arena_printf(&a->arena, "Broker %d is empty. To fill it: " ADVICE_REBALANCE, id);
     return NULL;
@@ -85,13 +88,13 @@ static json_t *broker_json(struct admin *a, const struct listing *l, const struc
         if (addresses->brokers[i].broker_id == b->info.broker_id)
             address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
                                    addresses->brokers[i].port);
-    return json_pack("{s:i, s:o, s:s, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?, s:o}", "broker",
-                     b->info.broker_id, "address", admin_text(slice_str(address)), "state",
-                     inventory_broker_state(b), "status", inventory_broker_status(b), "drained",
-                     b->info.drained, "rack", admin_text(b->info.rack), "replicas", b->replicas, "in_sync",
-                     b->in_sync, "leaders", b->leaders, "bytes", (json_int_t)b->bytes, "bytes_partial",
-                     b->bytes_partial, "free_bytes", (json_int_t)b->free_bytes, "hint", hint_for(a, l, b),
-                     "release", releases_json(l->releases, b->info.broker_id));
+    return json_pack(
+        "{s:i, s:o, s:s, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?, s:o, s:o}", "broker",
+        b->info.broker_id, "address", admin_text(slice_str(address)), "state", inventory_broker_state(b),
+        "status", inventory_broker_status(b), "drained", b->info.drained, "rack", admin_text(b->info.rack),
+        "replicas", b->replicas, "in_sync", b->in_sync, "leaders", b->leaders, "bytes", (json_int_t)b->bytes,
+        "bytes_partial", b->bytes_partial, "free_bytes", (json_int_t)b->free_bytes, "hint", hint_for(a, l, b),
+        "release", releases_json(l->releases, b->info.broker_id), "demotion", admin_text(b->info.demotion));
 }
 
 static void print_hint(const struct admin *a, const json_t *broker)
@@ -307,6 +310,12 @@ static const struct args_option undrain_options[] = {
     {"broker", "ID", "the broker (required); repeatable"},
     {0},
 };
+static const struct args_option demote_options[] = {
+    {"broker", "ID", "the broker (required)"},
+    {"end", NULL, "end its demotion, also an automatic one"},
+    {"dry-run", NULL, "show what would happen"},
+    {0},
+};
 static const struct args_option can_restart_options[] = {
     {"broker", "ID", "node id of a broker or a controller (required)"},
     RESTART_OPTIONS,
@@ -337,6 +346,15 @@ const struct admin_verb brokers_verbs[] = {
       .options = undrain_options,
       .example = "kraft-admin brokers undrain 4"},
      undrain},
+    {{.name = "brokers demote",
+      .positional = "BROKER",
+      .purpose = "take a running broker out of the way of writes, without moving data",
+      .details = "The broker gives up its leaderships, leaves the ISRs that can do without it, and goes on "
+                 "copying. The "
+                 "command waits for that. The demotion outlasts restarts, until --end.",
+      .options = demote_options,
+      .example = "kraft-admin brokers demote 4"},
+     brokers_demote},
     {{.name = "brokers can-restart",
       .positional = "BROKER",
       .purpose = "check whether a broker or controller can be stopped now",

@@ -15,6 +15,7 @@
 // Reads every value of an option, each one id or several separated by commas. ADMIN_OK or ADMIN_USAGE.
 int brokers_read_ids(struct admin *a, const char *option, struct broker_list *out);
 
+int brokers_demote(struct admin *a);
 int brokers_can_restart(struct admin *a);
 // The JSON answer of can-restart under RESTART_OPTIONS, which the caller frees. ADMIN_OK whatever the
 // verdict, or an exit code after printing the error; *out is then NULL.

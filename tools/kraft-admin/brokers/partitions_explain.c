@@ -43,6 +43,14 @@ static struct finding diagnose_broker(struct admin *a, const partition_info *p,
             arena_printf(arena, "repair the disk, then run 'kraft-admin log-dirs retry --broker %d'", id)};
     if (p->leader < 0)
         return (struct finding){"no_leader", "there is no leader to fetch from", NULL};
+    if (slice_equal_str(b->info.demotion, "maintenance"))
+        return (struct finding){
+            "demoted", "the broker is demoted for maintenance",
+            arena_printf(arena, "when the work is done, run 'kraft-admin brokers demote %d --end'", id)};
+    if (b->info.demotion.len > 0 && !slice_equal_str(b->info.demotion, "rejoined"))
+        return (struct finding){
+            "demoted", "the broker is demoted because it is or was slow",
+            "it returns by itself once it keeps pace; 'kraft-admin health' says what is slow"};
     return (struct finding){0};
 }
 

@@ -99,7 +99,10 @@ const char *inventory_broker_state(const struct inventory_broker *b)
 
 const char *inventory_broker_status(const struct inventory_broker *b)
 {
-    return b->registered && b->info.fenced ? "down" : inventory_broker_state(b);
+    if (b->registered && b->info.fenced)
+        return "down";
+    return b->info.demotion.len > 0 && !b->info.drained && !b->info.stopping ? "demoted"
+                                                                             : inventory_broker_state(b);
 }
 
 int32_t inventory_min_isr(const struct inventory_partition *p)

@@ -58,7 +58,8 @@ struct inventory_broker *inventory_broker(const struct inventory *inv, broker_id
 struct inventory_partition *inventory_partition(const struct inventory *inv, struct slice topic,
                                                 partition_id index);
 const char *inventory_broker_state(const struct inventory_broker *b);
-// The same for people: "down" in place of "fenced", which scripts expect in the JSON's `state`.
+// The same for people: "down" in place of "fenced", which scripts expect in the JSON's `state`, and
+// "demoted".
 const char *inventory_broker_status(const struct inventory_broker *b);
 // Of a log directory without an error: missing, cordoned, replaced or online.
 const char *inventory_dir_state(const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir);

@@ -1,0 +1,336 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps a score of each broker's slow seconds, and moves its mark through the states.
+#include "core/controller/demotion/demotions.h"
+
+#include "core/controller/controller_priv.h"
+#include "core/controller/demotion/outliers.h"
+#include "core/controller/leader_fitness.h"
+#include "core/metadata/release.h"
+
+#define REPORT_LIFE_US 4500000
+#define ROW_VALUE_MAX 3600000 // keeps the sums in range
+// Six slow seconds in a row make an outlier, and in the end so does more than one in four.
+#define SLOW_SCORE 3
+#define OUTLIER_SCORE (6 * SLOW_SCORE)
+#define RELAPSE_SCORE (3 * SLOW_SCORE)
+#define SCORE_MAX (8 * SLOW_SCORE)
+#define IDLE_SECONDS 10 // without writes count as one good second
+#define CALM_S 5        // before a probation begins
+#define WELL_S 10       // before a verdict ends
+#define HANGING_MS 2000 // disks that hang together report it at different times
+// Three silences or two hangs, each within a minute of the last, count like a hang.
+#define SILENCE_WEIGHT 1
+#define STALL_WEIGHT 2
+#define LAPSES_MAX 3
+#define LAPSE_LIFE_US 60000000
+#define LAPSE_SETTLE_US 2000000 // for the other brokers to come back too
+#define PROBATION_S 10
+#define PROBATION_GROWTH 6
+#define RELAPSES_MAX 3
+#define OUTSIDE_ISRS_S_MAX 300
+#define REMEMBERED_S 1800
+#define EARLY_ACKS_WAIT_S 30 // the default of replica.lag.time.max.ms
+#define LATE_MS 500
+#define STUCK_MS 5000
+
+static struct pace *pace_of(struct controller *c, const struct image_broker *b)
+{
+    return &controller_session_of(c->sessions, b->id, b->epoch)->pace;
+}
+
+bool pace_is_fresh(const struct pace *pace, mono_us now)
+{
+    return pace->reported != 0 && now < pace->reported + REPORT_LIFE_US;
+}
+
+// ---- what brokers say ----
+static bool has_lapsed(const struct pace *pace, mono_us now)
+{
+    return pace->lapsed != 0 && now < pace->lapsed + LAPSE_LIFE_US;
+}
+
+// A hang often ends in a fencing, and is one lapse all the same.
+static void note_lapse(struct pace *pace, int32_t weight, mono_us now)
+{
+    if (pace->lapsed != 0 && now < pace->lapsed + LAPSE_SETTLE_US + 1000000)
+        return;
+    pace->lapses = (has_lapsed(pace, now) ? pace->lapses : 0) + weight;
+    pace->lapsed = now;
+}
+
+static bool is_valid(const struct kp_pace_report *report)
+{
+    bool valid = report->replicas_count >= 0 && report->replicas_count <= PACE_REPLICAS_MAX &&
+                 report->disk_ms >= 0 && report->processor_ms >= 0;
+    for (int32_t i = 0; valid && i < report->replicas_count; i++) {
+        const struct kp_pace_report_replica *r = &report->replicas[i];
+        const int32_t values[] = {r->partitions, r->slow,         r->quick,
+                                  r->wait_ms,    r->slow_wait_ms, r->distance_ms};
+        for (size_t k = 0; k < sizeof values / sizeof *values; k++)
+            valid &= values[k] >= 0 && values[k] <= ROW_VALUE_MAX;
+    }
+    return valid;
+}
+
+enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controller_session *session,
+                                          const struct kp_unknown_tags *tags)
+{
+    struct pace *pace = &session->pace;
+    struct kp_pace_report report;
+    if (!kp_tag_get_pace(tags, &report, c->arena) || !is_valid(&report))
+        return KP_DEMOTION_OFF;
+    // A disk that blocks the heartbeats is reported only afterwards.
+    if (pace->reported != 0 && report.stalls > pace->report.stalls && report.hang == PACE_HANG_NONE)
+        note_lapse(pace, STALL_WEIGHT, c->now);
+    if (report.hot_partition != pace->report.hot_partition)
+        pace->well_s = 0;
+    for (int32_t i = 0; i < report.replicas_count; i++)
+        pace->rows[i] = report.replicas[i];
+    pace->report = report;
+    pace->report.replicas = NULL;
+    pace->reported = c->now;
+    if (!c->sessions->pace.acts || image_broker_count(c->image) < 2)
+        return KP_DEMOTION_OFF;
+    return broker_is_demoted(c->image, session->id) ? KP_DEMOTION_YES : KP_DEMOTION_NO;
+}
+
+void demotions_note_unfencing(struct controller *c, const struct image_broker *b)
+{
+    if (b->fence_reason == FENCE_SILENT || b->fence_reason == FENCE_SESSION_EXPIRED)
+        note_lapse(pace_of(c, b), SILENCE_WEIGHT, c->now);
+}
+
+// ---- one second ----
+// The resource that most slow seconds point to is named, since a background sync can take long on any disk.
+static void count_second(struct pace_track *t, const struct pace_finding *found)
+{
+    if (found->sign != SIGN_SLOW) {
+        t->calm_s++;
+        t->score -= found->sign == SIGN_WELL || t->calm_s % IDLE_SECONDS == 0;
+        if (t->score <= 0)
+            *t = (struct pace_track){.calm_s = t->calm_s < WELL_S ? t->calm_s : WELL_S, .cause = t->cause};
+        return;
+    }
+    t->calm_s = 0;
+    t->score = t->score + SLOW_SCORE < SCORE_MAX ? t->score + SLOW_SCORE : SCORE_MAX;
+    for (int i = 0; i < SLOW_RESOURCES; i++)
+        t->blame[i] -= t->blame[i] / 8;
+    t->blame[found->cause.resource] += 100;
+    if (t->blame[found->cause.resource] >= t->blame[t->cause.resource])
+        t->cause = found->cause;
+}
+
+static bool covers(const struct demotion *d, struct uuid dir)
+{
+    return d->state >= DEMOTION_REJOINED && (uuid_is_zero(d->cause.dir) || uuid_equal(d->cause.dir, dir));
+}
+
+// These count at once.
+static void count_outages(struct controller *c, const struct paced_broker *b, const struct demotion *mark)
+{
+    struct pace *pace = b->pace;
+    struct slowness cause = {.resource = SLOW_MACHINE, .usual_ms = -1};
+    bool settled = c->now >= pace->lapsed + LAPSE_SETTLE_US;
+    if (pace->report.hang != PACE_HANG_NONE) {
+        cause.resource = pace->report.disk_ms >= SLOW_FLOOR_MS ? SLOW_DISK : SLOW_MACHINE;
+        cause.took_ms = pace->report.disk_ms;
+        if (pace->report.hang == PACE_HANG_DIR)
+            cause.dir = pace->report.slow_dir;
+    } else if (b->own_part == PACE_DEMOTED ? pace->lapsed == 0 || settled
+                                           : pace->lapses < LAPSES_MAX || !settled) {
+        return;
+    }
+    pace->lapses = pace->lapses < LAPSES_MAX ? pace->lapses : LAPSES_MAX - 1;
+    pace->tracks[covers(mark, cause.dir) ? PACE_DEMOTED : PACE_SERVING] =
+        (struct pace_track){.score = OUTLIER_SCORE, .cause = cause};
+}
+
+static void observe_broker(struct controller *c, const struct paced_broker *b)
+{
+    struct pace *pace = b->pace;
+    struct demotion mark = demotion_of(c->image, b->broker->id);
+    if (mark.state != pace->state) {
+        if (mark.state < DEMOTION_SLOW || pace->state < DEMOTION_REJOINED)
+            pace->tracks[PACE_DEMOTED] = (struct pace_track){.cause = mark.cause};
+        if (mark.state >= DEMOTION_REJOINED && pace->state < DEMOTION_REJOINED)
+            pace->tracks[PACE_SERVING] = (struct pace_track){0};
+        pace->state = mark.state;
+        pace->state_s = 0;
+    }
+    pace->state_s++;
+    for (enum pace_part part = 0; part < PACE_PARTS; part++)
+        count_second(&pace->tracks[part], &b->found[part]);
+    if (b->own_part == PACE_DEMOTED) // the leaders have yet to learn of the mark
+        pace->tracks[PACE_SERVING] = (struct pace_track){0};
+    count_outages(c, b, &mark);
+    pace->well_s = b->found[PACE_SERVING].sign == SIGN_WELL ? pace->well_s + 1 : 0;
+    pace->late_s = pace->report.commit_ms >= LATE_MS ? pace->late_s + 1 : 0;
+    pace->stuck_s = pace->report.commit_ms >= STUCK_MS ? pace->stuck_s + 1 : 0;
+}
+
+static bool is_unwell(const struct pace *pace, const struct pace *like, mono_us now)
+{
+    for (enum pace_part part = 0; part < PACE_PARTS; part++)
+        if (pace->tracks[part].score >= RELAPSE_SCORE && pace->tracks[part].calm_s < CALM_S)
+            return true;
+    if (like->report.hang != PACE_HANG_NONE)
+        return pace->report.disk_ms >= HANGING_MS && pace->report.disk_ms >= like->report.disk_ms / 2;
+    return like->tracks[PACE_SERVING].cause.resource == SLOW_MACHINE && has_lapsed(pace, now);
+}
+
+// A load that was too much for one leader would be chased from broker to broker.
+static bool follows_load(struct controller *c, const struct paced_broker *b, const struct paced_broker *other)
+{
+    enum slow_resource resource = b->pace->tracks[PACE_SERVING].cause.resource;
+    if (b == other || b->pace->report.hang != PACE_HANG_NONE || resource == SLOW_MACHINE)
+        return false;
+    if (b->pace->slow_under != 0 && b->pace->slow_under == other->pace->slow_under)
+        return true;
+    if (resource != SLOW_OUTBOUND || other->own_part != PACE_DEMOTED)
+        return false;
+    return demotion_of(c->image, other->broker->id).cause.resource == SLOW_OUTBOUND;
+}
+
+static void find_verdict(struct controller *c, const struct paced_broker *b, const struct paced_broker *all,
+                         int32_t count)
+{
+    struct pace *pace = b->pace;
+    const struct pace_track *t = &pace->tracks[PACE_SERVING];
+    if (t->score < RELAPSE_SCORE || t->calm_s >= WELL_S)
+        pace->verdict = PACE_WELL;
+    for (int32_t i = 0; pace->well_s == WELL_S && i < count; i++)
+        if (all[i].pace->slow_under == pace->report.hot_partition)
+            all[i].pace->slow_under = 0;
+    if (t->score < OUTLIER_SCORE || t->calm_s > 0)
+        return;
+    if (pace->report.hot_partition != 0 || pace->verdict == PACE_WELL)
+        pace->slow_under = pace->report.hot_partition;
+    pace->verdict = PACE_OUTLIER;
+    int32_t unwell = 0;
+    for (int32_t i = 0; i < count; i++) {
+        unwell += is_unwell(all[i].pace, pace, c->now);
+        if (follows_load(c, b, &all[i]))
+            pace->verdict = PACE_LOAD_IS_HEAVY;
+    }
+    if (2 * unwell > count)
+        pace->verdict = PACE_MOST_ARE_SLOW;
+}
+
+bool demotions_observe(struct controller *c)
+{
+    struct paced_broker *all =
+        arena_alloc(c->arena, ((size_t)image_broker_count(c->image) + 1) * sizeof *all);
+    int32_t count = 0, late = 0, first = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        struct pace *pace = pace_of(c, b);
+        struct demotion mark = demotion_of(c->image, b->id);
+        if (pace_is_fresh(pace, c->now) && image_broker_active(b)) {
+            all[count++] =
+                (struct paced_broker){.broker = b,
+                                      .pace = pace,
+                                      .own_part = covers(&mark, UUID_ZERO) ? PACE_DEMOTED : PACE_SERVING};
+        } else {
+            pace->verdict = PACE_WELL;
+            pace->late_s = pace->stuck_s = 0;
+        }
+    }
+    outliers_find(all, count, c->arena);
+    for (int32_t i = 0; i < count; i++)
+        observe_broker(c, &all[i]);
+    broker_id marked;
+    bool has_work = demotion_next(c->image, &first, &marked);
+    for (int32_t i = 0; i < count; i++) {
+        find_verdict(c, &all[i], all, count);
+        has_work |= all[i].pace->verdict == PACE_OUTLIER;
+        late += all[i].pace->late_s > 0;
+    }
+    c->sessions->pace.late_s = 2 * late > count ? c->sessions->pace.late_s + 1 : 0;
+    return has_work;
+}
+
+// ---- the marks ----
+// A restart may have been the repair. One that is slow only as a leader does no harm in an ISR.
+int32_t demotion_stage_s(const struct demotion *d, const struct image_broker *b)
+{
+    if (d->state == DEMOTION_RETURNED)
+        return REMEMBERED_S;
+    int32_t seconds = PROBATION_S;
+    if (b->epoch != d->epoch || (d->state == DEMOTION_PROBATION && d->cause.resource == SLOW_OUTBOUND))
+        return seconds;
+    for (int32_t i = 0; i < d->relapses && i < RELAPSES_MAX; i++)
+        seconds *= PROBATION_GROWTH;
+    return d->state == DEMOTION_PROBATION && seconds > OUTSIDE_ISRS_S_MAX ? OUTSIDE_ISRS_S_MAX : seconds;
+}
+
+static struct demotion demoted(const struct image_broker *b, const struct pace *pace, enum pace_part part,
+                               struct demotion d)
+{
+    struct slowness cause = pace->tracks[part].cause;
+    if (part == PACE_DEMOTED)
+        cause.dir = d.cause.dir;
+    else if (d.state >= DEMOTION_REJOINED) // one directory was not enough
+        cause.dir = UUID_ZERO;
+    bool relapse = d.state == DEMOTION_REJOINED || d.state == DEMOTION_RETURNED;
+    return (struct demotion){.state = pace->report.hang != PACE_HANG_NONE ? DEMOTION_HUNG : DEMOTION_SLOW,
+                             .cause = cause,
+                             .relapses = d.relapses + relapse,
+                             .epoch = b->epoch};
+}
+
+static struct demotion next_mark(const struct image_broker *b, const struct pace *pace, struct demotion d)
+{
+    const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
+    if (d.state != pace->state) // no second has been observed since the last change
+        return d;
+    if (pace->verdict == PACE_OUTLIER && pace->tracks[PACE_SERVING].calm_s == 0)
+        return demoted(b, pace, PACE_SERVING, d);
+    if (d.state >= DEMOTION_REJOINED && t->score >= RELAPSE_SCORE && t->calm_s == 0)
+        return demoted(b, pace, PACE_DEMOTED, d);
+    if (d.state >= DEMOTION_SLOW && t->calm_s >= CALM_S)
+        d.state = DEMOTION_PROBATION;
+    else if (d.state > DEMOTION_NONE && d.state <= DEMOTION_PROBATION &&
+             pace->state_s >= demotion_stage_s(&d, b))
+        d.state--;
+    return d;
+}
+
+static void write_marks(struct controller *c, struct record_list *records)
+{
+    broker_id id;
+    for (int32_t at = 0; demotion_next(c->image, &at, &id);)
+        if (!image_broker(c->image, id))
+            demotion_write(records, id, &(struct demotion){.state = DEMOTION_NONE});
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        struct demotion before = demotion_of(c->image, b->id), after = {.state = DEMOTION_NONE};
+        if (before.state == DEMOTION_MAINTENANCE)
+            continue;
+        if (c->sessions->pace.acts)
+            after = next_mark(b, pace_of(c, b), before);
+        if (after.state != before.state || !uuid_equal(after.cause.dir, before.cause.dir))
+            demotion_write(records, b->id, &after);
+    }
+}
+
+// The successor of a leader would cut off the acks=1 records that it lacks. A demoted leader makes no new
+// ones.
+static bool may_hand_over(const struct pace *pace, enum demotion_state state)
+{
+    return state == DEMOTION_HUNG || !pace->report.acks_early ||
+           (pace->state == state && pace->state_s >= EARLY_ACKS_WAIT_S);
+}
+
+void demotions_decide(struct controller *c, struct record_list *records)
+{
+    struct stage stage;
+    controller__stage_begin(c, &stage, records);
+    write_marks(c, records);
+    controller__staged(c, &stage, records);
+    broker_id id;
+    for (int32_t at = 0; demotion_next(c->image, &at, &id);) {
+        const struct image_broker *b = image_broker(c->image, id);
+        enum demotion_state state = demotion_of(c->image, id).state;
+        if (b && state >= DEMOTION_REJOINED && may_hand_over(pace_of(c, b), state))
+            leader_fitness_hand_over(c, id, records);
+    }
+    controller__stage_end(c, &stage);
+}

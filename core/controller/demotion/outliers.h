@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds, in one second's pace reports, the brokers that are far slower than their peers. Pure.
+//
+// - A leader is slow if it waits far longer than usual for all followers that other leaders find nothing
+// wrong with.
+// - A follower is slow if leaders wait far longer for it than for the other replicas of the same partitions.
+// - A broker that leads is also slow if its threads get the processor far later than those of its peers.
+// A link is slow at both ends, so what a slow broker says against an otherwise quick one is not counted.
+#ifndef KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
+#define KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
+
+#include "core/controller/demotion/pace.h"
+
+enum pace_sign { SIGN_NONE, SIGN_WELL, SIGN_SLOW };
+
+struct pace_finding {
+    enum pace_sign sign;
+    struct slowness cause; // if it is slow
+};
+
+struct paced_broker {
+    const struct image_broker *broker;
+    struct pace *pace;       // with a fresh report
+    enum pace_part own_part; // that a fault of the whole broker counts for
+    struct pace_finding found[PACE_PARTS];
+};
+
+// Fills in `found`. The brokers are sorted by id.
+void outliers_find(struct paced_broker *brokers, int32_t count, struct arena *arena);
+
+#endif

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// The stored mark of a demoted broker or log directory, and the rules that controller and leaders share.
+//
+//   NONE or RETURNED --an outlier--> SLOW or HUNG --keeps pace--> PROBATION --> REJOINED --> RETURNED -->
+//   NONE
+//
+// It falls back to SLOW or HUNG from each later state. Only an operator begins and ends MAINTENANCE.
+// core/controller/demotion/demotions.h decides.
+#ifndef KRAFT_METADATA_DEMOTION_H
+#define KRAFT_METADATA_DEMOTION_H
+
+#include "core/metadata/image.h"
+#include "core/metadata/record_list.h"
+
+// Where a partition needs one of two demoted replicas, it takes the one whose state comes first.
+enum demotion_state {
+    DEMOTION_NONE,
+    DEMOTION_RETURNED,  // it serves like any other, and a relapse would count
+    DEMOTION_REJOINED,  // from here on, it leads nothing that another can lead
+    DEMOTION_PROBATION, // from here on, it also stays out of the ISRs that can do without it
+    DEMOTION_MAINTENANCE,
+    DEMOTION_SLOW,
+    DEMOTION_HUNG,
+    DEMOTION_STATES
+};
+
+enum slow_resource {
+    SLOW_NETWORK,
+    SLOW_OUTBOUND, // it is slow only as a leader
+    SLOW_DISK,
+    SLOW_PROCESSOR,
+    SLOW_MACHINE, // it keeps falling silent
+    SLOW_RESOURCES
+};
+
+struct slowness {
+    enum slow_resource resource;
+    struct uuid dir;  // zero: the whole broker
+    int32_t took_ms;  // there
+    int32_t usual_ms; // among its peers; -1 not known
+};
+
+struct demotion {
+    enum demotion_state state;
+    struct slowness cause;
+    int32_t relapses;
+    broker_epoch epoch; // of the registration that was found slow
+};
+
+const char *demotion_state_name(enum demotion_state state);
+const char *slow_resource_name(enum slow_resource resource);
+
+struct demotion demotion_of(const struct image *img, broker_id id);
+// `at` starts at 0. The broker may have been unregistered.
+bool demotion_next(const struct image *img, int32_t *at, broker_id *id);
+void demotion_write(struct record_list *records, broker_id id, const struct demotion *d);
+// DEMOTION_NONE for a replica that the mark does not restrict.
+enum demotion_state demotion_of_replica(const struct image *img, const struct image_partition *p,
+                                        broker_id id);
+static inline bool broker_is_demoted(const struct image *img, broker_id id)
+{
+    return demotion_of(img, id).state >= DEMOTION_REJOINED;
+}
+
+// ---- who leaves an ISR ----
+struct isr_follower {
+    broker_id id;
+    enum demotion_state state;
+    bool other_rack; // than the leader's
+    bool leaves;     // set by demotion_choose_leavers
+};
+bool brokers_differ_in_rack(const struct image_broker *a, const struct image_broker *b); // either may be NULL
+// The worst go first, while two members, `min_isr` and a second rack remain. One that is better than its
+// leader stays, so that it can take over.
+void demotion_choose_leavers(struct isr_follower *followers, int32_t count, enum demotion_state leader,
+                             int32_t min_isr);
+
+// ---- what counts as slow ----
+#define SLOW_FLOOR_MS 50 // a shorter wait is never slow
+#define SLOW_FACTOR 4    // nor is one of fewer times the usual one
+
+enum pace_hang { PACE_HANG_NONE, PACE_HANG_DIR, PACE_HANG_NODE }; // in a PaceReport
+#define PACE_REPLICAS_MAX 64                                      // rows of one
+
+// Whether a wait for a broker whose round trip is `distance_ms` is far above the usual one.
+bool wait_is_outlier(int64_t wait_ms, int64_t usual_ms, int32_t distance_ms);
+
+#endif

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Has the pace reports observed once a second, and queues and logs what core/controller/demotion/ decides.
+#include "core/base/mem.h"
+#include "core/config/check.h"
+#include "core/config/key.h"
+#include "core/config/server_config.h"
+#include "core/controller/demotion/demotions.h"
+#include "core/metadata/release.h"
+#include "core/server/active/controller_node_priv.h"
+
+#define MODE_KEY "kraft.demotion.mode"
+#define OBSERVE_US (1000000 - (CONTROLLER_TICK_MS * 500)) // a second, to the nearest tick
+
+struct demotion_op {
+    struct controller_op op; // first member
+    struct arena arena;      // op.arena
+    struct image *before;    // one reference; NULL until it is decided
+};
+
+static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    struct demotion_op *d = (struct demotion_op *)op;
+    image_unref(d->before);
+    d->before = image_ref(c->image);
+    demotions_decide(c, records);
+}
+
+static void fail(struct controller_op *op, enum kafka_error error) {}
+
+static void log_change(struct log_sink *log, const struct image_broker *b, struct demotion before,
+                       struct demotion after)
+{
+    static const char *const stages[] = {[DEMOTION_RETURNED] = "a demotion has ended",
+                                         [DEMOTION_REJOINED] = "a demoted broker may rejoin the ISRs",
+                                         [DEMOTION_PROBATION] =
+                                             "a demoted broker keeps pace, and is on probation"};
+    char dir[UUID_TEXT_BYTES] = "all";
+    bool widens = !uuid_equal(before.cause.dir, after.cause.dir);
+    if (after.state == DEMOTION_MAINTENANCE || (after.state == before.state && !widens))
+        return;
+    if (!uuid_is_zero(after.cause.dir))
+        uuid_format(after.cause.dir, dir);
+    if (after.state >= DEMOTION_SLOW)
+        log_warn(log, "controller",
+                 before.state < DEMOTION_PROBATION || widens ? "broker demoted"
+                                                             : "a demoted broker is slow again",
+                 "broker=%d reason=%s resource=%s log_dir=%s took_ms=%d usual_ms=%d relapses=%d", b->id,
+                 demotion_state_name(after.state), slow_resource_name(after.cause.resource), dir,
+                 after.cause.took_ms, after.cause.usual_ms, after.relapses);
+    else if (after.state >= DEMOTION_REJOINED)
+        log_info(log, "controller", stages[after.state], "broker=%d next_stage_in_s=%d", b->id,
+                 demotion_stage_s(&after, b));
+    else if (before.state >= DEMOTION_REJOINED)
+        log_info(log, "controller", stages[DEMOTION_RETURNED], "broker=%d", b->id);
+}
+
+static void reply(struct controller_op *op)
+{
+    struct demotion_op *d = (struct demotion_op *)op;
+    struct controller_node *cn = op->node;
+    const struct image *after = op->committed && d->before ? cn->latest : NULL;
+    for (const struct image_broker *b = NULL; after && (b = image_broker_next(after, b)) != NULL;)
+        log_change(cn->opts.log, b, demotion_of(d->before, b->id), demotion_of(after, b->id));
+    cn->demoting = false;
+    image_unref(d->before);
+    arena_fini(&d->arena);
+    mem_free(d);
+}
+
+static bool acts(const struct controller_node *cn)
+{
+    const struct server_config *config = cn->opts.config;
+    if (!config || !cn->committed)
+        return false;
+    struct slice mode =
+        image_config_value(cn->committed, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(MODE_KEY));
+    if (mode.len == 0)
+        mode = config_values_get(&config->values, MODE_KEY);
+    bool wanted = mode.len > 0 ? slice_equal_str(config_trim(mode), "demote") : config->quick_isr_ms > 0;
+    return wanted && release_cluster_can(cn->committed, CAPABILITY_DEMOTION, NULL);
+}
+
+void controller_node_review_pace(struct controller_node *cn)
+{
+    static const struct controller_op_type type = {"demote brokers", decide, fail, reply, true};
+    if (node_now(cn->opts.loop) < cn->pace_due)
+        return;
+    cn->pace_due = node_now(cn->opts.loop) + OBSERVE_US;
+    cn->sessions.pace.acts = acts(cn);
+    if (cn->state != CONTROLLER_SERVING)
+        return;
+    struct arena arena;
+    struct controller c;
+    arena_init(&arena);
+    controller_node_context(cn, &arena, &c);
+    c.image = cn->latest;
+    bool has_work = demotions_observe(&c);
+    arena_fini(&arena);
+    if (!has_work || cn->demoting)
+        return;
+    struct demotion_op *d = mem_alloc(sizeof *d);
+    *d = (struct demotion_op){.op = {.type = &type, .arena = &d->arena}};
+    arena_init(&d->arena);
+    cn->demoting = true;
+    controller_node_submit(cn, &d->op);
+}

@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads the copy timers on a pool, and compares the replicas of each partition.
+#include "core/server/replication/pace_meter.h"
+
+#include "core/base/hash.h"
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/base/strbuf.h"
+#include "core/metadata/demotion.h"
+#include "core/server/link/partition_key.h"
+#include "core/server/liveness/failure_detector.h"
+#include "core/server/partition/partition_priv.h"
+#include "core/server/replicas/replica_manager.h"
+
+#define WINDOW_MS 1000
+#define WINDOW_LIFE_US 2500000 // the pool may be stuck
+// A longer round trip than these is a fault, not a distance.
+#define WITHIN_RACK_MS 10
+#define WITHOUT_RACKS_MS 120
+#define BETWEEN_RACKS_MS 300
+
+typedef struct kp_pace_report_replica row;
+
+// The wait for one replica of one partition.
+struct sample {
+    broker_id id;
+    bool demoted;
+    int32_t wait_ms;
+    int32_t others_ms; // the shortest wait for another follower; 0 there is none
+};
+
+struct window {
+    struct kp_pace_report report;
+    row rows[PACE_REPLICAS_MAX];
+    mono_us ended;
+};
+
+struct pace_meter {
+    struct broker *broker;
+    struct node_loop *loop;
+    void (*measured)(void *data);
+    void *data;
+    struct node_timer timer;
+    struct node_job job;
+    bool stopped;
+    struct window last, next; // the second belongs to the job
+    struct mutex lock;        // guards `timed`
+    struct strbuf timed;      // struct partition_key
+};
+
+// What the job has gathered.
+struct reading {
+    struct kp_pace_report *report;
+    struct strbuf samples;
+    int64_t bytes, hottest_bytes;
+};
+
+void pace_meter_add(struct pace_meter *m, struct partition *p)
+{
+    struct partition_key key = {p->topic_id, p->index};
+    mutex_lock(&m->lock);
+    strbuf_add(&m->timed, &key, sizeof key);
+    mutex_unlock(&m->lock);
+}
+
+// ---- one partition ----
+static void add_sample(struct reading *r, struct sample s, bool in_sync)
+{
+    if (s.wait_ms > 0)
+        strbuf_add(&r->samples, &s, sizeof s);
+    if (in_sync && s.wait_ms > r->report->commit_ms)
+        r->report->commit_ms = s.wait_ms;
+}
+
+static void pair_samples(struct strbuf *samples, size_t from, broker_id self)
+{
+    struct sample *all = (void *)samples->data;
+    size_t end = samples->len / sizeof *all;
+    for (size_t i = from; i < end; i++)
+        for (size_t k = from; k < end; k++)
+            if (k != i && all[k].id != self && !all[k].demoted &&
+                (all[i].others_ms == 0 || all[k].wait_ms < all[i].others_ms))
+                all[i].others_ms = all[k].wait_ms;
+}
+
+// Returns whether a timer still runs.
+static bool read_timers(struct reading *r, struct partition_state *s, time_ms now)
+{
+    size_t from = r->samples.len / sizeof(struct sample);
+    bool runs = false;
+    for (struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
+        bool in_sync = partition_state_in_maximal_isr(s, o->id), demoted = o->demotion != DEMOTION_NONE;
+        if (!o->eligible || o->disk_full || !(in_sync || demoted) || o->timer.end > s->log_end)
+            o->timer = (struct copy_timer){0};
+        add_sample(r, (struct sample){o->id, demoted, copy_timer_read(&o->timer, now), 0}, in_sync);
+        runs |= o->timer.end != 0;
+    }
+    if (s->unsynced_from == INT64_MAX)
+        s->sync_timer.end = 0;
+    add_sample(
+        r, (struct sample){s->self, s->demotion != DEMOTION_NONE, copy_timer_read(&s->sync_timer, now), 0},
+        true);
+    pair_samples(&r->samples, from, s->self);
+    r->report->acks_early |= s->lease.early_end != 0 && s->isr_count > 1;
+    if (ack_lease_replicated(s) >= s->lease.early_end)
+        s->lease.early_end = 0;
+    return runs || s->sync_timer.end != 0;
+}
+
+static void weigh(struct reading *r, struct partition *p)
+{
+    int64_t total = p->meter.written + atomic_load(&p->meter.read), bytes = total - p->meter.paced;
+    p->meter.paced = total;
+    r->bytes += bytes;
+    if (bytes > r->hottest_bytes) {
+        r->hottest_bytes = bytes;
+        r->report->hot_partition =
+            (int64_t)(hash_pair(&p->topic_id, sizeof p->topic_id, (uint64_t)p->index) | 1);
+    }
+}
+
+// A hung disk holds locks, so all partitions of a window share one short wait for them.
+static void read_partition(struct pace_meter *m, struct reading *r, struct partition *p, time_ms deadline)
+{
+    if (!mutex_try_lock(&p->lock) && !mutex_lock_until(&p->lock, deadline)) {
+        pace_meter_add(m, p);
+        return;
+    }
+    bool leads = partition_may_locked(p, WORK_LEAD);
+    if (leads)
+        weigh(r, p);
+    p->meter.timed = leads && read_timers(r, &p->state, node_wall(m->broker->node));
+    if (p->meter.timed)
+        pace_meter_add(m, p);
+    mutex_unlock(&p->lock);
+}
+
+// ---- the rows ----
+static int32_t distance_to(const struct broker *b, const struct image *image, broker_id id)
+{
+    const struct image_broker *self = image_broker(image, b->settings.id);
+    int64_t ms = failure_detector_peer(b->detector, id).distance / 1000;
+    int32_t limit = self && self->rack.len > 0 ? WITHIN_RACK_MS : WITHOUT_RACKS_MS;
+    if (brokers_differ_in_rack(self, image_broker(image, id)))
+        limit = BETWEEN_RACKS_MS;
+    return ms <= limit ? (int32_t)ms : 0;
+}
+
+// -1 if the report is full. Other leaders tell of that broker.
+static int32_t row_of(struct window *w, const struct sample *s)
+{
+    for (int32_t i = 0; i < w->report.replicas_count; i++)
+        if (w->rows[i].broker_id == s->id && w->rows[i].demoted == s->demoted)
+            return i;
+    if (w->report.replicas_count == PACE_REPLICAS_MAX)
+        return -1;
+    w->rows[w->report.replicas_count] = (row){.broker_id = s->id, .demoted = s->demoted};
+    return w->report.replicas_count++;
+}
+
+// What a partition's only follower is compared with: the followers of the other partitions. 0 if there are
+// none.
+static int32_t mean_of_others(const struct window *w, broker_id id, broker_id self)
+{
+    int64_t sum = 0, count = 0;
+    for (const row *r = w->rows; r < w->rows + w->report.replicas_count; r++) {
+        if (r->broker_id != id && r->broker_id != self && !r->demoted) {
+            sum += r->wait_ms;
+            count++;
+        }
+    }
+    return count > 0 ? (int32_t)(sum / count) : 0;
+}
+
+static void sum_up(struct broker *b, struct window *w, const struct sample *samples, size_t count)
+{
+    int64_t waits[PACE_REPLICAS_MAX] = {0}, slow_waits[PACE_REPLICAS_MAX] = {0};
+    for (size_t i = 0; i < count; i++) {
+        int32_t at = row_of(w, &samples[i]);
+        if (at < 0)
+            continue;
+        waits[at] += samples[i].wait_ms;
+        w->rows[at].wait_ms = (int32_t)(waits[at] / ++w->rows[at].partitions);
+    }
+    const struct image *image = broker_image(b);
+    for (row *r = w->rows; r < w->rows + w->report.replicas_count; r++)
+        r->distance_ms = distance_to(b, image, r->broker_id);
+    image_unref(image);
+    for (size_t i = 0; i < count; i++) {
+        const struct sample *s = &samples[i];
+        int32_t at = row_of(w, s);
+        if (at < 0)
+            continue;
+        row *r = &w->rows[at];
+        if (!wait_is_outlier(s->wait_ms, 0, r->distance_ms)) {
+            r->quick++;
+            continue;
+        }
+        int32_t usual = s->others_ms > 0 ? s->others_ms : mean_of_others(w, s->id, b->settings.id);
+        if (usual > 0 && wait_is_outlier(s->wait_ms, usual, r->distance_ms)) {
+            slow_waits[at] += s->wait_ms;
+            r->slow_wait_ms = (int32_t)(slow_waits[at] / ++r->slow);
+        }
+    }
+}
+
+// ---- a window ----
+static void measure(struct node_job *job)
+{
+    struct pace_meter *m = LIST_ENTRY(job, struct pace_meter, job);
+    mutex_lock(&m->lock);
+    struct strbuf timed = m->timed;
+    strbuf_init(&m->timed);
+    mutex_unlock(&m->lock);
+    const struct partition_key *keys = (const void *)timed.data;
+    struct reading r = {.report = &m->next.report};
+    time_ms deadline = node_wall(m->broker->node) + PARTITION_LOCK_WAIT_MS;
+    for (size_t i = 0; i < timed.len / sizeof *keys; i++) {
+        struct partition *p = replica_manager_find(m->broker->replicas, &keys[i].topic_id, keys[i].index);
+        if (p)
+            read_partition(m, &r, p, deadline);
+        partition_unref(p);
+    }
+    if (3 * r.hottest_bytes < 2 * r.bytes)
+        r.report->hot_partition = 0;
+    sum_up(m->broker, &m->next, (const void *)r.samples.data, r.samples.len / sizeof(struct sample));
+    strbuf_fini(&r.samples);
+    strbuf_fini(&timed);
+}
+
+static void publish(struct node_job *job)
+{
+    struct pace_meter *m = LIST_ENTRY(job, struct pace_meter, job);
+    if (m->stopped)
+        return;
+    m->last = m->next;
+    m->last.report.replicas = m->last.rows;
+    m->last.ended = node_now(m->loop);
+    node_timer_start(m->loop, &m->timer, WINDOW_MS);
+    m->measured(m->data);
+}
+
+static void window_cb(struct node_timer *t)
+{
+    struct pace_meter *m = LIST_ENTRY(t, struct pace_meter, timer);
+    kp_pace_report_init(&m->next.report);
+    mutex_lock(&m->lock);
+    bool idle = m->timed.len == 0;
+    mutex_unlock(&m->lock);
+    if (idle)
+        publish(&m->job);
+    else
+        node_pool_run(m->broker->pool_failover, &m->job);
+}
+
+struct kp_pace_report pace_meter_report(const struct pace_meter *m)
+{
+    return node_now(m->loop) < m->last.ended + WINDOW_LIFE_US
+               ? m->last.report
+               : (struct kp_pace_report){.acks_early = m->last.report.acks_early};
+}
+
+struct pace_meter *pace_meter_start(struct broker *b, struct node_loop *loop, void (*measured)(void *data),
+                                    void *data)
+{
+    struct pace_meter *m = mem_alloc(sizeof *m);
+    *m = (struct pace_meter){.broker = b,
+                             .loop = loop,
+                             .measured = measured,
+                             .data = data,
+                             .timer.fire = window_cb,
+                             .job = {.work = measure, .done = publish, .loop = loop}};
+    mutex_init(&m->lock, LOCK_PACE_METER);
+    node_timer_start(loop, &m->timer, WINDOW_MS);
+    return m;
+}
+
+void pace_meter_stop(struct pace_meter *m)
+{
+    m->stopped = true;
+    node_timer_stop(m->loop, &m->timer);
+}
+
+void pace_meter_free(struct pace_meter *m)
+{
+    if (!m)
+        return;
+    strbuf_fini(&m->timed);
+    mutex_fini(&m->lock);
+    mem_free(m);
+}
