@@ -53,6 +53,9 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
         p->partition_max_bytes = e->fetcher->throttled_bytes_max;
     if (b->with_high_watermark)
         p->high_watermark = e->at.high_watermark;
+    // An idle log gets its durability flag with the leader's first answer.
+    if (!e->accepted && r->max_wait_ms > SHORT_WAIT_MS)
+        r->max_wait_ms = SHORT_WAIT_MS;
 }
 
 static void forget_partition(struct fetch_builder *b, const struct followed *e)
