@@ -191,6 +191,9 @@ static bool is_behind_damage(struct run *r, const struct sim_node *n, const stru
 static bool has_copy(struct run *r, const struct run_damage *d, struct slice batch)
 {
     const struct image_partition *ip = partition_of(r, d->partition);
+    // A power cut may undo a trim on this replica alone. The others then keep the file, but do not serve it.
+    if (batch_base_offset(batch.data) < d->partition->committed_start)
+        return false;
     int32_t copies = 0;
     bool committed = false;
     for (int32_t i = 0; ip && i < ip->replicas_count; i++) {
