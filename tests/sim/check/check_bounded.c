@@ -20,10 +20,9 @@
 struct bounds {
     struct sim *sim;
     struct most {
-        uint64_t life;        // of the node
-        uint64_t bytes;       // highest that was seen in it
-        unsigned files;       // the same
-        uint64_t files_bound; // at that time
+        uint64_t life;  // of the node
+        uint64_t bytes; // highest that was seen in it
+        unsigned files; // the same
     } most[SIM_NODES_MAX];
 };
 
@@ -53,10 +52,7 @@ static void check_memory(struct bounds *b, struct sim_node *n, uint64_t bytes)
 static void check_files(struct bounds *b, struct sim_node *n, unsigned files)
 {
     uint64_t bound = BASE_FILES + partitions(b) * PARTITION_FILES + sim_node_segments(n);
-    uint64_t *last = &b->most[n->index].files_bound; // deleted replicas close their files a little later
-    bool fits = files <= bound || files <= *last;
-    *last = files <= bound ? bound : *last;
-    if (!fits)
+    if (files > bound)
         sim_fail(b->sim, NAME, "node %d holds %u open files; %llu are bound to be enough", n->id, files,
                  (unsigned long long)bound);
 }
@@ -89,7 +85,6 @@ static void at_end(void *state)
         if (!n->server || n->stopped)
             continue;
         check_memory(b, n, world_host_memory(n->host));
-        b->most[i].files_bound = 0;
         check_files(b, n, world_open_files(n->host));
     }
 }

@@ -5,7 +5,6 @@
 #include "core/metadata/image.h"
 #include "core/server/controller_client/metadata_follower_priv.h"
 #include "core/server/broker/fetch_session.h"
-#include "core/server/upkeep/log_move.h"
 #include "core/server/tier/cache/remote_cache_priv.h"
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
@@ -66,25 +65,19 @@ static unsigned cached_spans(const struct sim_node *n)
     return c ? (unsigned)hmap_count(&c->entries) : 0;
 }
 
+// The directories also list the logs of replicas that wait for their retirement.
 unsigned sim_node_segments(const struct sim_node *n)
 {
-    unsigned count = cached_spans(n);
     if (!n->server || !n->server->broker_ready || !n->server->broker.replicas)
         return 0;
-    const struct hmap *topics = &n->server->broker.replicas->topics;
-    const struct hmap *stored = &n->server->broker.replicas->stored;
-    for (size_t i = 0; i < stored->cap; i++) {
-        const struct stored_log *s = stored->slots[i].value;
-        count += s ? segments_of(s->log) : 0;
-    }
-    for (size_t i = 0; i < topics->cap; i++) {
-        const struct topic_replicas *t = topics->slots[i].value;
-        for (int32_t k = 0; t && k < t->slots_count; k++) {
-            const struct partition *p = t->slots[k];
-            count +=
-                p ? segments_of(p->log) +
-                        (p->move ? segments_of(LIST_ENTRY(p->move, struct log_move, progress)->future) : 0)
-                  : 0;
+    unsigned count = cached_spans(n);
+    const struct replica_manager *m = n->server->broker.replicas;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (!m->dirs[i].dir)
+            continue;
+        LIST_FOR_EACH(it, &m->dirs[i].dir->logs)
+        {
+            count += segments_of(LIST_ENTRY(it, struct partition_log, link));
         }
     }
     return count;
