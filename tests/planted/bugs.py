@@ -48,6 +48,7 @@ DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 150
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
 HALF_WORKING = 'tests/sim/runner/sim_run --plan tests/sim/corpus/leaders-that-half-work.plan'
 PAUSES = 'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 28 --seeds 13'
+SLOW = 'tests/sim/runner/sim_run --quiet --jobs 1 --slow --seed {}'  # modulo 11, the seed is a scenario of plan_slow.c
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
@@ -232,6 +233,10 @@ BUGS = [
         MISTAKES.replace('none', 'reset')),
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
 
+    # Slow nodes
+    Bug('simulated-dial-needs-a-lookup', 'tests/sim/world/world_dial.c', '(n->known_names >> h->number & 1)', '!n->host->lookups_fail', SLOW.format(26)),
+    Bug('every-dial-needs-a-lookup', 'net/dial.c', '!known_names_get(d->loop->node, d->host, &last)', 'true', 'tests/unit/net/test_net_dial dial'),
+
     # Invariants
     Bug('leader-from-outside-the-isr', 'core/controller/partition_change.c', 'if (in_isr && !in_elr)',
         'if (!in_isr || !in_elr)', SIM, 'partition_invariant.c'),
@@ -271,6 +276,8 @@ BUGS = [
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
+    Bug('first-fetch-waits', 'core/server/replication/fetcher_session.c', '!e->accepted &&', 'false &&',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-before-the-first-fetch-ends.plan'),
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
     Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', SYNCED),
     Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'log_mark_uncompared(records, b->topic, b->index, survey_epoch(b));', '',

@@ -60,7 +60,6 @@ enum excuse {
     EXCUSE_FALSE_ALARM,
     EXCUSE_FALSE_ADOPTION,
     // stalls and errors
-    EXCUSE_WIDER_PROBLEM,
     EXCUSE_AFTERMATH,
     EXCUSE_DISK_STOPS_NODE,
     EXCUSE_DAMAGE_IS_READ,
@@ -84,17 +83,17 @@ enum sim_subject {
     SUBJECT_TRANSACTIONS,
     SUBJECT_COMMITS, // acknowledged commits of a group's offsets
     SUBJECT_SHARE_RECORDS,
-    SUBJECT_UNDOS,  // of deletions, trims and retentions
-    SUBJECT_STALLS, // a client has made no progress for two seconds
+    SUBJECT_UNDOS, // of deletions, trims and retentions
     SUBJECTS,
 };
-
-enum stall_count { STALL_UNCOUNTED, STALL_CHECKED, STALL_EXCUSED };
 
 struct sim_tally {
     // How many lay in the scope of each excuse, whether it was needed or not. EXCUSE_NONE: checked in full.
     int64_t covered[EXCUSES][SUBJECTS];
     int64_t runs[EXCUSES]; // in which it covered something or spared a checker a failure
+    // Summed over the partitions, while clients work: all the time, that in which the faults let them serve,
+    // and that in which they had to.
+    int64_t partition_ms, able_ms, demanded_ms;
 };
 
 bool sim_excuse_is_allowed(const struct sim *s, enum excuse excuse); // by the plan; never EXCUSE_NONE
@@ -103,7 +102,7 @@ bool sim_excused(struct sim *s, enum excuse excuse);
 void sim_count(struct sim *s, enum sim_subject subject, enum excuse excuse, int64_t count);
 
 void sim_tally_add(struct sim_tally *sum, const struct sim_tally *part);
-bool sim_tally_excuses_data(const struct sim_tally *t); // anything but stalls
+bool sim_tally_excuses_data(const struct sim_tally *t);
 void sim_tally_print(const struct sim_tally *t, FILE *to);
 void excuse_table_print(FILE *to);
 

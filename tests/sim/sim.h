@@ -48,6 +48,7 @@ struct sim {
 
 // A removal that failed is tried again after ten seconds.
 #define SIM_IDLE_MS 14000
+#define SIM_STALL_US 2000000      // longer than any client waits between two ticks
 #define SIM_GROUP_SESSION_MS 3000 // session and rebalance timeout of group members
 #define SIM_GROUP_HEARTBEAT_MS 400
 #define SIM_OFFSETS_TOPIC "__consumer_offsets"
@@ -128,12 +129,13 @@ enum sim_note_kind {
     NOTE_OUTCOME, // client, node: a request of a client has its outcome: `request`; only when all is calm
     NOTE_TOLD,    // client, node: a broker answered what it knows of the cluster: `told`
     NOTE_ASKED,   // client: it sends a request, which is the `answer` of `told`
-    NOTE_WAITING, // client: it has tried in vain since `asked_us` to do `text`, with topic and partition
-    NOTE_REFUSED, // client, error, refusal: an answer to a correct request had that error
-    NOTE_IDLE,    // nobody has asked for anything for SIM_IDLE_MS, and there was no fault
-    NOTE_REST,    // node: it serves, and no client is left: what it holds is `held`
-    NOTE_LOG,     // node wrote a log line: level in error, `text`
-    NOTE_FAULT,   // an event of the plan was executed: `event`
+    NOTE_WRITE_MADE, // client, topic, partition: a steady producer has a new batch
+    NOTE_WAITING,    // client, effort: it has tried in vain to do `text`, with topic and partition
+    NOTE_REFUSED,    // client, error, refusal: an answer to a correct request had that error
+    NOTE_IDLE,       // nobody has asked for anything for SIM_IDLE_MS, and there was no fault
+    NOTE_REST,       // node: it serves, and no client is left: what it holds is `held`
+    NOTE_LOG,        // node wrote a log line: level in error, `text`
+    NOTE_FAULT,      // an event of the plan was executed: `event`
 };
 
 enum sim_cause {
@@ -296,6 +298,12 @@ struct sim_held {
     unsigned kept; // what goes by itself: metadata log, fetch sessions, files to be removed, logs in use
 };
 
+// Something that a client tries to get done. Zero it whenever the client makes progress with it.
+struct effort {
+    mono_us since_us, last_us; // of the tries without progress
+    mono_us named_us;          // when health last named a cause, or since_us
+};
+
 struct sim_note {
     enum sim_note_kind kind;
     struct sim_node *node; // NULL where it is of none
@@ -319,8 +327,9 @@ struct sim_note {
     struct slice bytes;
     int error;
     bool obeyed;
-    enum stall_count *counted; // waiting: of this stall, which has many notes
-    bool *explained;           // waiting: set to whether health names a cause
+    struct effort *effort;
+    bool *is_due;     // write made: set to whether it must be quick; its answer has the same
+    uint64_t made_ms; // produce answer: when its batch was made
     const char *text;
     const struct sim_admin *admin;
     const struct sim_voters *voters;

@@ -338,15 +338,6 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with that adoption",
             .row = "Damage makes a log look like",
         },
-    [EXCUSE_WIDER_PROBLEM] =
-        {
-            .name = "wider-problem",
-            .cause =
-                "health lists a problem of the cluster, or of a node or partition that a client depends on",
-            .scope = "that client's stall, although health does not name its partition",
-            .ends = "20 seconds after the problem",
-            .row = "`health` lists a problem",
-        },
     [EXCUSE_AFTERMATH] =
         {
             .name = "aftermath",
@@ -391,8 +382,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         },
 };
 
-static const char *const subject_names[SUBJECTS] = {"records",       "transactions", "commits",
-                                                    "share records", "undos",        "stalls"};
+static const char *const subject_names[SUBJECTS] = {"records", "transactions", "commits", "share records",
+                                                    "undos"};
 
 bool sim_excuse_is_allowed(const struct sim *s, enum excuse excuse)
 {
@@ -416,6 +407,9 @@ void sim_count(struct sim *s, enum sim_subject subject, enum excuse excuse, int6
 
 void sim_tally_add(struct sim_tally *sum, const struct sim_tally *part)
 {
+    sum->partition_ms += part->partition_ms;
+    sum->able_ms += part->able_ms;
+    sum->demanded_ms += part->demanded_ms;
     for (int e = 0; e < EXCUSES; e++) {
         sum->runs[e] += part->runs[e];
         for (int k = 0; k < SUBJECTS; k++)
@@ -433,21 +427,30 @@ static int64_t count_excused(const struct sim_tally *t, enum sim_subject subject
 
 bool sim_tally_excuses_data(const struct sim_tally *t)
 {
-    for (int k = 0; k < SUBJECT_STALLS; k++)
+    for (int k = 0; k < SUBJECTS; k++)
         if (count_excused(t, (enum sim_subject)k) > 0)
             return true;
     return false;
+}
+
+static void print_share(FILE *to, const char *name, int64_t part, int64_t all)
+{
+    if (all > 0) // rounded down, so that 100.0 means all
+        fprintf(to, "  %-16s %8" PRId64 " of %" PRId64 " (%" PRId64 ".%" PRId64 " %%)\n", name, part, all,
+                part * 100 / all, part * 1000 / all % 10);
 }
 
 void sim_tally_print(const struct sim_tally *t, FILE *to)
 {
     fprintf(to, "checked in full:\n");
     for (int k = 0; k < SUBJECTS; k++) {
-        int64_t checked = t->covered[EXCUSE_NONE][k], all = checked + count_excused(t, (enum sim_subject)k);
-        if (all > 0) // rounded down, so that 100.0 means all
-            fprintf(to, "  %-16s %8" PRId64 " of %" PRId64 " (%" PRId64 ".%" PRId64 " %%)\n",
-                    subject_names[k], checked, all, checked * 100 / all, checked * 1000 / all % 10);
+        int64_t checked = t->covered[EXCUSE_NONE][k];
+        print_share(to, subject_names[k], checked, checked + count_excused(t, (enum sim_subject)k));
     }
+    if (t->partition_ms >= 1000)
+        fprintf(to, "partition-seconds:\n");
+    print_share(to, "able to serve", t->able_ms / 1000, t->partition_ms / 1000);
+    print_share(to, "service demanded", t->demanded_ms / 1000, t->partition_ms / 1000);
     const char *heading = "excused:\n";
     for (int e = EXCUSE_NONE + 1; e < EXCUSES; e++) {
         if (t->runs[e] == 0)

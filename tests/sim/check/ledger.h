@@ -83,6 +83,8 @@ struct ledger_partition {
     uint64_t damaged_ms;    // when a replica last had a damaged segment; 0: never
     log_offset rots_from;   // the first segment of which this disk has returned wrong bytes; INT64_MAX: none
     log_offset rotted_from; // the same of any disk, since an earlier one may come back
+    mono_us able_us;        // since when the faults have let it serve; 0: not known yet
+    int32_t due_epoch;      // its partition epoch when service became due
     uint64_t made_ms;       // when it was first seen
 
     struct ledger_commit *commits; // by offset

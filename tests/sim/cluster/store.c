@@ -95,6 +95,15 @@ void sim_store_heal(struct sim_store *store)
         memset((void *)store->faults, 0, sizeof store->faults);
 }
 
+bool sim_store_has_fault(const struct sim_store *store)
+{
+    for (unsigned i = 0; i < CLUSTER_NODES_MAX; i++)
+        for (unsigned k = 0; k < FAULT_KINDS; k++)
+            if (store->faults[i][k])
+                return true;
+    return false;
+}
+
 // The largest `a` of the faults of this kind that hit the node; 0 none.
 static int64_t strength(const struct store_link *link, enum plan_kind kind)
 {

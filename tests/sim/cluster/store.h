@@ -17,6 +17,7 @@ void sim_store_free(struct sim_store *store); // NULL is allowed
 
 // For a starting node, from inside it. NULL unless the plan is tiered.
 struct object_store *sim_store_open(struct sim_node *n);
+bool sim_store_has_fault(const struct sim_store *store); // for any node
 // Begins or ends a store fault of the plan.
 void sim_store_fault(struct sim_store *store, const struct plan_event *e, const struct sim_node *n, bool on);
 void sim_store_heal(struct sim_store *store); // NULL is allowed

@@ -7,8 +7,6 @@
 #include "core/protocol/gen/errors.h"
 #include "tests/sim/load/load_priv.h"
 
-#define EFFORT_PAUSE_US 2000000 // longer than any client waits between two ticks
-
 // ---- random ---------------------------------------------------------------------------------------------
 uint64_t client_random(struct client *c)
 {
@@ -64,21 +62,14 @@ void client_note_error(struct client *c, int error)
 void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition)
 {
     mono_us now = world_now(c->load->sim->world);
-    if (e->since_us == 0 || now - e->last_us > EFFORT_PAUSE_US)
-        *e = (struct effort){.since_us = now};
+    if (e->since_us == 0 || now - e->last_us > SIM_STALL_US)
+        *e = (struct effort){.since_us = now, .named_us = now};
     e->last_us = now;
-    if (now - e->since_us <= EFFORT_PAUSE_US)
+    if (now - e->since_us <= SIM_STALL_US)
         return;
-    bool explained = false;
-    client_note(c, &(struct sim_note){.kind = NOTE_WAITING,
-                                      .text = what,
-                                      .topic = topic,
-                                      .partition = partition,
-                                      .asked_us = e->since_us,
-                                      .counted = &e->counted,
-                                      .explained = &explained});
-    if (explained)
-        e->since_us = now;
+    client_note(c,
+                &(struct sim_note){
+                    .kind = NOTE_WAITING, .text = what, .topic = topic, .partition = partition, .effort = e});
 }
 
 struct world_host *sim_load_operator_host(const struct sim_load *l)

@@ -67,13 +67,7 @@ extern const struct client_type producer_type, consumer_type, operator_type, gho
     reader_type, txn_producer_type, txn_consumer_type, share_dispatcher_type, share_worker_type,
     copy_user_type, undo_user_type, trim_user_type, offsets_user_type, neighbours_type;
 
-// Something that a client tries to get done. Zero it whenever the client makes progress with it.
-struct effort {
-    mono_us since_us, last_us; // of the tries without progress
-    enum stall_count counted;
-};
-// The client is still at it. The effort begins anew after a pause, and whenever health names its cause.
-// `topic` may be NULL.
+// The client is still at it. The effort begins anew after a pause. `topic` may be NULL.
 void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition);
 
 uint64_t client_random(struct client *c);

@@ -213,6 +213,7 @@ static void draw_placement(struct operation *op)
 {
     bool placed = (op->client->load->sim->plan->pause_ms || client_chance(op->client, 50)) &&
                   op->admin.partitions <= TOPICS_PARTITIONS_MAX;
+    placed &= !op->client->load->sim->plan->latency_ms; // the controller spreads them evenly
     op->admin.placed = placed ? client_random(op->client) | 1 : 0;
 }
 

@@ -46,6 +46,7 @@ struct batch {
     struct sim_node *node;    // where it went
     leader_epoch asked_epoch; // leader epoch of the last attempt
     leader_epoch node_epoch;  // mirror plans: the one that `node` led in then, maybe before a cut
+    bool is_due;              // see NOTE_WRITE_MADE
     bool sent;                // an attempt is under way
     bool noted;               // NOTE_PRODUCE_SENT was sent for these bytes
     bool unknown;             // an attempt may have been carried out
@@ -88,6 +89,11 @@ struct producer {
 static struct producer *producer_of(const struct client *c)
 {
     return c->state;
+}
+
+static bool is_steady(const struct client *c)
+{
+    return c->plan.steady && producer_of(c)->idempotent;
 }
 
 static void *make(struct client *c)
@@ -161,6 +167,8 @@ static void outcome_of(struct batch *b, int error, log_offset offset)
     n.offset = offset;
     n.node = b->node;
     n.asked_us = b->asked_us;
+    n.made_ms = b->since_ms;
+    n.is_due = &b->is_due;
     // A mirror's copy is meant to refuse writes.
     if (error == KE_NONE || n.acks == 0 || (error == KE_POLICY_VIOLATION && c->load->sim->mirror))
         b->lane->writing = (struct effort){0};
@@ -582,6 +590,11 @@ static void produce(struct client *c, struct lane *l)
         l->first = b;
     l->last = b;
     p->under_way++;
+    if (is_steady(c)) {
+        struct sim_note n = note_of(b, NOTE_WRITE_MADE);
+        n.is_due = &b->is_due;
+        client_note(c, &n);
+    }
     client_tries(c, &l->writing, "write", l->topic, l->partition);
     if (p->idempotent)
         pump(l);
@@ -589,16 +602,17 @@ static void produce(struct client *c, struct lane *l)
         send_batch(b, (unsigned)topics_leader(&c->topics, l->topic_id, l->partition, NULL));
 }
 
-// A random partition that has a leader; NULL: the draw was none.
+// A random partition that has a leader, or any of t0 for a steady producer; NULL: the draw was none.
 static struct lane *draw_lane(struct client *c)
 {
     if (c->topics.count == 0)
         return NULL;
-    const struct topics_topic *t = &c->topics.list[client_between(c, 0, c->topics.count - 1)];
-    if (t->reserved || t->count == 0)
+    const struct topics_topic *t = is_steady(c) ? topics_named(&c->topics, "t0")
+                                                : &c->topics.list[client_between(c, 0, c->topics.count - 1)];
+    if (!t || t->reserved || t->count == 0)
         return NULL;
     int32_t partition = (int32_t)client_between(c, 0, (uint64_t)t->count - 1);
-    if (topics_leader(&c->topics, t->id, partition, NULL) < 0) {
+    if (!is_steady(c) && topics_leader(&c->topics, t->id, partition, NULL) < 0) {
         topics_refresh_soon(&c->topics);
         return NULL;
     }
@@ -723,12 +737,12 @@ static uint64_t tick(struct client *c)
             ask_producer_id(c);
         return pause;
     }
-    if (p->under_way < (c->plan.in_flight ? c->plan.in_flight : 1)) {
+    if (is_steady(c) || p->under_way < (c->plan.in_flight ? c->plan.in_flight : 1)) {
         struct lane *l = draw_lane(c);
         if (l)
             produce(c, l);
     }
-    return pause;
+    return is_steady(c) ? c->plan.pace_ms : pause;
 }
 
 static void new_metadata(struct client *c)

@@ -179,6 +179,7 @@ static void try_to_pass(struct txn_consumer *x, int32_t p)
     if (e->since_us != 0 && x->link.answered && x->link.target == TO_LEADER && x->link.partition != p) {
         mono_us waited = world_now(c->load->sim->world) - e->last_us;
         e->since_us += waited;
+        e->named_us += waited;
         e->last_us += waited;
     }
     client_tries(c, e, "read committed records of", PLAN_TXN_TOPIC_NAME, p);

@@ -44,6 +44,11 @@ bool plan_kind_is_of_store(enum plan_kind k)
     return k >= PLAN_STORE_ERROR && k <= PLAN_STORE_LATE;
 }
 
+bool plan_kind_is_of_capacity(enum plan_kind k)
+{
+    return k >= PLAN_LINK_RATE && k <= PLAN_NO_LOOKUPS;
+}
+
 uint32_t plan_nodes(const struct plan *p)
 {
     return p->controllers + p->observers + p->brokers;

@@ -25,6 +25,7 @@
 #define PLAN_NODE_MOVE_CONTROLLER (-5) // the active controller
 #define PLAN_TOPICS_MAX 8              // topic numbers
 #define PLAN_NAME_BYTES 24             // of a topic, with its NUL
+#define PLAN_DISTANT_US 15000          // a link with such a delay leads to another zone, and has no fault
 #define PLAN_EVENTS_MAX 2000           // of a plan
 // As `node` or `other` in a plan with pause_ms: of the first partition of topic 0, when the round begins
 #define PLAN_NODE_LEADER (-6)
@@ -72,7 +73,7 @@ enum plan_mode {
       "a firewall closes a port of node; a: enum plan_port, b: it refuses, else drops")                      \
     /* faults of disks */                                                                                    \
     X(SLOW_DISK, "slow-disk", "jobs take a..b us")                                                           \
-    X(STUCK_DISK, "stuck-disk", "jobs wait")                                                                 \
+    X(STUCK_DISK, "stuck-disk", "jobs wait; with latency-ms, a: only the calls in that log directory")       \
     X(WRITE_ERROR, "write-error", "the a-th write fails, all later ones too when b")                         \
     X(SYNC_ERROR, "sync-error",                                                                              \
       "the a-th sync fails, all later ones too when b is odd; b / 2: of files, directories, file systems")   \
@@ -102,6 +103,12 @@ enum plan_mode {
       "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
     /* a restore; only when --fault names it */                                                              \
     X(COPY, "copy", "all replicas of a partition get other files; a: enum plan_copy, b: enum plan_copy_way") \
+    /* only with --slow */                                                                                   \
+    X(LINK_RATE, "link-rate", "node receives a and sends b bytes a second; 0: no limit")                     \
+    X(LINK_LOSS, "link-loss", "a percent of the messages between node and the others lose a packet")         \
+    X(DISK_RATE, "disk-rate", "the disk writes a bytes a second")                                            \
+    X(SLOW_CPU, "slow-cpu", "process runs for a us, and then waits for b us")                                \
+    X(NO_LOOKUPS, "no-lookups", "node's name server is dead")                                                \
     /* only with --mistakes */                                                                               \
     X(MISTAKE, "mistake", "the operator ignores health for for_ms; a: enum plan_mistake, b: topic number")   \
     /* between the two clusters of a mirror plan */                                                          \
@@ -204,6 +211,7 @@ const char *plan_kind_what(enum plan_kind k); // what its numbers mean
 int plan_kind_of(struct slice word);          // -1: none
 bool plan_kind_is_fault(enum plan_kind k);    // not the operator's
 bool plan_kind_is_of_store(enum plan_kind k);
+bool plan_kind_is_of_capacity(enum plan_kind k);
 
 struct plan_event {
     unsigned id;         // 1.. in the plan as it was made; stays when others are removed
@@ -244,51 +252,54 @@ struct plan_client {
     uint32_t in_flight;   // most requests under way
     int32_t acks;         // producers: -1, 1 or 0
     uint32_t epochs;      // idempotent and transactional producers: left to a new producer id; 0: all
+    bool steady;          // idempotent producers: a batch every pace_ms, however many wait
     bool compressed;      // producers: batches of drawn codecs
     unsigned site;        // the cluster that it uses
     enum plan_library library;
 };
 
 struct plan {
-    uint64_t seed;           // of everything that the events leave open
-    enum plan_mode mode;     // see there
-    bool keeps_promises;     // its faults stay within what costs no data, so no loss is excused
-    uint32_t controllers;    // 1, 3 or 5: nodes 0 .. controllers - 1 are first voters
-    uint32_t observers;      // controllers more, that may become voters
-    uint32_t brokers;        // 1..7 (0..7 with `combined`), nodes after the controllers
-    bool combined;           // controllers are brokers as well
-    bool dynamic;            // quorum kind
-    uint32_t topics;         // topic numbers 0 .. topics - 1 are used
-    uint32_t flushed_topics; // the first so many are created with flush.messages=1
-    bool syncs;              // they and the reserved topics get it from log.flush.interval.messages instead
-    uint32_t syncs_from_ms;  // an event has set that by then; 0: it is in the properties
-    bool proves;             // nothing disturbs the brokers' promises, so no loss may be listed
-    uint32_t name_bytes;     // length of their names, which differ in one digit; 0: t0, t1 and so on
-    uint32_t name_digit;     // position of that digit
-    uint32_t replicas;       // replication factor of every topic
-    uint32_t min_isr;        // their min.insync.replicas
-    uint32_t lag_ms;         // replica.lag.time.max.ms; 0: default
-    uint32_t balance_s;      // leader.imbalance.check.interval.seconds; 0: default
-    uint32_t autopilot_ms;   // kraft.autopilot.interval.ms; 0: default
-    uint32_t dead_after_ms;  // kraft.autopilot.dead.after.ms; 0: default
-    bool balances;           // the autopilot's mode is balance, else heal
-    bool uneven;             // the brokers' disks differ in size, and their files in the defaults of topics
-    bool crowded;            // and until the faults end, others fill every third disk to 90 or 93 %
-    bool mistakes;           // the operator makes some, and repairs only what health tells it to
-    bool forgets;            // the coordinators have little memory, and an application fills it with names
-    bool elr;                // eligible leader replicas (KIP-966)
-    bool tiered;             // every topic of the clients is
-    uint32_t local_ms;       // their local.retention.ms
-    bool mirror;             // there are two clusters of this shape: sites 0 and 1
-    bool keeps;              // the mirror's setting `keep`
-    uint32_t throttle;       // and `throttle`
-    uint32_t purge_ms;       // the transactional topic is compacted, with this delete.retention.ms; 0: not
-    uint32_t log_dirs;       // of each broker
-    uint32_t data_loops;     // that serve the clients of each broker
-    uint64_t faults_ms;      // faults come within this time
-    uint64_t settle_ms;      // then everything must be well within this
-    uint64_t calm_ms;        // and clients go on for this long
-    // With pause_ms the faults come in rounds (runner/pauses.c).
+    uint64_t seed;             // of everything that the events leave open
+    enum plan_mode mode;       // see there
+    bool keeps_promises;       // its faults stay within what costs no data, so no loss is excused
+    uint32_t controllers;      // 1, 3 or 5: nodes 0 .. controllers - 1 are first voters
+    uint32_t observers;        // controllers more, that may become voters
+    uint32_t brokers;          // 1..7 (0..7 with `combined`), nodes after the controllers
+    bool combined;             // controllers are brokers as well
+    bool dynamic;              // quorum kind
+    uint32_t topics;           // topic numbers 0 .. topics - 1 are used
+    uint32_t flushed_topics;   // the first so many are created with flush.messages=1
+    bool syncs;                // they and the reserved topics get it from log.flush.interval.messages instead
+    uint32_t syncs_from_ms;    // an event has set that by then; 0: it is in the properties
+    bool proves;               // nothing disturbs the brokers' promises, so no loss may be listed
+    uint32_t name_bytes;       // length of their names, which differ in one digit; 0: t0, t1 and so on
+    uint32_t name_digit;       // position of that digit
+    uint32_t replicas;         // replication factor of every topic
+    uint32_t min_isr;          // their min.insync.replicas
+    uint32_t lag_ms;           // replica.lag.time.max.ms; 0: default
+    uint32_t balance_s;        // leader.imbalance.check.interval.seconds; 0: default
+    uint32_t autopilot_ms;     // kraft.autopilot.interval.ms; 0: default
+    uint32_t dead_after_ms;    // kraft.autopilot.dead.after.ms; 0: default
+    bool balances;             // the autopilot's mode is balance, else heal
+    bool uneven;               // the brokers' disks differ in size, and their files in the defaults of topics
+    bool crowded;              // and until the faults end, others fill every third disk to 90 or 93 %
+    bool mistakes;             // the operator makes some, and repairs only what health tells it to
+    bool forgets;              // the coordinators have little memory, and an application fills it with names
+    bool elr;                  // eligible leader replicas (KIP-966)
+    bool tiered;               // every topic of the clients is
+    uint32_t local_ms;         // their local.retention.ms
+    bool mirror;               // there are two clusters of this shape: sites 0 and 1
+    bool keeps;                // the mirror's setting `keep`
+    uint32_t throttle;         // and `throttle`
+    uint32_t purge_ms;         // the transactional topic is compacted, with this delete.retention.ms; 0: not
+    uint32_t log_dirs;         // of each broker
+    uint32_t data_loops;       // that serve the clients of each broker
+    uint64_t faults_ms;        // faults come within this time
+    uint64_t settle_ms;        // then everything must be well within this
+    uint64_t calm_ms;          // and clients go on for this long
+    uint32_t latency_ms;       // of writes (runner/slow.c), and each disk call waits; 0: neither
+    bool appends_block;        // see WORLD_APPENDS_BLOCK
+                               // With pause_ms the faults come in rounds (runner/pauses.c).
     uint32_t pause_ms;         // no round may stall the producer for longer; 0: there are none
     uint32_t named_ms;         // by then the metadata must name another leader; 0: it need not
     uint32_t controller_place; // enum plan_controller_place, before each round
@@ -316,6 +327,7 @@ struct plan_filter {
     bool mistakes;                // see the plan; implies `replicated`
     bool synced;                  // every plan syncs by default, and has power cuts of all nodes
     bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
+    bool slow;                    // a scenario of plan_slow.c; only faults_ms applies
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL

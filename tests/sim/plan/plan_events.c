@@ -339,7 +339,7 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
                         // it
         return !plan_is_replicated(p) && !p->tiered;
     default:
-        return p->tiered || !plan_kind_is_of_store(k);
+        return !plan_kind_is_of_capacity(k) && (p->tiered || !plan_kind_is_of_store(k));
     }
 }
 

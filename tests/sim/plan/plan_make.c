@@ -310,6 +310,10 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     f = f ? f : &everything;
     plan_init(p);
     p->seed = seed;
+    if (f->slow) {
+        plan_make_slow(p, f);
+        return;
+    }
     if (f->pauses) {
         (void)plan_make_pauses(p);
         return;

@@ -7,6 +7,7 @@
 #include "tests/sim/plan/plan_random.h"
 
 // Draws the events of a plan whose cluster is made (plan_events.c).
+void plan_make_slow(struct plan *p, const struct plan_filter *f); // all of the plan
 void plan_make_events(struct plan *p, const struct plan_filter *f);
 
 void plan_put_in_order(struct plan *p); // sorts and numbers the events, and drops those beyond the limits

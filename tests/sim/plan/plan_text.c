@@ -67,6 +67,8 @@ static const struct setting settings[] = {
     NUMBER("throttle", throttle, 0, UINT32_MAX),
     NUMBER("purge-ms", purge_ms, 0, 3600000),
     NUMBER("transaction-version", transaction_version, 0, 2),
+    NUMBER("latency-ms", latency_ms, 0, 600000),
+    FLAG("appends-block", appends_block),
     NUMBER("pause-ms", pause_ms, 0, 600000),
     NUMBER("named-ms", named_ms, 0, 600000),
     NUMBER("controller-place", controller_place, 0, PLAN_CONTROLLER_AWAY),
@@ -158,6 +160,7 @@ void plan_print(const struct plan *p, FILE *to)
                 c->compressed ? " compressed=1" : "", c->site ? " site=1" : "");
         if (c->library)
             fprintf(to, " library=%d", (int)c->library);
+        fputs(c->steady ? " steady=1" : "", to);
         if (c->epochs > 0)
             fprintf(to, " epochs=%u", c->epochs);
         fputc('\n', to);
@@ -275,6 +278,8 @@ static int read_client(struct reader *r)
             c.epochs = (uint32_t)n;
         else if (strcmp(word, "compressed") == 0)
             c.compressed = n != 0;
+        else if (strcmp(word, "steady") == 0)
+            c.steady = n != 0;
         else if (strcmp(word, "site") == 0 && n <= 1)
             c.site = (unsigned)n;
         else if (strcmp(word, "library") == 0 && n <= PLAN_LIBRARY_RDKAFKA)

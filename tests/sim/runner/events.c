@@ -5,6 +5,7 @@
 // younger fault of the same kind has hit the node, or the link, since.
 #include <stdlib.h>
 #include "raft/quorum_impl.h"
+#include "tests/sim/cluster/format.h"
 #include "tests/sim/cluster/uneven.h"
 #include "tests/sim/runner/runner.h"
 
@@ -194,6 +195,8 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
         sim_store_fault(r->sim.store, e, n, false);
         break;
     default:
+        if (plan_kind_is_of_capacity(e->kind))
+            run_set_capacity(r, e, n, false);
         break;
     }
 }
@@ -306,7 +309,9 @@ static void disk_fault(struct run *r, const struct plan_event *e, struct sim_nod
         world_host_disk_heals_at(n->host, world_now(r->sim.world) + shortened(r, length_of(r, e)) * 1000);
         break;
     case PLAN_STUCK_DISK:
-        world_disk_stick(n->host, true);
+        world_disk_stick_dir(n->host, r->sim.plan->latency_ms && e->a > 0
+                                          ? format_dir_path((unsigned)e->a % n->dirs_count)
+                                          : NULL);
         break;
     case PLAN_WRITE_ERROR:
         vfs_faulty_fail(disk, VFS_CALL_WRITE, nth, ERR_IO, e->b != 0, true);
@@ -624,6 +629,8 @@ static void spare_the_disk(struct run *r, const struct plan_event *e, struct sim
     }
 }
 
+static void strike(struct run *r, const struct plan_event *e, struct sim_node *n);
+
 static void run_fault(struct run *r, const struct plan_event *e)
 {
     struct sim_node *n = target(r, e);
@@ -669,6 +676,16 @@ static void run_fault(struct run *r, const struct plan_event *e)
         return;
     }
     done(r, e, n);
+    strike(r, e, n);
+}
+
+static void strike(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    if (plan_kind_is_of_capacity(e->kind)) {
+        run_set_capacity(r, e, n, true);
+        ends(r, e, n);
+        return;
+    }
     switch (e->kind) {
     case PLAN_CLONE:
         break;

@@ -31,6 +31,7 @@ static const char usage[] =
     "  --pauses          the pauses that docs/prepare/failover.md promises, a scenario for each seed (with "
     "no other "
     "mode)\n"
+    "  --slow            a node stays slow or faulty, and writes must stay quick (with no other mode)\n"
     "  --faults-ms N     length of the part with faults\n"
     "  --trace           one line for each event on stdout\n"
     "  --plan FILE       run this plan\n"
@@ -174,6 +175,9 @@ static bool read_flag(struct options *o, const char *name)
         add_how(o, name, NULL);
     } else if (strcmp(name, "--synced") == 0) {
         o->filter.synced = true;
+        add_how(o, name, NULL);
+    } else if (strcmp(name, "--slow") == 0) {
+        o->filter.slow = true;
         add_how(o, name, NULL);
     } else if (strcmp(name, "--pauses") == 0) {
         o->filter.pauses = true;

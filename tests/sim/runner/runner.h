@@ -15,6 +15,7 @@
 #define RUN_TRACE_LINES 256   // that are kept for the report of a failure
 #define RUN_TRACE_BYTES 480   // of a line
 #define RUN_REASON_BYTES 2048 // of a failure's reason
+#define RUN_DUE_US 20000000   // a client's timeout, a broker's session and an election
 #define RUN_MARK_STEPS 16     // steps from one mark to the next
 #define RUN_MARKS 65536       // that are kept: of the first million steps
 
@@ -52,6 +53,8 @@ struct run_examination {
 struct run_node {
     struct run_examination examination;
     struct vfs_watch_ages hung; // of the calls that wait for its stuck disk
+    mono_us faulty_us;          // when it last had a fault
+    bool displaced;             // it was unregistered, or a copy of it has run
     uint64_t died_ms;           // when its registered process ended; 0: it runs
     bool has_stopped;           // it was asked to, at some time
     bool down_to_end;           // it shall stay down until the end of the faults
@@ -116,6 +119,19 @@ struct run_hanging {
     uint64_t since_ms; // 0: there is none
 };
 
+struct run_service {
+    mono_us looked_us; // the last tick
+    uint64_t faulty;   // nodes then, as bits by index
+    mono_us quorum_us; // since when a majority of the voters has had no fault
+    bool is_repaired;  // the operator is through with what the faults have left
+};
+
+struct run_slow {
+    uint64_t struck;      // nodes that have had a fault, as bits by index
+    mono_us struck_us;    // when the last one was added
+    uint64_t due, prompt; // writes that were made while service was due, and those of them that got it
+};
+
 struct ledger_partition;
 struct run_clone;
 struct run_copies;
@@ -141,6 +157,8 @@ struct run {
     uint64_t begin_ms;          // time of the world when the plan begins: disks are formatted
     bool over;                  // callbacks that are still due do nothing
 
+    struct run_service service;
+    struct run_slow slow;
     char cut_logs[4096];     // " log=NAME " of those whose end a recovery has cut off
     char gone_logs[4096];    // the same of those that a broker found empty or missing
     struct sim_node *victim; // see promises.c; NULL: none yet
@@ -210,6 +228,20 @@ bool run_truth_can_prove(struct run *r,
 const char *run_outage_open(struct run *r); // a synced partition that should have a leader by now; NULL: none
 // Follows the replays that `kraft-admin losses` would print for the partition, without sending a record.
 void run_replays_check(struct run *r, const struct ledger_partition *p);
+mono_us run_client_timeout_us(const struct run *r, int client); // of its library's requests; 0: it has none
+bool run_has_lost_its_only_disk(struct run *r, struct slice topic, partition_id partition);
+// service.c: when the faults let a partition serve, and that it then does.
+uint64_t run_faulty_nodes(struct run *r); // faulty_nodes.c: as bits by index
+void run_service_tick(struct run *r);
+void run_service_note(struct run *r, const struct sim_note *n);
+void run_service_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
+// slow.c: what a plan with latency_ms demands besides.
+bool run_slow_is_due(struct run *r, const struct ledger_partition *p); // `p` may be NULL
+void run_slow_tick(struct run *r);                                     // after run_service_tick
+void run_slow_note(struct run *r, const struct sim_note *n);
+void run_slow_check_latency(struct run *r); // a write that is under way counts as late
+void run_set_capacity(struct run *r, const struct plan_event *e, struct sim_node *n,
+                      bool begins); // capacity.c
 // promises.c: whether the plan allows this event on that node now.
 bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_node *n);
 // hanging.c: transactions that a loss has torn.

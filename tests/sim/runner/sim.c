@@ -195,7 +195,9 @@ static void on_tick(struct run *r, void *data, uint64_t number)
 {
     if (r->sim.rest) // there is no operator any more
         return;
-    if (!run_pauses_strike(r))
+    run_service_tick(r);
+    run_slow_tick(r);
+    if (!run_pauses_strike(r) && (r->faults_over || !r->sim.plan->latency_ms))
         run_repair_tick(r);
     run_damage_tick(r);
     run_abort_hanging(r);
@@ -225,6 +227,10 @@ static void begin(struct run *r)
     struct world_times times = {p->net_us_min, p->net_us_max, p->disk_us_min, p->disk_us_max, 20};
     s->world = world_new(p->seed);
     world_set_times(s->world, &times);
+    if (p->latency_ms) {
+        world_set_disks(s->world, p->appends_block ? WORLD_APPENDS_BLOCK : WORLD_CALLS_WAIT);
+        run_show_hung_disks(r);
+    }
     if (r->report && r->report->same_as)
         world_shake_memory(s->world, (uint64_t)getpid());
     if (s->trace || (r->report && r->report->keep_lines))
@@ -338,6 +344,7 @@ static void end(struct run *r)
     for (struct run *x = r; x; x = x->standby)
         sim_load_stop(x->sim.load);
     settle(r, s->plan->settle_ms, load_is_idle);
+    run_slow_check_latency(r);
     if (s->mirror) { // the consumers' last pass waits for that
         s->mirror->finished = true;
         become_well(r);
@@ -494,6 +501,7 @@ void run_plan(const struct plan *p, FILE *trace, struct run_report *report)
         run_pauses(r);
     else
         run_to(r, p->faults_ms);
+    run_slow_check_latency(r);
     if (p->proves && plan_is_replicated(p))
         serve_without_absent(r);
     for (struct run *x = r; x; x = x->standby)

@@ -298,6 +298,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_TOLD:
     case NOTE_ASKED:
     case NOTE_WAITING:
+    case NOTE_WRITE_MADE:
         break;
     }
     bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_TXN;
@@ -308,14 +309,19 @@ void sim_note(struct sim *s, const struct sim_note *n)
 {
     struct run *r = run_of(s);
     if (n->kind == NOTE_WAITING) {
+        run_service_waiting(r, n);
         run_truth_waiting(r, n);
         return;
     }
+    run_slow_note(r, n);
+    if (n->kind == NOTE_WRITE_MADE)
+        return;
     if (n->kind != NOTE_OUTCOME && n->kind != NOTE_TOLD && n->kind != NOTE_ASKED) // the trace has the frames
         run_trace_note(r, n);
     if (r->over || run_clone_note(r, n))
         return;
     run_truth_note(r, n);
+    run_service_note(r, n);
     run_loss_note(r, n);
     run_pauses_note(r, n);
     run_recovery_note(r, n);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds `health` to the truth.
 //
-//     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops it is listed
+//     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops it is listed.
+//                            A listed cause excuses nothing: see service.c
 //     loss-is-listed         a record that is gone is listed afterwards, and none is listed without a fault.
 //                            Crashes that lost nothing list only doubts, which need no person
 //     health-clears          once all is well, the next steps remove every problem that can be removed
@@ -160,41 +161,33 @@ static bool needs_a_copy(struct run *r, const struct sim_note *n)
     return false;
 }
 
-// A stall counts once, and as excused if it ever was.
-static void count_stall(struct sim *s, enum stall_count *counted, bool is_excused)
+mono_us run_client_timeout_us(const struct run *r, int client)
 {
-    enum stall_count now = is_excused ? STALL_EXCUSED : STALL_CHECKED;
-    if (now <= *counted)
-        return;
-    if (*counted == STALL_CHECKED)
-        sim_count(s, SUBJECT_STALLS, EXCUSE_NONE, -1);
-    sim_count(s, SUBJECT_STALLS, is_excused ? EXCUSE_WIDER_PROBLEM : EXCUSE_NONE, 1);
-    *counted = now;
+    const struct plan *p = r->sim.plan;
+    bool has_library = client >= 0 && (uint32_t)client < p->clients_count && p->clients[client].library;
+    return has_library ? plan_request_timeout_ms(p->clients[client].library) * 1000ULL : 0;
 }
 
 void run_truth_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world);
     char text[LIST_BYTES];
+    if (now <= n->effort->named_us + SIM_STALL_US)
+        return;
     if (now >= r->health_us + ASK_US) {
         r->health_us = now;
         look_for_causes(r);
     }
-    const struct plan *p = r->sim.plan;
-    bool has_library =
-        n->client >= 0 && (uint32_t)n->client < p->clients_count && p->clients[n->client].library;
-    mono_us timeout_us = has_library ? plan_request_timeout_ms(p->clients[n->client].library) * 1000ULL : 0;
-    bool is_named = (n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n);
-    bool is_excused = !is_named && depends_on_a_problem(r, n) && sim_excused(&r->sim, EXCUSE_WIDER_PROBLEM);
-    count_stall(&r->sim, n->counted, is_excused);
-    *n->explained = is_named || is_excused;
-    if (*n->explained || now < n->asked_us + timeout_us + STUCK_US || may_hang_unlisted(r, n))
+    if ((n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n) ||
+        depends_on_a_problem(r, n))
+        n->effort->named_us = now;
+    if (now < n->effort->named_us + run_client_timeout_us(r, n->client) + STUCK_US || may_hang_unlisted(r, n))
         return;
     char partition[48] = "";
     if (n->topic)
         (void)snprintf(partition, sizeof partition, " %s-%d", n->topic, n->partition);
     sim_fail(&r->sim, "health-names-a-cause", "client %d has tried for %llu ms to %s%s, and health lists %s",
-             n->client, (unsigned long long)(now - n->asked_us) / 1000, n->text, partition,
+             n->client, (unsigned long long)(now - n->effort->named_us) / 1000, n->text, partition,
              listed(r, NULL, text) ? text : "nothing");
 }
 
@@ -510,11 +503,10 @@ void run_truth_check_losses(struct run *r)
 }
 
 // Nothing repairs the only copy of a partition.
-static bool has_lost_its_only_disk(struct run *r, const struct problem_subject *s)
+bool run_has_lost_its_only_disk(struct run *r, struct slice topic, partition_id partition)
 {
-    const struct image_topic *t =
-        image_topic_named(sim_node_image(sim_cluster_active(r->sim.cluster)), s->topic);
-    const struct image_partition *p = t ? topic_partition(t, s->partition) : NULL;
+    const struct image_topic *t = image_topic_named(sim_committed(&r->sim), topic);
+    const struct image_partition *p = t ? topic_partition(t, partition) : NULL;
     if (!p || plan_is_replicated(r->sim.plan))
         return false;
     const struct run_node *x = run_node_of(r, sim_broker(&r->sim, partition_replicas(p)[0]));
@@ -617,7 +609,7 @@ static bool must_go(struct run *r, const struct finding *f)
         return false;
     case PROBLEM_OFFLINE_PARTITIONS:
     case PROBLEM_UNREADABLE_RECORDS:
-        return !has_lost_its_only_disk(r, &f->subject);
+        return !run_has_lost_its_only_disk(r, f->subject.topic, f->subject.partition);
     case PROBLEM_MIRROR_SOURCE_AHEAD:
         return !old_source_is_ahead(r);
     case PROBLEM_MIRROR_WRITABLE_TWICE:

@@ -93,7 +93,8 @@ static void list_add(struct world_event **list, size_t *count, size_t *cap, cons
 
 mono_us world_leaves_at(const struct world *w)
 {
-    return w->loop && w->loop->busy_until > w->now ? w->loop->busy_until : w->now;
+    mono_us until = w->loop ? w->loop->busy_until : w->job_until;
+    return until > w->now ? until : w->now;
 }
 
 void world_schedule(struct world *w, mono_us at, enum world_event_kind kind, struct node *node,
@@ -117,7 +118,7 @@ void world_schedule(struct world *w, mono_us at, enum world_event_kind kind, str
 static bool must_wait(const struct world *w, const struct world_event *e)
 {
     const struct world_host *h = e->node->host;
-    if (h->paused || (e->kind == EVENT_JOB && h->stuck))
+    if (h->paused || (e->kind == EVENT_JOB && world_job_must_wait(e)))
         return true;
     return e->loop && (e->loop->held > 0 || e->loop->busy_until > w->now);
 }
@@ -128,8 +129,10 @@ static void hold(struct world *w, const struct world_event *e)
     list_add(&n->held, &n->held_count, &n->held_cap, e);
     if (!e->loop || n->host->paused)
         return;
-    if (e->loop->held++ == 0 && e->loop->busy_until != WORLD_NEVER)
-        world_schedule(w, e->loop->busy_until, EVENT_WAKE, n, NULL, e->loop);
+    if (e->loop->held++ > 0 || e->loop->busy_until == WORLD_NEVER || e->loop->is_waking)
+        return;
+    e->loop->is_waking = true;
+    world_schedule(w, e->loop->busy_until, EVENT_WAKE, n, NULL, e->loop);
 }
 
 void world_release_held(struct node *n)
@@ -144,11 +147,10 @@ void world_release_held(struct node *n)
 void world_wake_event(struct world *w, struct world_event *e)
 {
     struct node_loop *loop = e->data;
-    if (loop->busy_until == WORLD_NEVER)
-        return;
-    if (loop->busy_until > w->now)
+    loop->is_waking = loop->busy_until > w->now && loop->busy_until != WORLD_NEVER;
+    if (loop->is_waking)
         world_schedule(w, loop->busy_until, EVENT_WAKE, e->node, NULL, loop);
-    else
+    else if (loop->busy_until != WORLD_NEVER)
         world_release_held(e->node);
 }
 
@@ -189,6 +191,7 @@ const struct world_event_ops world_event_ops[EVENT_KINDS] = {
     [EVENT_TIMER] = {"timer", world_timer_event, world_release},
     [EVENT_JOB] = {"job", world_job_event, world_release},
     [EVENT_DONE] = {"done", world_done_event, world_release},
+    [EVENT_FREE] = {"free", world_free_event, drop_nothing},
     [EVENT_WAKE] = {"wake", world_wake_event, drop_nothing},
     [EVENT_BYTES] = {"bytes", world_bytes_event, world_conn_drop},
     [EVENT_RETRY] = {"retry", world_retry_event, world_conn_drop},
@@ -208,10 +211,8 @@ void world_at(struct world *w, mono_us at, void (*fn)(void *data), void *data)
 {
     struct called *c = world_alloc(w, sizeof *c);
     *c = (struct called){fn, data};
-    struct node_loop *was = w->loop; // not an act of the node that may run now
-    w->loop = NULL;
-    world_schedule(w, at, EVENT_CALL, NULL, NULL, c);
-    w->loop = was;
+    // It is no act of the node that may run now.
+    world_push(w, &(struct world_event){at < w->now ? w->now : at, w->seq++, NULL, NULL, c, EVENT_CALL});
 }
 
 // A dead node goes when nothing speaks of it any more.
@@ -251,6 +252,10 @@ bool world_step(struct world *w)
     if (n && n->dead) {
         drop_event(w, &e);
         reclaim(n);
+    } else if (n && n->host->cpu_period_us && w->now % n->host->cpu_period_us >= n->host->cpu_run_us) {
+        e.at = w->now - (w->now % n->host->cpu_period_us) + n->host->cpu_period_us;
+        e.seq = w->seq++;
+        world_push(w, &e);
     } else if (n && must_wait(w, &e)) {
         hold(w, &e);
     } else {
@@ -313,6 +318,7 @@ bool world_in_context(struct world *w, struct node *n, struct node_loop *loop, v
     jmp_buf here, *outer = w->escape;
     struct node *was = w->current;
     struct node_loop *was_loop = w->loop;
+    mono_us was_until = w->job_until;
     struct world_host *h = n->host;
     volatile bool ok = true;
     unsigned locks = lock_check_depth();
@@ -330,6 +336,7 @@ bool world_in_context(struct world *w, struct node *n, struct node_loop *loop, v
     w->escape = outer;
     w->current = was;
     w->loop = was_loop;
+    w->job_until = was_until;
     if (!ok)
         world_host_end(h, w->dying, w->dying == WORLD_CRASHED_AT_CALL && h->crash_machine, false);
     return ok;

@@ -104,7 +104,8 @@ void world_set_discard(struct world *w,
 void world_pause(struct world_host *h); // SIGSTOP: nothing of the node runs, the kernel takes bytes and dials
 void world_resume(struct world_host *h); // what waited runs at once, in order
 bool world_paused(const struct world_host *h);
-void world_clock_jump(struct world_host *h, int64_t ms);   // the wall clock only
+void world_host_set_cpu(struct world_host *h, uint32_t run_us, uint32_t period_us); // its share; 0, 0: all
+void world_clock_jump(struct world_host *h, int64_t ms);                            // the wall clock only
 void world_clock_drift(struct world_host *h, int32_t ppm); // of all its clocks and timers, +-500000
 time_ms world_host_wall(const struct world_host *h);       // what node_wall says there; anywhere
 mono_us world_host_mono(const struct world_host *h);       // what node_clock says there; anywhere
@@ -132,7 +133,12 @@ void world_set_link_us(struct world *w, struct world_host *from, struct world_ho
 // Share of messages of which a packet is lost: they and what follows wait for the retransmission.
 void world_set_link_loss(struct world *w, struct world_host *from, struct world_host *to,
                          uint32_t per_million);
-void world_heal(struct world *w);       // every cut, delay, loss, slow and stuck disk, and every pause
+// Bytes a second that all connections of a host share; 0: no limit.
+void world_host_set_link_rates(struct world_host *h, uint32_t in, uint32_t out);
+// As in net/dial.c, its process can then dial only the names that it has dialled or kept before.
+void world_host_fail_lookups(struct world_host *h, bool fail);
+void world_keep_name(struct node_loop *loop, const char *host); // net_keep_name
+void world_heal(struct world *w);       // every cut, delay, loss, limit, slow and stuck disk, and every pause
 void world_heal_links(struct world *w); // cuts, delays, losses
 
 // Called when a node hands bytes to a connection, before they leave. `conn` names the connection, the same
@@ -159,6 +165,18 @@ void world_host_set_disk_us(struct world_host *h, uint32_t min, uint32_t max);
 void world_host_disk_heals_at(struct world_host *h, mono_us at);
 void world_host_set_job_us(struct world_host *h, uint32_t min, uint32_t max); // of the jobs alone
 void world_disk_stick(struct world_host *h, bool stuck); // jobs wait; a loop that syncs hangs until it heals
+enum world_disks {
+    WORLD_JOBS_WAIT,     // a job waits for the disk once, before it runs; node_clock stands still in a turn
+    WORLD_CALLS_WAIT,    // each call keeps its loop or its pool's thread, and node_clock shows that
+    WORLD_APPENDS_BLOCK, // and as on ext4, some appends wait for the disk too
+};
+void world_set_disks(struct world *w, enum world_disks disks); // before the first job
+// These three need calls that wait. `dir` is a folder of the root, and constant.
+void world_host_set_disk_rate(struct world_host *h, uint32_t bytes_per_s); // 0: no limit
+void world_disk_stick_dir(struct world_host *h, const char *dir);          // NULL: all
+enum world_disk_call { WORLD_APPEND, WORLD_SYNC, WORLD_DIRECT_READ };
+mono_us world_disk_call_age(const struct world_host *h, enum world_disk_call kind,
+                            const char *dir); // the oldest
 // From inside a pool job: it keeps its thread `us` longer, up to `max_us` in all, and is done that much
 // later. False on a loop.
 bool world_prolong_job(struct world *w, mono_us us, mono_us max_us);

@@ -39,6 +39,24 @@ static struct world_host *find_host(struct world *w, const char *name)
     return NULL;
 }
 
+void world_host_fail_lookups(struct world_host *h, bool fail)
+{
+    h->lookups_fail = fail;
+}
+
+static struct world_host *look_up(struct node *n, const char *name)
+{
+    struct world_host *h = find_host(n->w, name);
+    if (h && !n->host->lookups_fail)
+        n->known_names |= 1ULL << h->number;
+    return h && (n->known_names >> h->number & 1) ? h : NULL;
+}
+
+void world_keep_name(struct node_loop *loop, const char *host)
+{
+    (void)look_up(loop->node, host);
+}
+
 static struct node_listener *find_listener(struct node *n, uint16_t port)
 {
     struct node_listener *l = n ? n->listeners : NULL;
@@ -162,7 +180,7 @@ void world_connect_event(struct world *w, struct world_event *e)
 {
     struct dialing *x = e->data;
     struct node *n = e->node;
-    struct world_host *target = find_host(w, x->host);
+    struct world_host *target = look_up(n, x->host);
     if (!target || (x->d.exact && x->d.address > 0)) { // a host has one address
         x->err = ERR_RESOLVE;
         world_schedule(w, w->now, EVENT_DIALLED, n, x->loop, x);

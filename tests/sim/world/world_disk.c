@@ -80,17 +80,11 @@ static int end(struct world_host *h, enum fate fate, int rc)
     return rc;
 }
 
-// The same, and the loop that made the call waits for the disk.
-static int end_waiting(struct world_host *h, enum fate fate, int rc)
+// The same for a sync.
+static int end_waiting(struct world_host *h, const char *path, enum fate fate, int rc)
 {
-    struct world *w = h->w;
     (void)end(h, fate, rc);
-    if (!w->loop || w->current != h->node)
-        return rc;
-    if (h->stuck)
-        w->loop->busy_until = WORLD_NEVER;
-    else if (w->loop->busy_until != WORLD_NEVER)
-        w->loop->busy_until = world_leaves_at(w) + world_disk_us(h, world_leaves_at(w));
+    world_disk_wait(h, WORLD_SYNC, path, 0);
     return rc;
 }
 
@@ -127,6 +121,8 @@ static int d_open(struct vfs *fs, const char *path, int flags, struct vfs_file *
     struct world_host *h = host_of(fs);
     bool changes = (flags & VFS_TRUNCATE) || ((flags & VFS_CREATE) && !vfs_faulty_exists(h->disk, path));
     enum fate fate = changes ? begin(h, "open", path, (uint64_t)flags, 0) : GO_ON;
+    if ((flags & VFS_DIRECT) && !(flags & VFS_WRITE))
+        world_disk_wait(h, WORLD_DIRECT_READ, path, 0);
     int rc = opened(h, OUTSIDE(h, inner(fs)->ops->open(inner(fs), path, flags, out, msg)), out);
     return end(h, fate, rc);
 }
@@ -179,6 +175,7 @@ static int d_pwritev(struct vfs_file *f, const struct iovec *iov, int count, uin
         write_torn(h, f, iov, count, pos);
         return end(h, fate, 0);
     }
+    world_disk_wait(h, WORLD_APPEND, vfs_faulty_path(f), bytes_of(iov, count));
     return end(h, fate, OUTSIDE(h, inner(f->fs)->ops->pwritev(f, iov, count, pos)));
 }
 static int d_size(struct vfs_file *f, uint64_t *out)
@@ -202,13 +199,14 @@ static int d_sync(struct vfs_file *f)
 {
     struct world_host *h = host_of(f->fs);
     enum fate fate = begin(h, "sync", vfs_faulty_path(f), 0, 0);
-    return end_waiting(h, fate, OUTSIDE(h, inner(f->fs)->ops->sync(f)));
+    return end_waiting(h, vfs_faulty_path(f), fate, OUTSIDE(h, inner(f->fs)->ops->sync(f)));
 }
 static int d_write_back(struct vfs_file *f, uint64_t pos, uint64_t len, enum vfs_write_back mode)
 {
     struct world_host *h = host_of(f->fs);
     enum fate fate = begin(h, "write back", vfs_faulty_path(f), pos, len);
-    return end_waiting(h, fate, OUTSIDE(h, inner(f->fs)->ops->write_back(f, pos, len, mode)));
+    return end_waiting(h, vfs_faulty_path(f), fate,
+                       OUTSIDE(h, inner(f->fs)->ops->write_back(f, pos, len, mode)));
 }
 static int d_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
@@ -222,13 +220,13 @@ static int d_sync_dir(struct vfs *fs, const char *path)
 {
     struct world_host *h = host_of(fs);
     enum fate fate = begin(h, "sync dir", path, 0, 0);
-    return end_waiting(h, fate, OUTSIDE(h, inner(fs)->ops->sync_dir(inner(fs), path)));
+    return end_waiting(h, path, fate, OUTSIDE(h, inner(fs)->ops->sync_dir(inner(fs), path)));
 }
 static int d_sync_fs(struct vfs *fs, const char *path)
 {
     struct world_host *h = host_of(fs);
     enum fate fate = begin(h, "sync fs", path, 0, 0);
-    return end_waiting(h, fate, OUTSIDE(h, inner(fs)->ops->sync_fs(inner(fs), path)));
+    return end_waiting(h, path, fate, OUTSIDE(h, inner(fs)->ops->sync_fs(inner(fs), path)));
 }
 static int d_mkdir(struct vfs *fs, const char *path)
 {
@@ -442,12 +440,16 @@ void world_disk_stick(struct world_host *h, bool stuck)
         return;
     world_mark(h->w, h, stuck ? "disk sticks" : "disk goes on", "", 0, 0);
     h->stuck = stuck;
+    h->stuck_dir = stuck ? h->stuck_dir : NULL;
     if (stuck || !h->node)
         return;
     for (struct node_loop *l = h->node->loops; l; l = l->next) {
         if (l->busy_until == WORLD_NEVER)
             l->busy_until = h->w->now;
     }
+    for (unsigned i = 0; i < WORLD_LONG_CALLS; i++)
+        if (h->node->long_calls[i].until == WORLD_NEVER)
+            h->node->long_calls[i].until = 0;
     world_release_outbox(h->node);
     world_release_held(h->node);
 }

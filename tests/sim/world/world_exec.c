@@ -11,7 +11,9 @@ mono_us node_now(struct node_loop *loop)
 
 mono_us node_clock(struct node *n)
 {
-    return world_host_mono(n->host);
+    struct world *w = n->w;
+    mono_us at = w->disks != WORLD_JOBS_WAIT && w->current == n ? world_leaves_at(w) : w->now;
+    return world_host_mono(n->host) + (at == WORLD_NEVER ? 0 : at - w->now);
 }
 
 time_ms node_wall(struct node *n)
@@ -203,12 +205,50 @@ bool world_prolong_job(struct world *w, mono_us us, mono_us max_us)
     return w->loop == NULL;
 }
 
+bool world_job_must_wait(const struct world_event *e)
+{
+    const struct queued_job *q = e->data;
+    return e->node->w->disks == WORLD_JOBS_WAIT ? e->node->host->stuck : q->pool->busy == q->pool->threads;
+}
+
+void world_free_event(struct world *w, struct world_event *e)
+{
+    struct node_pool *pool = e->data;
+    e->node->jobs--;
+    if (pool->busy-- == pool->threads)
+        world_release_held(e->node);
+}
+
+// The thread is free, and the loop hears of the job, when its calls have returned.
+static void run_waiting_work(void *data)
+{
+    const struct queued_job *q = data;
+    struct node *n = q->pool->node;
+    struct world *w = n->w;
+    struct node_loop *loop = q->job->done ? q->job->loop : NULL;
+    w->job_until = w->now;
+    q->job->work(q->job);
+    q->pool->busy++;
+    world_schedule(w, w->now, EVENT_FREE, n, NULL, q->pool);
+    if (!loop)
+        return;
+    struct queued_job *done = world_alloc(w, sizeof *done);
+    *done = *q;
+    n->jobs++;
+    world_schedule(w, loop->last_post, EVENT_DONE, n, loop, done);
+}
+
 void world_job_event(struct world *w, struct world_event *e)
 {
     struct queued_job *q = e->data;
     struct node_loop *loop = q->job->loop;
     bool has_done = q->job->done != NULL;
     world_mark(w, e->node->host, "job", q->pool->name, 0, 0);
+    if (w->disks != WORLD_JOBS_WAIT) {
+        (void)world_in_context(w, e->node, NULL, run_waiting_work, q);
+        world_release(w, q);
+        return;
+    }
     w->job_extra_us = 0;
     bool alive = world_in_context(w, e->node, NULL, run_work, q->job);
     if (alive)
@@ -235,7 +275,7 @@ void node_pool_run(struct node_pool *pool, struct node_job *j)
             best = i;
     }
     mono_us start = pool->free_at[best] > w->now ? pool->free_at[best] : w->now;
-    mono_us took = world_job_us(pool->node->host, start);
+    mono_us took = w->disks == WORLD_JOBS_WAIT ? world_job_us(pool->node->host, start) : w->times.post_us_max;
     pool->free_at[best] = start + took;
     *q = (struct queued_job){pool, j, best};
     pool->node->jobs++;

@@ -30,6 +30,12 @@ bool world_paused(const struct world_host *h)
     return h->paused;
 }
 
+void world_host_set_cpu(struct world_host *h, uint32_t run_us, uint32_t period_us)
+{
+    h->cpu_run_us = run_us;
+    h->cpu_period_us = period_us;
+}
+
 // ---- clocks -----------------------------------------------------------------------------------------------
 mono_us world_host_clock(const struct world_host *h)
 {
@@ -119,6 +125,12 @@ void world_set_link_loss(struct world *w, struct world_host *from, struct world_
     world_link(w, from, to)->loss = per_million;
 }
 
+void world_host_set_link_rates(struct world_host *h, uint32_t in, uint32_t out)
+{
+    h->in.rate = in;
+    h->out.rate = out;
+}
+
 mono_us world_net_delay(struct world *w, const struct world_host *from, const struct world_host *to)
 {
     const struct world_link *l = world_link(w, from, to);
@@ -192,6 +204,10 @@ void world_heal(struct world *w)
         world_host_set_disk_us(w->hosts[i], 0, 0);
         world_host_set_job_us(w->hosts[i], 0, 0);
         world_disk_stick(w->hosts[i], false);
+        world_host_set_disk_rate(w->hosts[i], 0);
+        world_host_set_link_rates(w->hosts[i], 0, 0);
+        world_host_set_cpu(w->hosts[i], 0, 0);
+        world_host_fail_lookups(w->hosts[i], false);
         world_resume(w->hosts[i]);
     }
 }

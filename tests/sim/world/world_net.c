@@ -16,6 +16,7 @@
 #define STALL_RESET_US 15000000    // a connection whose bytes cannot leave for this long is given up
 #define WINDOW_BYTES (64u << 10)   // that get through without acknowledgement
 #define RECEIVE_BYTES (1u << 20)   // that a paused reader's kernel takes
+#define PACKET_BYTES 500           // that a connection passes through a narrow link in its turn
 #define LOW_MARK_BYTES (64u << 10) // output above it owes `drained`
 
 void node_conn_set_data(struct node_conn *c, void *data)
@@ -247,11 +248,6 @@ void node_conn_close(struct node_conn *c, bool flush)
     conn_tell_peer(c, 0);
 }
 
-void node_conn_shut_down(struct node_conn *c)
-{
-    node_conn_close(c, false);
-}
-
 static void lose_peer(struct node_conn *c)
 {
     c->peer = NULL;
@@ -314,6 +310,14 @@ static void wire_abandon(struct node_conn *to, bool machine, bool silent)
         lose_peer(to);
     else
         add_end(to, to->peer_host, ERR_RESET);
+}
+
+// What its blocked loop has yet to send is lost.
+void node_conn_shut_down(struct node_conn *c)
+{
+    if (!c->closed && c->peer)
+        wire_abandon(c->peer, false, false);
+    node_conn_close(c, false);
 }
 
 void world_wires_abandon(struct world_host *h, bool machine, bool silent)
@@ -520,6 +524,26 @@ static void retry_later(struct node_conn *c)
     schedule_conn(c, c->w->now + CUT_RETRY_US, EVENT_RETRY);
 }
 
+static mono_us pass_pipe(struct world_pipe *pipe, mono_us at, size_t bytes)
+{
+    if (pipe->rate == 0)
+        return at;
+    pipe->free_at = (pipe->free_at > at ? pipe->free_at : at) + (bytes * 1000000 / pipe->rate);
+    return pipe->free_at;
+}
+
+// Connections take turns at a narrow link, so a small message overtakes another connection's large one.
+static bool waits_for_link(struct node_conn *c, struct parcel *p)
+{
+    if (p->passed == p->len || c->host == c->peer_host || (!c->host->in.rate && !c->peer_host->out.rate))
+        return false;
+    size_t bytes = p->len - p->passed < PACKET_BYTES ? p->len - p->passed : PACKET_BYTES;
+    p->passed += bytes;
+    p->at = pass_pipe(&c->host->in, pass_pipe(&c->peer_host->out, c->w->now, bytes), bytes);
+    schedule_conn(c, p->at, EVENT_BYTES);
+    return true;
+}
+
 // Takes from the wire what is due and may arrive. The caller holds a reference.
 static void pump(struct world *w, struct node_conn *c)
 {
@@ -538,6 +562,8 @@ static void pump(struct world *w, struct node_conn *c)
         }
         if (!p->end && c->paused && c->in_len - c->in_pos >= RECEIVE_BYTES)
             break; // node_conn_resume looks again
+        if (waits_for_link(c, p))
+            break;
         c->wire = p->next;
         if (!c->wire)
             c->wire_last = NULL;

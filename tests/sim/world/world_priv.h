@@ -17,6 +17,7 @@ enum world_event_kind {
     EVENT_TIMER,   // a timer is due
     EVENT_JOB,     // a pool runs a job
     EVENT_DONE,    // and its loop hears of it
+    EVENT_FREE,    // its thread has returned from its calls
     EVENT_WAKE,    // a loop that was busy goes on
     EVENT_BYTES,   // bytes reach an end of a connection
     EVENT_RETRY,   // they could not: once more
@@ -57,6 +58,7 @@ struct node_loop {
     mono_us last_post;       // tasks keep their order
     mono_us busy_until;      // a call on the disk keeps it; WORLD_NEVER: until the disk heals
     unsigned held;           // events that wait for it in node.held
+    bool is_waking;          // an EVENT_WAKE is under way
     struct node_hook *hooks; // turn-end hooks, in order
     atomic_int users;        // claims only: connections go to the loops in turn
 };
@@ -66,6 +68,7 @@ struct node_pool {
     char name[32];          // for people
     unsigned threads;       // workers
     mono_us free_at[8];     // when each worker is free
+    unsigned busy;          // workers whose calls wait
 };
 struct node_listener {
     struct node *node;          // owner
@@ -82,6 +85,7 @@ struct parcel {
     struct node_conn *from; // counted
     mono_us at, since;      // due; when it was sent
     mono_us leaves;         // the loop that sent it may be busy until then
+    size_t passed;          // of its bytes, through a narrow link
     bool end;               // no bytes: the other end is gone
     int reason;             // and why
     size_t len;
@@ -129,6 +133,13 @@ struct heap_block {
     uint64_t magic;                 // HEAP_MAGIC while in use
 };
 
+#define WORLD_LONG_CALLS 256
+struct world_long_call {
+    enum world_disk_call kind;
+    char dir[12]; // the first folder of its path
+    mono_us since, until;
+};
+
 struct node {
     struct world *w;
     struct world_host *host;
@@ -148,11 +159,17 @@ struct node {
     size_t held_count, held_cap;
     struct world_event *outbox; // made by a loop after a call that hangs: they come when that returns
     size_t outbox_count, outbox_cap;
+    uint64_t known_names;                                // hosts, as bits by number
+    struct world_long_call long_calls[WORLD_LONG_CALLS]; // on its disk
 };
 
 struct world_disk_fs {
     struct vfs fs; // wrapper
     struct world_host *host;
+};
+struct world_pipe {
+    uint32_t rate; // bytes a second; 0: no limit
+    mono_us free_at;
 };
 struct world_host {
     struct world *w;
@@ -166,13 +183,20 @@ struct world_host {
     char stopped[WORLD_TEXT]; // reason of node_stop; empty: none
     bool off;                 // without power
     bool paused;
-    uint64_t crash_in;                 // changing calls until a crash; 0: none
-    bool crash_machine;                // and of which kind
-    uint64_t disk_calls;               // changing ones by its nodes
-    uint32_t disk_us_min, disk_us_max; // 0: the world's
-    mono_us disk_heals_at;             // from then on it is as the world's
-    uint32_t job_us_min, job_us_max;   // 0: the disk's
-    bool stuck;                        // disk answers nothing
+    uint64_t crash_in;                  // changing calls until a crash; 0: none
+    bool crash_machine;                 // and of which kind
+    uint64_t disk_calls;                // changing ones by its nodes
+    uint32_t disk_us_min, disk_us_max;  // 0: the world's
+    mono_us disk_heals_at;              // from then on it is as the world's
+    uint32_t job_us_min, job_us_max;    // 0: the disk's
+    bool stuck;                         // disk answers nothing
+    const char *stuck_dir;              // in this folder; NULL: in any
+    uint32_t disk_rate;                 // bytes a second; 0: no limit
+    mono_us written_back;               // when it will have written all appends so far
+    mono_us stamped;                    // when an append last waited for the file system's journal
+    struct world_pipe in, out;          // its link
+    uint32_t cpu_run_us, cpu_period_us; // it runs for the first part of each period; 0: always
+    bool lookups_fail;
     struct vfs_file *open[WORLD_FILES_MAX];
     unsigned open_count;
     struct world_memory *memories; // that outlive its processes
@@ -208,9 +232,11 @@ struct world {
     struct world_link links[WORLD_HOSTS_MAX][WORLD_HOSTS_MAX]; // [from][to]
     struct node *current;                                      // whose code runs; memory is booked to it
     struct node_loop *loop;                                    // on which loop; NULL: a pool job
-    mono_us job_extra_us;                                      // see world_prolong_job
-    jmp_buf *escape;                                           // where a death goes
-    enum world_death dying;                                    // why
+    enum world_disks disks;
+    mono_us job_until;      // as a loop's busy_until, of a job whose calls wait; else 0
+    mono_us job_extra_us;   // see world_prolong_job
+    jmp_buf *escape;        // where a death goes
+    enum world_death dying; // why
     struct mem_hooks hooks;
     uint8_t fresh_byte;  // what fresh memory is filled with
     uint64_t memory_rng; // where blocks lie; 0: as they come
@@ -262,6 +288,9 @@ void world_wires_abandon(struct world_host *h, bool machine, bool silent);
 void world_conn_reset(struct node_conn *c); // both ends, see world_reset_links
 void world_host_end(struct world_host *h, enum world_death how, bool machine, bool silent);
 void world_disk_init(struct world_host *h);
+// The thread that runs waits for this call. `bytes`: of an append.
+void world_disk_wait(struct world_host *h, enum world_disk_call kind, const char *path, size_t bytes);
+bool world_job_must_wait(const struct world_event *e);
 mono_us world_disk_us(struct world_host *h, mono_us at); // how long its disk takes for a sync then; drawn
 mono_us world_job_us(struct world_host *h, mono_us at);  // and a pool for a job
 void world_disk_forget_memories(struct world_host *h);   // the machine has stopped
@@ -284,6 +313,7 @@ void world_task_event(struct world *w, struct world_event *e);
 void world_timer_event(struct world *w, struct world_event *e);
 void world_job_event(struct world *w, struct world_event *e);
 void world_done_event(struct world *w, struct world_event *e);
+void world_free_event(struct world *w, struct world_event *e);
 void world_wake_event(struct world *w, struct world_event *e);
 void world_bytes_event(struct world *w, struct world_event *e);
 void world_retry_event(struct world *w, struct world_event *e);

@@ -247,6 +247,67 @@ static void a_slow_disk_takes_its_time(void **state)
     pair_free(&p);
 }
 
+// A job that appends ten bytes and syncs them.
+struct timed_work {
+    struct work work;
+    struct vfs_file *log;
+    mono_us took; // by the node's clock
+};
+
+static void timed_cb(struct node_job *j)
+{
+    struct timed_work *x = (struct timed_work *)j;
+    struct node *n = world_host_node(x->work.side->host);
+    mono_us began = node_clock(n);
+    put(x->log, "0123456789", 0);
+    (void)x->log->fs->ops->sync(x->log);
+    x->took = node_clock(n) - began;
+}
+
+static void timed_inside(void *data)
+{
+    struct timed_work *x = data;
+    struct vfs *fs = world_host_fs(x->work.side->host);
+    (void)fs->ops->mkdir(fs, "/d1");
+    assert_int_equal(fs->ops->open(fs, "/d1/log", VFS_WRITE | VFS_CREATE, &x->log, NULL), 0);
+    x->work.job = (struct node_job){.work = timed_cb, .done = done_cb, .loop = x->work.side->loop};
+    node_pool_run(x->work.side->pool, &x->work.job);
+}
+
+static void the_nodes_clock_shows_the_rate_of_its_disk(void **state)
+{
+    struct pair p;
+    pair_init(&p, 5);
+    world_set_disks(p.w, WORLD_CALLS_WAIT);
+    world_host_set_disk_rate(p.a.host, 20);
+    world_disk_stick_dir(p.a.host, "/d"); // another one
+    struct timed_work x = {.work.side = &p.a};
+    mono_us start = world_now(p.w);
+    assert_true(world_call(world_host_node(p.a.host), timed_inside, &x));
+    world_run(p.w, 1000);
+    assert_int_equal(x.took, 501000);
+    assert_in_range(x.work.done - start, 501000, 502000);
+    pair_free(&p);
+}
+
+static void an_append_blocks_until_its_directory_answers(void **state)
+{
+    struct pair p;
+    pair_init(&p, 5);
+    world_set_disks(p.w, WORLD_APPENDS_BLOCK);
+    world_disk_stick_dir(p.a.host, "/d1");
+    struct timed_work x = {.work.side = &p.a};
+    assert_true(world_call(world_host_node(p.a.host), timed_inside, &x));
+    world_run(p.w, 5000);
+    assert_int_equal(x.work.done, 0);
+    assert_in_range(world_disk_call_age(p.a.host, WORLD_APPEND, "/d1"), 4999000, 5000000);
+    world_heal(p.w);
+    world_run(p.w, 10);
+    assert_true(x.work.done > 0);
+    assert_int_equal(world_disk_call_age(p.a.host, WORLD_APPEND, "/d1"), 0);
+    pair_free(&p);
+}
+
 // On the loop: a sync, then an answer.
 struct sync_call {
     struct node_task task;
@@ -423,6 +484,8 @@ TEST_GROUP("world_disk")
         cmocka_unit_test(every_death_is_told),
         cmocka_unit_test(jobs_wait_for_a_stuck_disk),
         cmocka_unit_test(a_slow_disk_takes_its_time),
+        cmocka_unit_test(the_nodes_clock_shows_the_rate_of_its_disk),
+        cmocka_unit_test(an_append_blocks_until_its_directory_answers),
         cmocka_unit_test(a_loop_that_syncs_on_a_slow_disk_is_late),
         cmocka_unit_test(a_loop_that_syncs_often_is_slow_only_until_the_disk_heals),
         cmocka_unit_test(a_loop_that_syncs_on_a_stuck_disk_hangs_with_what_it_would_send),

@@ -357,6 +357,39 @@ static void an_observer_sees_what_is_sent_before_it_leaves(void **state)
     pair_free(&p);
 }
 
+static void a_narrow_link_passes_bytes_at_its_rate_until_it_heals(void **state)
+{
+    struct pair p;
+    pair_init(&p, 15);
+    pair_connect(&p);
+    world_host_set_link_rates(p.b.host, 10000, 0);
+    for (int i = 0; i < 10; i++)
+        side_say_bytes(&p.a, 10000);
+    world_run(p.w, 3500);
+    assert_int_equal(p.b.frames, 3);
+    world_heal(p.w);
+    world_run(p.w, 100);
+    assert_int_equal(p.b.frames, 10);
+    pair_free(&p);
+}
+
+static void only_a_known_name_is_dialled_without_lookups(void **state)
+{
+    struct pair p;
+    pair_init(&p, 16);
+    world_host_fail_lookups(p.a.host, true);
+    side_dial(&p.a, "b");
+    world_run(p.w, 100);
+    assert_int_equal(p.a.dial_err, ERR_RESOLVE);
+    world_heal(p.w);
+    world_keep_name(p.a.loop, "b");
+    world_host_fail_lookups(p.a.host, true);
+    side_dial(&p.a, "b");
+    world_run(p.w, 100);
+    assert_non_null(p.a.conn);
+    pair_free(&p);
+}
+
 TEST_GROUP("world_network")
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +399,8 @@ TEST_GROUP("world_network")
         cmocka_unit_test(a_one_way_cut_lets_the_other_way_through_until_nothing_is_acknowledged),
         cmocka_unit_test(a_sender_without_acknowledgements_gives_up),
         cmocka_unit_test(a_dial_needs_both_ways),
+        cmocka_unit_test(a_narrow_link_passes_bytes_at_its_rate_until_it_heals),
+        cmocka_unit_test(only_a_known_name_is_dialled_without_lookups),
         cmocka_unit_test(a_reset_ends_both_sides_and_loses_what_is_under_way),
         cmocka_unit_test(a_delayed_link_lets_another_connection_overtake),
         cmocka_unit_test(lost_packets_delay_what_follows_and_lose_nothing),

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a plan with `latency-ms` demands while a minority of its nodes stays faulty, and no operator acts.
+//
+// The cluster has GRACE_US after a node's first fault, and after a partition has become able to serve. Then:
+//
+//     latency-is-bounded       99 in 100 writes of the steady producer are acknowledged within `latency-ms`
+//     roles-are-steady         no partition's leader or ISR changes more than CHANGES_MAX times
+//     health-names-the-fault   `health` names a node that has a fault. It never blames one that has had none
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/runner/runner.h"
+
+#define GRACE_US 30000000
+#define CHANGES_MAX 4 // a broker returns, leads again and relapses
+
+bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
+{
+    mono_us now = world_now(r->sim.world);
+    return p && p->able_us && now >= p->able_us + GRACE_US && now >= r->slow.struck_us + GRACE_US;
+}
+
+void run_slow_note(struct run *r, const struct sim_note *n)
+{
+    if (n->kind == NOTE_WRITE_MADE) {
+        *n->is_due =
+            r->sim.plan->latency_ms &&
+            run_slow_is_due(r, sim_ledger_find(sim_checks_ledger(r->sim.checks), n->topic_id, n->partition));
+        r->slow.due += *n->is_due;
+    }
+    if (n->kind != NOTE_PRODUCE_ANSWER || !n->is_due || !*n->is_due)
+        return;
+    uint64_t ms = (world_now(r->sim.world) / 1000) - n->made_ms;
+    if (n->error == 0 && ms <= r->sim.plan->latency_ms)
+        r->slow.prompt++;
+    else
+        sim_trace(&r->sim, "late", "%s-%d after %llu ms", n->topic, n->partition, (unsigned long long)ms);
+}
+
+void run_slow_check_latency(struct run *r)
+{
+    uint64_t late = r->slow.due - r->slow.prompt;
+    if (late * 100 > r->slow.due)
+        sim_fail(&r->sim, "latency-is-bounded", "%llu of %llu writes took over %u ms while service was due",
+                 (unsigned long long)late, (unsigned long long)r->slow.due, r->sim.plan->latency_ms);
+}
+
+static void count_changes(struct run *r, struct ledger_partition *p)
+{
+    const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
+    if (ip && !run_slow_is_due(r, p))
+        p->due_epoch = ip->partition_epoch;
+    else if (ip && ip->partition_epoch - p->due_epoch > CHANGES_MAX)
+        sim_fail(&r->sim, "roles-are-steady",
+                 "the leader or ISR of %s-%d has changed %d times while service was due", p->topic,
+                 p->partition, ip->partition_epoch - p->due_epoch);
+}
+
+// Other problems have the node that reports them as their subject.
+static bool blames_its_subject(const struct finding *f)
+{
+    static const char *const codes[] = {"slow_broker", "broker_down", "broker_unreachable", "voter_behind",
+                                        "log_dir_offline"};
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+        if (strcmp(f->type->code, codes[i]) == 0)
+            return f->subject.node > 0;
+    return false;
+}
+
+static void check_health(struct run *r, bool is_due)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    run_health(r, &list);
+    uint64_t named = 0;
+    for (const struct finding *f = list.first; f; f = f->next) {
+        named |= blames_its_subject(f) ? 1ULL << (f->subject.node - 1) : 0;
+        if (named & ~r->slow.struck)
+            sim_fail(&r->sim, "health-names-the-fault", "n%d has had no fault, and health lists %s: %s",
+                     f->subject.node - 1, f->type->code, finding_message(f, &arena));
+    }
+    arena_fini(&arena);
+    uint64_t unnamed = r->service.faulty & ~named;
+    if (is_due && unnamed)
+        sim_fail(&r->sim, "health-names-the-fault", "n%d has a fault, and health does not name it",
+                 __builtin_ctzll(unnamed));
+}
+
+void run_slow_tick(struct run *r)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    if (!r->sim.plan->latency_ms || r->faults_over || sim_ledger_count(l) == 0)
+        return;
+    if (r->service.faulty & ~r->slow.struck)
+        r->slow.struck_us = world_now(r->sim.world);
+    r->slow.struck |= r->service.faulty;
+    bool is_due = true;
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        count_changes(r, sim_ledger_at(l, i));
+        is_due &= run_slow_is_due(r, sim_ledger_at(l, i));
+    }
+    check_health(r, is_due);
+}
