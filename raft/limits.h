@@ -40,6 +40,7 @@
 #define RAFT_TAKE_OVER_RETRY_MS 5   // pause between attempts to stand at once
 #define RAFT_TAKE_OVER_RANK_MS 50   // head start of each rank before the next one
 #define RAFT_TAKE_OVER_AGAIN_MS 300 // per rank, until a split vote is repeated
+#define RAFT_VOTE_MS_SLOW 100       // from here on, a candidate prepares for its victory
 #define RAFT_VOTE_MS_MAX 2500       // that an election allows for storing a vote
 #define RAFT_TAKE_OVER_TRIES 20     // attempts before the election timeout is left to do it
 #define RAFT_SILENCE_POLLS 10       // of the owner per `silence_ms`, while the leader sends nothing

@@ -132,7 +132,12 @@ void quorum__barrier(struct quorum *q)
 {
     q->barrier_term = q->raft.current_term;
     q->barrier_index = 0;
-    (void)propose_barrier(q, NULL, NULL);
+    // The library has appended one if it found uncommitted entries. A second would take another sync.
+    if (mlog_last_epoch(q->log_store) == (leader_epoch)q->barrier_term &&
+        q->raft.last_applied < mlog_last_index(q->log_store))
+        q->barrier_index = mlog_last_index(q->log_store);
+    else
+        (void)propose_barrier(q, NULL, NULL);
 }
 
 int quorum_propose_noop(struct quorum *q)

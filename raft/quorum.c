@@ -139,26 +139,13 @@ static void count_applied(struct quorum *q)
     }
 }
 
-// Kafka would take a vote for itself as a candidacy, and could lead the term a second time. This is stored
-// before the term's first entry is written or leaves the node.
-static void store_leadership(struct quorum *q)
-{
-    if (q->raft.state != RAFT_LEADER || q->state.elected)
-        return;
-    struct quorum_state s = q->state;
-    s.voted = q->opts.id;
-    s.voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO;
-    s.elected = true;
-    quorum__store_state(q, &s);
-}
-
 void quorum__leave(struct quorum *q)
 {
     MUST(q->depth == 1);
     if (!q->raft.snapshot.installing)
         MUST(raft_last_index(&q->raft) == mlog_last_index(q->log_store));
     MUST(q->term_to_store == 0);
-    store_leadership(q);
+    quorum__store_leadership(q);
     returning_settle(q);
     last_known_update(q);
     quorum__image_catch_up(q);

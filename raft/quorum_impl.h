@@ -190,6 +190,7 @@ struct quorum {
     unsigned tick_ms;     // period
     struct node_timer tick_timer;
     mono_us vote_began, vote_ended; // storing the last one held the loop for this time
+    bool leadership_prepared;       // quorum_state_commit would record that it has won this term
     struct node_timer vote_timer;   // runs until the loop is free again
     mono_us clock_read_at;          // when libraft last asked for the time
     mono_us paused;                 // time that is hidden from it
@@ -334,6 +335,7 @@ void quorum__note_space(struct quorum *q);
 // ---- raft_io.c, raft_fsm.c ----
 void quorum__io_init(struct quorum *q);
 int quorum__write_state(struct quorum *q, const struct quorum_state *s, struct errmsg *msg);
+void quorum__store_leadership(struct quorum *q);                          // if it has just won
 void quorum__store_state(struct quorum *q, const struct quorum_state *s); // or stops the node
 // How much longer this member waits before it stands, because votes take time to store.
 unsigned quorum__vote_allowance_ms(struct quorum *q, raft_id leader);

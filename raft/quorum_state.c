@@ -31,26 +31,43 @@ static int write_and_sync(struct vfs *fs, const char *path, struct slice text, s
     return err ? err_set(msg, err, "%s: %s", path, err_text(err)) : 0;
 }
 
-int quorum_file_replace(struct vfs *fs, const char *dir, const char *name, struct slice text,
-                        struct errmsg *msg)
+static char *tmp_path(const char *dir, const char *name)
 {
     struct strbuf tmp_name;
     strbuf_init(&tmp_name);
     strbuf_printf(&tmp_name, "%s.tmp", name);
     char *tmp = path_join(dir, strbuf_text(&tmp_name));
-    char *path = path_join(dir, name);
+    strbuf_fini(&tmp_name);
+    return tmp;
+}
+
+static int prepare_file(struct vfs *fs, const char *dir, const char *name, struct slice text,
+                        struct errmsg *msg)
+{
+    char *tmp = tmp_path(dir, name);
     int err = write_and_sync(fs, tmp, text, msg);
-    if (!err) {
-        err = fs->ops->rename(fs, tmp, path);
-        if (!err)
-            err = fs->ops->sync_dir(fs, dir);
-        if (err)
-            err = err_set(msg, err, "%s: %s", path, err_text(err));
-    }
+    mem_free(tmp);
+    return err;
+}
+
+static int commit_file(struct vfs *fs, const char *dir, const char *name, struct errmsg *msg)
+{
+    char *tmp = tmp_path(dir, name), *path = path_join(dir, name);
+    int err = fs->ops->rename(fs, tmp, path);
+    if (!err)
+        err = fs->ops->sync_dir(fs, dir);
+    if (err)
+        err = err_set(msg, err, "%s: %s", path, err_text(err));
     mem_free(tmp);
     mem_free(path);
-    strbuf_fini(&tmp_name);
     return err;
+}
+
+int quorum_file_replace(struct vfs *fs, const char *dir, const char *name, struct slice text,
+                        struct errmsg *msg)
+{
+    int err = prepare_file(fs, dir, name, text, msg);
+    return err ? err : commit_file(fs, dir, name, msg);
 }
 
 int quorum_state_keep_spare(struct vfs *fs, const char *dir)
@@ -291,8 +308,8 @@ bool quorum_state_is_kafkas(struct vfs *fs, const char *dir)
     return kafkas;
 }
 
-int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,
-                       const struct voter_set *voters, const struct quorum_state *state, struct errmsg *msg)
+static struct strbuf text_of(bool dynamic, const char *cluster_id, const struct voter_set *voters,
+                             const struct quorum_state *state)
 {
     struct strbuf b;
     int leader = state->elected ? state->voted : -1;
@@ -321,9 +338,30 @@ int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char
     const char *end = dynamic ? ",\"data_version\":1}" : ",\"data_version\":0}";
     uint32_t crc = checksum(strbuf_text(&b), strlen(strbuf_text(&b)), end);
     strbuf_printf(&b, CHECKSUM_KEY "%u%s", (unsigned)crc, end);
+    return b;
+}
+
+int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,
+                       const struct voter_set *voters, const struct quorum_state *state, struct errmsg *msg)
+{
+    struct strbuf b = text_of(dynamic, cluster_id, voters, state);
     int err = quorum_file_replace(fs, dir, STATE_NAME, strbuf_slice(&b), msg);
     if (err == ERR_NOSPACE)
         err = replace_with_spare(fs, dir, strbuf_slice(&b), msg);
     strbuf_fini(&b);
     return err;
+}
+
+int quorum_state_prepare(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,
+                         const struct voter_set *voters, const struct quorum_state *state, struct errmsg *msg)
+{
+    struct strbuf b = text_of(dynamic, cluster_id, voters, state);
+    int err = prepare_file(fs, dir, STATE_NAME, strbuf_slice(&b), msg);
+    strbuf_fini(&b);
+    return err;
+}
+
+int quorum_state_commit(struct vfs *fs, const char *dir, struct errmsg *msg)
+{
+    return commit_file(fs, dir, STATE_NAME, msg);
 }

@@ -37,6 +37,11 @@ bool quorum_state_is_kafkas(struct vfs *fs, const char *dir);
 // takes the old one's place: a voter without space still votes.
 int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,
                        const struct voter_set *voters, const struct quorum_state *state, struct errmsg *msg);
+// The same in two steps, without the spare file. The first changes nothing, and any other write undoes it.
+int quorum_state_prepare(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,
+                         const struct voter_set *voters, const struct quorum_state *state,
+                         struct errmsg *msg);
+int quorum_state_commit(struct vfs *fs, const char *dir, struct errmsg *msg);
 
 // Makes `quorum-state.spare`, whose blocks the next write on a full disk uses, where it is not there. The
 // error matters to nobody: it is tried again.

@@ -75,6 +75,7 @@ int quorum__write_state(struct quorum *q, const struct quorum_state *s, struct e
     // A voter that has missed the upgrade can vote for one that was added after it.
     bool dynamic = q->dynamic || !uuid_is_zero(s->voted_directory);
     q->presence.had_state = true;
+    q->leadership_prepared = false;
     return quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, msg);
 }
 
@@ -86,10 +87,44 @@ void quorum__store_state(struct quorum *q, const struct quorum_state *s)
     q->state = *s;
 }
 
+static struct quorum_state state_as_leader(const struct quorum *q)
+{
+    struct quorum_state s = q->state;
+    s.voted = q->opts.id;
+    s.voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO;
+    s.elected = true;
+    return s;
+}
+
+// Kafka would take a vote for itself as a candidacy, and could lead the term a second time. This is stored
+// before the term's first entry is written or leaves the node.
+void quorum__store_leadership(struct quorum *q)
+{
+    if (q->raft.state != RAFT_LEADER || q->state.elected)
+        return;
+    struct quorum_state s = state_as_leader(q);
+    struct errmsg msg = {{0}};
+    int err = q->leadership_prepared ? quorum_state_commit(q->opts.fs, q->dir, &msg) : ERR_NOTFOUND;
+    if (err == ERR_NOTFOUND || err == ERR_NOSPACE)
+        err = quorum__write_state(q, &s, &msg);
+    if (err)
+        node_stop(q->opts.node, "term and vote could not be written: %s", msg.text);
+    q->leadership_prepared = false;
+    q->state = s;
+}
+
+// A candidate's requests have left by now. While the voters store their votes, it does the first of the two
+// syncs that it needs if it wins.
 static void vote_timer_cb(struct node_timer *t)
 {
     struct quorum *q = LIST_ENTRY(t, struct quorum, vote_timer);
     q->vote_ended = node_clock(q->opts.node);
+    if (q->closing || q->raft.state != RAFT_CANDIDATE ||
+        q->vote_ended - q->vote_began < RAFT_VOTE_MS_SLOW * 1000ULL)
+        return;
+    struct quorum_state s = state_as_leader(q);
+    q->leadership_prepared =
+        quorum_state_prepare(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &s, NULL) == 0;
 }
 
 static int io_set_vote(struct raft_io *io, raft_id id)

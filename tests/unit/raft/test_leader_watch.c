@@ -189,6 +189,26 @@ static void an_election_waits_for_votes_that_take_longer_than_its_timeout(void *
     }
 }
 
+// Two for each of two votes, one for the leadership, and one for the barrier. The dead leader's last entry is
+// not known to be committed, so the library appends that barrier.
+static void a_successor_on_slow_disks_is_active_after_six_syncs(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, 3);
+        for (unsigned i = 0; i < s.c->count; i++)
+            world_host_set_disk_us(s.c->servers[i].host, 1000000, 1000000);
+        assert_true(cluster_commit(s.c, 1, 5000));
+        assert_int_equal(cluster_propose(s.c), 0);
+        cluster_run(s.c, 950);
+        cluster_crash(s.c, s.leader->number, false);
+        unsigned ms = 0;
+        for (; !has_successor(&s) && ms < 20000; ms += 100)
+            cluster_run(s.c, 100);
+        assert_in_range(ms, 0, 6900);
+        cluster_free(s.c);
+    }
+}
+
 static void members_that_are_paused_together_elect_nobody(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -225,6 +245,7 @@ TEST_GROUP("leader_watch")
         cmocka_unit_test(a_leader_that_all_miss_is_replaced_in_one_early_election),
         cmocka_unit_test(a_leader_that_hears_nobody_is_replaced_early_only_if_its_node_is_missed),
         cmocka_unit_test(the_first_in_rank_gives_way_if_its_log_is_shorter),
+        cmocka_unit_test(a_successor_on_slow_disks_is_active_after_six_syncs),
         cmocka_unit_test(members_that_connect_between_two_rounds_stand_in_order_of_rank),
         cmocka_unit_test(slow_links_do_not_split_the_vote),
         cmocka_unit_test(a_quiet_leader_whose_node_answers_keeps_the_election_timeout),
