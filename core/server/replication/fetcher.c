@@ -191,7 +191,7 @@ void fetcher_locate(struct fetcher *f, const struct image *image)
 static void init(struct fetcher *set, enum fetcher_kind kind, struct broker_loop *home, broker_id leader,
                  unsigned lane, struct fetcher_owner *owner)
 {
-    static const char *const names[FETCHER_KINDS] = {"fetcher", "synced", "catch-up"};
+    static const char *const names[FETCHER_KINDS] = {"fetcher", "synced", "catch-up", "bulk"};
     struct fetcher *f = &set[kind];
     *f = (struct fetcher){.broker = home->broker,
                           .home = home,

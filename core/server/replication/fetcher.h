@@ -30,6 +30,7 @@ enum fetcher_kind {
     FETCHER_PLAIN,    // for the replicas that acknowledgements may wait for
     FETCHER_SYNCED,   // the same with flush.messages=1; it commits a response before it fetches again
     FETCHER_CATCH_UP, // for those outside the ISR and behind the high watermark, in small responses
+    FETCHER_BULK,     // for topics that would make the responses of the first two slow
     FETCHER_KINDS
 };
 
@@ -53,7 +54,7 @@ struct followed_luggage {
     struct follower_position at;
     struct follower_source source;
     log_offset saved_start;
-    mono_us tier_resync_after;
+    mono_us tier_resync_after, bulk_until;
     uint8_t failures;
     bool behind, accepted, disk_full;
 };
@@ -80,6 +81,7 @@ struct followed {
     struct list_node throttle_link; // in `throttled`
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
     mono_us tier_resync_after;      // the store has failed: until then, fetch whatever the leader has
+    mono_us bulk_until;             // its topic is bulk until then
     bool behind;                    // of the leader's high watermark, or not known
     bool got_much;                  // in the last response, so that its commit bypasses the journal
     uint8_t state;                  // enum followed_state
@@ -130,6 +132,7 @@ struct fetcher {
         enum followed_state asking; // ListOffsets: the state of the partitions it names
     } pending;
     mono_us round_trip;         // the shortest on this connection; 0 none yet
+    bool was_slow;              // the last response was large and late
     mono_us clock_due;          // when a fetch next carries this node's wall clock
     struct arena arena;         // of the request being built or the response being read
     struct log_limit log_limit; // of warnings
@@ -156,6 +159,7 @@ struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *ke
 // an older position to the leader.
 struct followed_luggage followed_leave(struct followed *e);
 void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage); // with its reference
+void fetcher__find_misplaced(struct fetcher *f); // makes FETCHING partitions of another kind CROSSING
 void fetcher__cross(struct fetcher *f); // hands the CROSSING partitions to the fetchers of their kinds
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
@@ -176,6 +180,10 @@ void followed__abandon_task(struct followed *e);
 // Saves the log start in the background, unless that is under way, and then has it reported.
 void followed__save_start(struct followed *e);
 void followed__abandon_saving(struct followed *e);
+
+// fetcher_bulk.c. Before a response's partitions are read. True: others may have changed their kind too.
+struct kp_fetch_response;
+bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r);
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.
 void fetcher__send_fetch(struct fetcher *f);

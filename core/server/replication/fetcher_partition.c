@@ -48,6 +48,8 @@ static enum fetcher_kind kind_of(const struct followed *e)
         return FETCHER_PLAIN;
     if (!e->at.in_isr && e->behind)
         return FETCHER_CATCH_UP;
+    if (node_now(e->fetcher->loop) < e->bulk_until)
+        return FETCHER_BULK;
     return e->at.synced ? FETCHER_SYNCED : FETCHER_PLAIN;
 }
 
@@ -401,6 +403,7 @@ struct followed_luggage followed_leave(struct followed *e)
                                        .source = e->source,
                                        .saved_start = e->saved_start,
                                        .tier_resync_after = e->tier_resync_after,
+                                       .bulk_until = e->bulk_until,
                                        .failures = e->failures,
                                        .behind = e->behind,
                                        .accepted = e->accepted,
@@ -420,6 +423,7 @@ void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage
     e->source = luggage->source;
     e->saved_start = luggage->saved_start;
     e->tier_resync_after = luggage->tier_resync_after;
+    e->bulk_until = luggage->bulk_until;
     e->failures = luggage->failures;
     e->behind = luggage->behind;
     e->accepted = luggage->accepted;
@@ -427,12 +431,22 @@ void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage
     followed__resume(e);
 }
 
+void fetcher__find_misplaced(struct fetcher *f)
+{
+    LIST_FOR_EACH_SAFE(node, &f->in_state[FOLLOWED_FETCHING])
+    {
+        struct followed *e = LIST_ENTRY(node, struct followed, link);
+        if (is_misplaced(e))
+            enter(e, FOLLOWED_CROSSING);
+    }
+}
+
 void fetcher__cross(struct fetcher *f)
 {
     while (fetcher__has(f, FOLLOWED_CROSSING)) {
         struct followed *from =
             LIST_ENTRY(list_first(&f->in_state[FOLLOWED_CROSSING]), struct followed, link);
-        if (!is_misplaced(from)) { // the leader has been replaced by another release meanwhile
+        if (!is_misplaced(from)) { // its time as bulk has ended, or the leader's release has changed
             followed__resume(from);
             continue;
         }

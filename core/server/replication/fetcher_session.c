@@ -129,7 +129,7 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
         r->replica_id = c->id;
     }
     r->max_wait_ms = c->replica_fetch_wait_ms_max;
-    if ((fetcher__has(f, FOLLOWED_ON_DISK) || fetcher__has(f, FOLLOWED_THROTTLED)) &&
+    if ((f->was_slow || fetcher__has(f, FOLLOWED_ON_DISK) || fetcher__has(f, FOLLOWED_THROTTLED)) &&
         r->max_wait_ms > SHORT_WAIT_MS)
         r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
@@ -223,8 +223,11 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     f->failures = 0;
     f->session_id = response.session_id;
     f->session_epoch = response.session_id == 0 ? 0 : f->session_epoch % INT32_MAX + 1;
+    bool kinds_changed = fetcher__review_bulk(f, &response);
     for (int32_t t = 0; t < response.responses_count; t++)
         for (int32_t i = 0; i < response.responses[t].partitions_count; i++)
             read_partition(f, response.responses[t].topic_id, &response.responses[t].partitions[i]);
+    if (kinds_changed)
+        fetcher__find_misplaced(f);
     return 0;
 }

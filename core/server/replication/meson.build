@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'fetcher.c',
+  'fetcher_bulk.c',
   'fetcher_disk.c',
   'fetcher_offsets.c',
   'fetcher_partition.c',
