@@ -42,7 +42,8 @@ void socket_tune(struct node *n, int fd, bool dialled)
 
 static bool wants_read(const struct node_conn *c)
 {
-    return c->state == CONN_OPEN && !c->paused && !c->choked && !c->starved;
+    return c->state == CONN_OPEN && !c->paused && !c->choked && !c->starved &&
+           !list_is_linked(&c->handshake.link);
 }
 
 // A connection that is not read would not show the peer's end.
@@ -212,6 +213,7 @@ void conn_fail(struct node_conn *c, int reason)
     list_remove(&c->dirty_link);
     list_remove(&c->resume_link);
     list_remove(&c->late_link);
+    list_remove(&c->handshake.link);
     list_add_tail(&c->loop->dying, &c->dirty_link);
     conn_watch(c);
 }

@@ -407,13 +407,20 @@ static bool receive(struct node_conn *c)
 void conn_read(struct node_conn *c)
 {
     struct node_loop *l = c->loop;
-    size_t before = l->turn_bytes;
-    if (before >= NET_TURN_BYTES_MAX) {
+    if (l->turn_bytes >= NET_TURN_BYTES_MAX) {
         if (!list_is_linked(&c->late_link))
             list_add_tail(&l->late, &c->late_link);
         return;
     }
-    while (may_deliver(c) && l->turn_bytes < NET_TURN_BYTES_MAX && receive(c) &&
+    if (c->handshake.stage == HANDSHAKE_OVER || !handshakes_take(c))
+        conn_read_now(c);
+}
+
+void conn_read_now(struct node_conn *c)
+{
+    struct node_loop *l = c->loop;
+    size_t before = l->turn_bytes;
+    while (may_deliver(c) && receive(c) && l->turn_bytes < NET_TURN_BYTES_MAX &&
            l->turn_bytes - before < NET_READ_BURST_BYTES)
         continue;
     if (c->state == CONN_OPEN)

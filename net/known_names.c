@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// A bounded map from host names to their last addresses, under the node's mutex.
+// A bounded map from host names to their last addresses, and a set of nodes' addresses, under the node's
+// mutex.
 #include "net/known_names.h"
+
+#include <arpa/inet.h>
 
 #include "core/base/mem.h"
 #include "net/world.h"
@@ -79,10 +82,44 @@ bool known_names_is_due(struct node *n, const char *host)
     return is_due;
 }
 
-void known_names_free(struct node *n)
+static void forget_all(struct hmap *map)
 {
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&n->names, &at)) != NULL;)
+    for (const struct hmap_slot *slot; (slot = hmap_next(map, &at)) != NULL;)
         mem_free(slot->value);
+    hmap_clear(map);
+}
+
+void known_names_add_addresses(struct node *n, const struct addresses *of_node)
+{
+    pthread_mutex_lock(&n->mutex);
+    if (hmap_count(&n->addresses) >= NET_NAMES_MAX)
+        forget_all(&n->addresses);
+    for (unsigned i = 0; i < of_node->count; i++) {
+        const union address *a = &of_node->items[i];
+        const void *bytes = a->any.sa_family == AF_INET ? (const void *)&a->four.sin_addr : &a->six.sin6_addr;
+        char text[INET6_ADDRSTRLEN];
+        if (!inet_ntop(a->any.sa_family, bytes, text, sizeof text) ||
+            hmap_get(&n->addresses, slice_str(text)))
+            continue;
+        char *kept = mem_strdup(text);
+        (void)hmap_put(&n->addresses, slice_str(kept), kept);
+    }
+    pthread_mutex_unlock(&n->mutex);
+}
+
+bool known_names_has_address(struct node *n, const char *address)
+{
+    pthread_mutex_lock(&n->mutex);
+    bool has = hmap_get(&n->addresses, slice_str(address)) != NULL;
+    pthread_mutex_unlock(&n->mutex);
+    return has;
+}
+
+void known_names_free(struct node *n)
+{
+    forget_all(&n->addresses);
+    forget_all(&n->names);
+    hmap_fini(&n->addresses);
     hmap_fini(&n->names);
 }

@@ -12,6 +12,9 @@ void known_names_answer(struct node *n, const char *host, const struct addresses
 bool known_names_get(struct node *n, const char *host, struct addresses *out); // false: none are known
 // Whether the name is unknown, or due for a lookup that nobody waits for. Those come to about one a second.
 bool known_names_is_due(struct node *n, const char *host);
+// Notes the addresses of another node. They are forgotten when there are too many, so call it regularly.
+void known_names_add_addresses(struct node *n, const struct addresses *of_node);
+bool known_names_has_address(struct node *n, const char *address); // as node_conn_peer writes it
 void known_names_free(struct node *n);
 
 #endif

@@ -25,9 +25,10 @@
 #define NET_CONNS_MIN 16                     // connections that are taken however low that limit is
 #define NET_CONNS_MORE                                                                                       \
     16 // connections of listeners with a magic number above the limit: the quorum comes first
-#define NET_HANDSHAKE_MS 10000  // a peer that has not finished the TLS handshake by then is closed
-#define NET_CLOSE_FLUSH_MS 1000 // a closing connection's last bytes have this long
-#define NET_HANG_UP_MS 3000     // a peer that has closed only its sending side gets this long for a response
+#define NET_HANDSHAKE_MS 10000      // a peer that has not finished the TLS handshake by then is closed
+#define NET_HANDSHAKE_BURST_US 3000 // of handshakes without a rest: what a request may wait in a wave
+#define NET_CLOSE_FLUSH_MS 1000     // a closing connection's last bytes have this long
+#define NET_HANG_UP_MS 3000 // a peer that has closed only its sending side gets this long for a response
 #define NET_FRAME_MEMORY_MIN (64ull << 20)     // least budget for frames, on the smallest machine
 #define NET_FRAME_STEP_BYTES ((2u << 20) - 64) // most room for a frame of which little has arrived ...
 #define NET_FRAME_GROWTH 4                     // ... and beyond that, this many times what has arrived

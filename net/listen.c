@@ -38,6 +38,7 @@ static void adopt(struct node_listener *l, struct node_loop *loop, int fd)
         return;
     }
     c->accepted = true;
+    c->handshake = (struct handshake){.stage = HANDSHAKE_NEW, .listener = l};
     c->listener_magic = l->opts.magic;
     c->head_wanted = l->opts.magic != 0;
     c->accept_magic = l->opts.accept_magic;

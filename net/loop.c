@@ -311,6 +311,7 @@ struct node_loop *node_loop_create(struct node *n, const char *name)
     list_init(&l->late);
     list_init(&l->partial);
     list_init(&l->dying);
+    handshakes_init(&l->handshakes);
     list_init(&l->dials);
     list_init(&l->lookups);
     l->timer_ms = UINT64_MAX;
@@ -363,6 +364,7 @@ void loop_stop_join(struct node_loop *l)
     (void)uv_loop_close(&l->uv);
     for (size_t i = 0; i < l->held_count; i++)
         chunk_unref(l->held[i]);
+    handshakes_fini(&l->handshakes);
     mem_free(l->held);
     chunk_unref(l->recv);
     chunk_unref(l->scratch);

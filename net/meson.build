@@ -22,6 +22,7 @@ net_lib = static_library('net', files(
     'conn_read.c',
     'conn_write.c',
     'dial.c',
+    'handshakes.c',
     'http_server.c',
     'http_tls.c',
     'listen.c',

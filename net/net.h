@@ -40,6 +40,7 @@ unsigned net_cores(void);
 // Calls `found` with each address (4 or 16 bytes) of a host name. Blocks. False: the name does not resolve.
 bool net_lookup(const char *name, void (*found)(void *data, struct slice address), void *data);
 // On the loop, every few seconds: looks a name up now and then, so that its first dial needs no name server.
+// Handshakes from its addresses do not wait behind those of clients.
 void net_keep_name(struct node_loop *l, const char *host);
 
 // Signals are tasks of a loop: `task` is posted to `loop` each time the signal comes (several at once may

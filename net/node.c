@@ -222,6 +222,7 @@ int node_create(const struct net_options *opts, struct node **out, struct errmsg
     }
     (void)pthread_mutex_init(&n->mutex, NULL);
     hmap_init(&n->names, HMAP_SLICE);
+    hmap_init(&n->addresses, HMAP_SLICE);
     (void)pthread_cond_init(&n->changed, NULL);
     metrics_init(&n->own_metrics);
     n->metrics =

@@ -132,8 +132,13 @@ void resolver_start(struct node_loop *l, const char *host, unsigned per_name)
 
 void net_keep_name(struct node_loop *l, const char *host)
 {
-    struct addresses numeric;
-    if (*host && !l->draining && !resolve(host, true, &numeric) && known_names_is_due(l->node, host))
+    if (!*host || l->draining)
+        return;
+    struct addresses known;
+    bool is_numeric = resolve(host, true, &known);
+    if (is_numeric || known_names_get(l->node, host, &known))
+        known_names_add_addresses(l->node, &known);
+    if (!is_numeric && known_names_is_due(l->node, host))
         resolver_start(l, host, 1);
 }
 

@@ -7,8 +7,10 @@
 
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 
 #include "core/base/mem.h"
+#include "core/base/time_limit.h"
 #include "net/certificates.h"
 #include "net/tls/mapping_rules.h"
 #include "net/tls/stream.h"
@@ -19,6 +21,7 @@ struct tls_conn {
     struct node_conn *conn;            // whose
     const struct mapping_rules *rules; // NULL: the peer's certificate names no user
     struct node_timer deadline;        // of the handshake
+    struct time_limit limit;           // for that timer
     bool established;                  // it is complete
     char peer[INET6_ADDRSTRLEN];       // for log lines; a reset socket no longer tells
     uint16_t peer_port;                // the same
@@ -117,16 +120,32 @@ static void deadline_cb(struct node_timer *timer)
     conn_fail(t->conn, ERR_TIMEOUT);
 }
 
+bool conn_tls_is_pending(const struct node_conn *c)
+{
+    return c->transport->recv == tls_recv && !((const struct tls_conn *)c->transport_data)->established;
+}
+
+void conn_tls_hold(struct node_conn *c, bool held)
+{
+    struct tls_conn *t = c->transport_data;
+    time_limit_hold(&t->limit, c->loop, &t->deadline, held);
+    // A client that has given up waiting is not worth a key exchange, which would make further ones give up.
+    if (!held && !t->stream.greeted && poll(&(struct pollfd){.fd = c->fd, .events = POLLRDHUP}, 1, 0) > 0)
+        conn_fail(c, 0);
+}
+
 void conn_use_tls(struct node_conn *c, struct node_tls *tls, const char *host)
 {
     static const struct transport transport = {
         .name = "tls", .recv = tls_recv, .send = tls_send, .flush = tls_flush, .close = tls_close};
     struct tls_conn *t = mem_alloc(sizeof *t);
-    *t = (struct tls_conn){
-        .conn = c, .rules = host ? NULL : certificates_rules(tls), .deadline.fire = deadline_cb};
+    *t = (struct tls_conn){.conn = c,
+                           .rules = host ? NULL : certificates_rules(tls),
+                           .deadline.fire = deadline_cb,
+                           .limit.left_us = NET_HANDSHAKE_MS * 1000ULL};
     node_conn_peer(c, t->peer, sizeof t->peer, &t->peer_port);
     tls_stream_init(&t->stream, certificates_session(tls, host), c->fd);
-    node_timer_start(c->loop, &t->deadline, NET_HANDSHAKE_MS);
+    time_limit_hold(&t->limit, c->loop, &t->deadline, false);
     c->transport = &transport;
     c->transport_data = t;
     c->buffered_in = host != NULL; // the client speaks first, from its first read

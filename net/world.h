@@ -18,6 +18,7 @@
 #include "core/base/logline.h"
 #include "core/base/metrics.h"
 #include "core/base/node.h"
+#include "net/handshakes.h"
 #include "net/limits.h"
 #include "net/net.h"
 #include "net/resolver.h"
@@ -87,6 +88,7 @@ struct node {
     mono_us created;
     struct warned_name warned[NET_WARNED_NAMES];  // see resolver_warn
     struct hmap names;                            // see known_names.h
+    struct hmap addresses;                        // the same
     _Atomic int64_t frame_bytes;                  // memory in received frames, as the loops have reported it
     _Atomic mono_us tidy_due;                     // when a loop may trim the process's memory again
     atomic_bool heap_untidy;                      // a loop has become quiet since then
@@ -138,6 +140,7 @@ struct node_loop {
     struct list late;                     // readable when the turn had received enough (node_conn.late_link)
     struct list partial;                  // with undelivered bytes, oldest first (node_conn.in_link)
     struct list dying;                    // `closed` is to be called (node_conn.dirty_link)
+    struct handshakes handshakes;         // that wait for their turn
     struct list dials;                    // in progress (net_dial.link)
     struct list lookups;                  // running (resolver.c)
     union address silent[NET_SILENT_ADDRESSES]; // addresses that recently timed out
@@ -188,6 +191,8 @@ struct transport {
 extern const struct transport transport_plain;
 // Before conn_start. `host` is the name that was dialled, or NULL for an accepted connection.
 void conn_use_tls(struct node_conn *c, struct node_tls *tls, const char *host);
+bool conn_tls_is_pending(const struct node_conn *c); // it uses TLS, and the handshake is not complete
+void conn_tls_hold(struct node_conn *c, bool held);  // that handshake waits for its turn; the end may fail it
 
 enum conn_state {
     CONN_OPEN,     // frames flow
@@ -217,6 +222,7 @@ struct node_conn {
     struct list_node dirty_link;                          // in loop.dirty or loop.dying
     struct list_node resume_link;                         // in loop.resumed or loop.starved
     struct list_node late_link;                           // in loop.late
+    struct handshake handshake;                           // of an accepted connection
     struct net_dial *dial;                                // while no lookup has confirmed its address
     struct node_loop *loop;                               // for life
     const struct transport *transport;                    // how bytes travel
@@ -293,6 +299,7 @@ void socket_bound_silence(struct node *n, int fd); // of a connection between no
 
 // ---- conn_read.c
 void conn_read(struct node_conn *c);          // the socket is readable
+void conn_read_now(struct node_conn *c);      // ... and its turn has come
 void conn_read_late(struct node_loop *l);     // reads those that the last turn has passed over
 void conn_parse_on(struct node_conn *c);      // delivers what was kept while paused
 void conn_starved_check(struct node_loop *l); // memory may be there again

@@ -115,6 +115,10 @@ struct node_conn_ops {
     // The peer hung up some seconds ago and the connection is still paused: true closes it without reading
     // what is left. May be NULL.
     bool (*may_drop)(struct node_conn *c);
+    // Until an accepted connection has logged in, it may have to wait behind other logins. It is `held`
+    // meanwhile, and that time must not count against it. Both may be NULL.
+    bool (*is_logging_in)(struct node_conn *c);
+    void (*hold_login)(struct node_conn *c, bool held);
 };
 struct node_conn_limits {
     uint32_t

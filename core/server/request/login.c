@@ -5,6 +5,7 @@
 #include "core/base/bytes.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
+#include "core/base/time_limit.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/metadata_request.h"
@@ -42,6 +43,7 @@ struct login {
     char *token;                     // id of the delegation token behind the session; may be NULL
     mono_us session_end;             // 0: never
     mono_us next_renewal;            // no re-authentication before this time
+    struct time_limit limit;         // of the first login
     struct node_timer timer;         // the first login's deadline, the failure delay or the token's check
 };
 
@@ -149,6 +151,17 @@ static void limit_frames(struct login *l)
     node_conn_set_frame_limit(l->conn->conn, small ? SMALL_FRAME_BYTES : limit);
 }
 
+bool login_is_pending(const struct request_conn *c)
+{
+    return c->login && !c->login->user && c->login->state != LOGIN_FAILED;
+}
+
+void login_hold(struct request_conn *c, bool held)
+{
+    if (login_is_pending(c))
+        time_limit_hold(&c->login->limit, loop_of(c->login), &c->login->timer, held);
+}
+
 void login_open(struct request_conn *c)
 {
     struct login *l = c->login = mem_alloc(sizeof *l);
@@ -156,7 +169,8 @@ void login_open(struct request_conn *c)
         .conn = c, .listener = c->listener->login, .mechanism = SASL_MECHANISMS, .timer.fire = timer_cb};
     limit_frames(l);
     node_conn_allow_magic(c->conn, false);
-    node_timer_start(loop_of(l), &l->timer, l->listener->timeout_ms);
+    l->limit.left_us = l->listener->timeout_ms * 1000ULL;
+    login_hold(c, false);
 }
 
 void login_close(struct request_conn *c)

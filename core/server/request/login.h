@@ -33,6 +33,8 @@ void login_open(struct request_conn *c);
 void login_close(struct request_conn *c);
 bool login_is_valid(const struct request_conn *c);   // logged in, and the session is not over
 bool login_has_failed(const struct request_conn *c); // its output is being held back
+bool login_is_pending(const struct request_conn *c); // the first one; false without SASL
+void login_hold(struct request_conn *c, bool held);  // stops or continues the time limit of that one
 // Sees each frame before its header is read, and may replace it. ERR_LOGIN: close the connection.
 int login_screen(struct request *rq);
 // If the request interrupts the exchange, finishes it, fails the login and returns true.

@@ -841,8 +841,22 @@ static bool may_drop_cb(struct node_conn *conn)
     return c->last != NULL && c->last->api_key != KP_API_PRODUCE;
 }
 
-static const struct node_conn_ops request_conn_ops = {
-    .frame = frame_cb, .closed = closed_cb, .drained = drained_cb, .may_drop = may_drop_cb};
+static bool is_logging_in_cb(struct node_conn *conn)
+{
+    return login_is_pending(node_conn_data(conn));
+}
+
+static void hold_login_cb(struct node_conn *conn, bool held)
+{
+    login_hold(node_conn_data(conn), held);
+}
+
+static const struct node_conn_ops request_conn_ops = {.frame = frame_cb,
+                                                      .closed = closed_cb,
+                                                      .drained = drained_cb,
+                                                      .may_drop = may_drop_cb,
+                                                      .is_logging_in = is_logging_in_cb,
+                                                      .hold_login = hold_login_cb};
 
 const struct request_context *request_conn_context(struct node_conn *conn)
 {

@@ -3,6 +3,7 @@ groups = [
   'cgroup',
   'conn',
   'fair',
+  'handshakes',
   'hostile',
   'loop',
   'mapping_rules',
