@@ -13,6 +13,7 @@ N11 and N12 run once, side by side. The others run one at a time, --pairs times.
 """
 import contextlib
 import functools
+import json
 import os
 import subprocess
 import sys
@@ -232,11 +233,11 @@ def lagging_topic(trial: Trial) -> None:
     trial.start_writers(RECORD_BYTES // 10)
     begun = trial.begin('the flood began')
     copied = NARROW_BYTES_PER_SECOND / 2  # the leader sends each record twice
-    trial.network.inside('clients', os.path.join(trial.bench.opts.build, 'tests', 'bench', 'load'), 'produce', *map(str, [
-        '--host', leader.host, '--port', leader.port, '--topic', 'flood', '--partitions', stock_writes.PARTITIONS, '--acks', 1, '--window', 64,
+    flood = trial.network.inside('clients', os.path.join(trial.bench.opts.build, 'tests', 'bench', 'load'), 'produce', *map(str, [
+        '--host', leader.host, '--port', leader.port, '--topic', 'flood', '--partitions', stock_writes.PARTITIONS, '--acks', 1, '--window', 1024,
         '--batch-bytes', FLOOD_BATCH_BYTES, '--rate', int(1.5 * copied / FLOOD_BATCH_BYTES), '--seconds', FLOOD_SECONDS]))
     trial.record_latencies(begun, begun + FLOOD_SECONDS)
-    trial.record_verdicts()
+    trial.record_verdicts(gb_per_s=json.loads(flood)['gb_per_s'])
 
 
 def run_trial(bench: Any, row: str, peer: str, network: hosts.Hosts) -> None:
