@@ -20,7 +20,8 @@ kraft_dump = executable('kraft-dump',
   install: true)
 
 kclient_lib = static_library('kclient',
-  files('client/cluster.c', 'client/conn.c', 'client/copy_file.c', 'client/login.c', 'client/security.c'),
+  files('client/ask.c', 'client/cluster.c', 'client/conn.c', 'client/copy_file.c', 'client/errands.c',
+        'client/list_offsets.c', 'client/login.c', 'client/security.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [sasl_dep, tls_dep, recovery_dep, protocol_dep, base_dep])
@@ -48,7 +49,7 @@ admin_sources = files(
   'kraft-admin/session/admin.c', 'kraft-admin/session/denial.c', 'kraft-admin/session/group_client.c',
   'kraft-admin/session/group_rows.c', 'kraft-admin/session/inventory.c', 'kraft-admin/session/names.c',
   'kraft-admin/session/no_quorum.c', 'kraft-admin/session/profile.c', 'kraft-admin/session/profile_options.c',
-  'kraft-admin/session/impact_report.c',
+  'kraft-admin/session/asking.c', 'kraft-admin/session/group_batch.c', 'kraft-admin/session/impact_report.c',
   'kraft-admin/session/releases.c', 'kraft-admin/session/session.c', 'kraft-admin/session/waiting.c',
   'kraft-admin/cluster/cluster.c', 'kraft-admin/cluster/diagnostics.c', 'kraft-admin/cluster/health.c',
   'kraft-admin/topics/configs.c', 'kraft-admin/topics/elect_preview.c', 'kraft-admin/topics/offsets.c',
@@ -66,7 +67,7 @@ admin_sources = files(
   'kraft-admin/apply/scalars.c', 'kraft-admin/apply/sources.c', 'kraft-admin/apply/strimzi.c', 'kraft-admin/apply/topics.c',
   'kraft-admin/apply/topics_fit.c', 'kraft-admin/apply/users.c',
   'kraft-admin/groups/clients.c', 'kraft-admin/groups/groups.c', 'kraft-admin/groups/groups_describe.c',
-  'kraft-admin/groups/groups_health.c',
+  'kraft-admin/groups/groups_health.c', 'kraft-admin/groups/groups_lookup.c',
   'kraft-admin/groups/groups_lag.c', 'kraft-admin/groups/groups_reset.c', 'kraft-admin/groups/groups_share.c',
   'kraft-admin/groups/groups_streams.c', 'kraft-admin/groups/txn.c', 'kraft-admin/groups/txn_blockers.c',
   'kraft-admin/security/acls.c', 'kraft-admin/security/acls_explain.c', 'kraft-admin/security/acls_options.c',

@@ -178,7 +178,7 @@ int kclient_any(struct kclient *c, struct kclient_conn **out, struct errmsg *err
     return 0;
 }
 
-static struct kclient_broker *find_broker(struct kclient *c, node_id id)
+struct kclient_broker *kclient_find_broker(struct kclient *c, node_id id)
 {
     for (size_t i = 0; i < c->brokers_count; i++)
         if (c->brokers[i].id == id)
@@ -196,9 +196,10 @@ static void take_brokers(struct kclient *c, const struct kp_metadata_response *r
         fresh[i].id = b->node_id;
         fresh[i].port = (uint16_t)b->port;
         snprintf(fresh[i].host, sizeof(fresh[i].host), SLICE_FMT, SLICE_ARG(b->host));
-        struct kclient_broker *old = find_broker(c, b->node_id);
+        struct kclient_broker *old = kclient_find_broker(c, b->node_id);
         if (old && old->port == fresh[i].port && strcmp(old->host, fresh[i].host) == 0) {
             fresh[i].conn = old->conn;
+            fresh[i].silent = old->silent;
             old->conn = NULL;
         }
     }
@@ -210,7 +211,7 @@ static void take_brokers(struct kclient *c, const struct kp_metadata_response *r
     c->cluster_id = r->cluster_id.len > 0 ? slice_dup_str(r->cluster_id) : NULL;
 }
 
-int kclient_refresh(struct kclient *c, struct errmsg *err)
+int kclient_refresh_addresses(struct kclient *c, struct errmsg *err)
 {
     struct kp_metadata_request q;
     struct kp_metadata_response r;
@@ -228,14 +229,30 @@ int kclient_refresh(struct kclient *c, struct errmsg *err)
     return rc;
 }
 
+int kclient_refresh(struct kclient *c, struct errmsg *err)
+{
+    for (size_t i = 0; i < c->brokers_count; i++)
+        c->brokers[i].silent = false;
+    return kclient_refresh_addresses(c, err);
+}
+
 int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struct errmsg *err)
 {
     int rc;
-    if (!find_broker(c, id) && (rc = kclient_refresh(c, err)))
+    if (!kclient_find_broker(c, id) && (rc = kclient_refresh(c, err)))
         return rc;
-    struct kclient_broker *b = find_broker(c, id);
+    struct kclient_broker *b = kclient_find_broker(c, id);
     if (!b)
         return err_set(err, ERR_NOTFOUND, "the cluster has no live broker %d", id);
+    if ((rc = kclient_reach(c, b, err)) == 0)
+        *out = b->conn;
+    return rc;
+}
+
+int kclient_reach(const struct kclient *c, struct kclient_broker *b, struct errmsg *err)
+{
+    node_id id = b->id;
+    int rc;
     if (b->conn && b->conn->fd < 0) {
         kclient_hangup(b->conn);
         b->conn = NULL;
@@ -248,6 +265,5 @@ int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struc
         err_prefix(err, "broker %d advertises %s:%u", id, b->host, b->port);
         return rc;
     }
-    *out = b->conn;
     return 0;
 }

@@ -290,17 +290,28 @@ int kclient_receive_raw(struct kclient_conn *c, struct arena *arena, struct slic
     return transfer_all(c, POLLIN, data, len, deadline, err);
 }
 
+static int receive_frame(struct kclient_conn *c, struct arena *arena, struct slice *frame, struct errmsg *err)
+{
+    int rc = kclient_receive_raw(c, arena, frame, err);
+    c->in_flight -= rc == 0;
+    return rc;
+}
+
 int kclient_receive(struct kclient_conn *c, int api_key, int version, void *response, struct arena *arena,
                     struct errmsg *err)
+{
+    struct slice frame = SLICE_NULL;
+    int rc = receive_frame(c, arena, &frame, err);
+    return rc ? rc : kclient_decode(c, api_key, version, frame, response, arena, err);
+}
+
+int kclient_decode(struct kclient_conn *c, int api_key, int version, struct slice frame, void *response,
+                   struct arena *arena, struct errmsg *err)
 {
     const struct kp_api_info *api = kp_api_find(api_key);
     struct kp_response_header h;
     struct kp_reader r;
-    struct slice frame = SLICE_NULL;
-    int rc = kclient_receive_raw(c, arena, &frame, err);
-    if (rc)
-        return rc;
-    c->in_flight--;
+    int rc;
     kp_reader_init(&r, frame, arena, err);
     if ((rc = kp_header_read_response(&r, api, version, &h)) == 0) {
         if (h.correlation_id < c->awaited)
@@ -328,18 +339,27 @@ int kclient_version(const struct kclient_conn *c, int api_key, int limit)
     return high >= low ? high : -1;
 }
 
-int kclient_call(struct kclient_conn *c, int api_key, int version, const void *request, void *response,
-                 struct arena *arena, struct errmsg *err)
+int kclient_exchange(struct kclient_conn *c, int api_key, int *version, const void *request,
+                     struct slice *frame, struct arena *arena, struct errmsg *err)
 {
-    int usable = kclient_version(c, api_key, version);
-    if (usable < 0 || (version >= 0 && usable != version))
+    int usable = kclient_version(c, api_key, *version);
+    if (usable < 0 || (*version >= 0 && usable != *version))
         return err_set(err, ERR_UNSUPPORTED,
                        "%s:%u does not support %s%s (a controller's port, or another release?): name a "
                        "broker's listener in --bootstrap-server",
                        c->host, c->port, kp_api_find(api_key)->name,
-                       version >= 0 ? " at the required version" : "");
+                       *version >= 0 ? " at the required version" : "");
+    *version = usable;
     int rc = kclient_send(c, api_key, usable, request, err);
-    return rc ? rc : kclient_receive(c, api_key, usable, response, arena, err);
+    return rc ? rc : receive_frame(c, arena, frame, err);
+}
+
+int kclient_call(struct kclient_conn *c, int api_key, int version, const void *request, void *response,
+                 struct arena *arena, struct errmsg *err)
+{
+    struct slice frame = SLICE_NULL;
+    int rc = kclient_exchange(c, api_key, &version, request, &frame, arena, err);
+    return rc ? rc : kclient_decode(c, api_key, version, frame, response, arena, err);
 }
 
 static void learn_versions(struct kclient_conn *c, const struct kp_api_versions_response *r)

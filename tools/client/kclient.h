@@ -56,16 +56,17 @@ int64_t kclient_now_ns(void); // the same clock
 // ---- one connection
 
 struct kclient_conn {
-    struct kclient_options opts;       // as given
-    int fd;                            // socket; -1 after an error: the connection is of no more use
-    struct tls_stream *tls;            // on top of it; NULL: plaintext
-    char host[KCLIENT_HOST_BYTES];     // where it leads
-    uint16_t port;                     // where it leads
-    int32_t next_correlation;          // of the next request
-    int32_t awaited;                   // lowest correlation id that the next response may have
-    int32_t in_flight;                 // requests whose response has yet to be read
-    size_t request_bytes;              // of the last request
-    int64_t login_due_ms;              // when the SASL session must be renewed; 0: never
+    struct kclient_options opts;   // as given
+    int fd;                        // socket; -1 after an error: the connection is of no more use
+    struct tls_stream *tls;        // on top of it; NULL: plaintext
+    char host[KCLIENT_HOST_BYTES]; // where it leads
+    uint16_t port;                 // where it leads
+    int32_t next_correlation;      // of the next request
+    int32_t awaited;               // lowest correlation id that the next response may have
+    int32_t in_flight;             // requests whose response has yet to be read
+    size_t request_bytes;          // of the last request
+    int64_t login_due_ms;          // when the SASL session must be renewed; 0: never
+    bool was_repeated;             // the last response says that a controller got the request more than once
     int16_t min_version[KP_API_SLOTS]; // what the server advertises; 0 to -1 where it has no such API
     int16_t max_version[KP_API_SLOTS];
 };
@@ -96,6 +97,13 @@ int kclient_call(struct kclient_conn *c, int api_key, int version, const void *r
 int kclient_send(struct kclient_conn *c, int api_key, int version, const void *request, struct errmsg *err);
 int kclient_receive(struct kclient_conn *c, int api_key, int version, void *response, struct arena *arena,
                     struct errmsg *err);
+
+// A call whose response is decoded later, perhaps by another thread. Frames are decoded in their order.
+// *version becomes the one that was used.
+int kclient_exchange(struct kclient_conn *c, int api_key, int *version, const void *request,
+                     struct slice *frame, struct arena *arena, struct errmsg *err);
+int kclient_decode(struct kclient_conn *c, int api_key, int version, struct slice frame, void *response,
+                   struct arena *arena, struct errmsg *err);
 
 // Waits until a response begins to arrive or the connection breaks. False if `deadline_ns` or a signal comes
 // first; the connection stays open.
@@ -134,6 +142,8 @@ struct kclient {
     // If not 0, kclient_node gives up on a broker that does not answer a new connection within this time, and
     // does not try it again before the next refresh. For requests whose answer is optional.
     int dial_ms;
+    int64_t deadline_ms; // if not 0, no errand begins after this time
+    int64_t gave_up_ms;  // when kclient_ask last ran out of patience; 0: never
 };
 
 // Connects to the first address of "host:port,host" that answers; the default port is 9092. An address that
@@ -152,6 +162,12 @@ int kclient_any(struct kclient *c, struct kclient_conn **out, struct errmsg *err
 int kclient_refresh(struct kclient *c, struct errmsg *err);
 // A live connection to a broker of the last refresh. ERR_NOTFOUND: the cluster has no such broker.
 int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struct errmsg *err);
+
+// The two halves of kclient_node, without a refresh. Threads may reach different brokers at once.
+struct kclient_broker *kclient_find_broker(struct kclient *c, node_id id);
+int kclient_reach(const struct kclient *c, struct kclient_broker *b, struct errmsg *err);
+// A refresh after which the silent brokers stay so.
+int kclient_refresh_addresses(struct kclient *c, struct errmsg *err);
 
 // Takes "host:port", "[v6]:port"; false: not an address.
 bool kclient_parse_address(const char *text, size_t len, char host[KCLIENT_HOST_BYTES], uint16_t *port);

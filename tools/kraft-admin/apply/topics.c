@@ -291,12 +291,17 @@ static void plan_min_isr(struct apply *p, const struct topic *t, const struct mi
                                           .place = t->map->place});
 }
 
-static void compare_configs_and_order(struct apply *p, const struct topic *t, const listed_topic *now)
+static bool compares_configs(const struct apply *p, const struct topic *t)
+{
+    return t->configs_count > 0 || p->prune[APPLY_CONFIGS];
+}
+
+static void compare_configs_and_order(struct apply *p, const struct topic *t, const listed_topic *now,
+                                      const json_t *configs)
 {
     json_t *own = json_object();
     apply_locate(p, t->map->place);
-    bool has_configs = t->configs_count > 0 || p->prune[APPLY_CONFIGS];
-    int status = has_configs ? configs_of_topic(p->a, slice_str(t->name), own) : ADMIN_OK;
+    int status = compares_configs(p, t) ? configs_of_topic(p->a, configs, slice_str(t->name), own) : ADMIN_OK;
     config_changes changes = compare_configs(p, t, own);
     struct min_isr_order order = {0};
     if (status == ADMIN_OK)
@@ -308,11 +313,12 @@ static void compare_configs_and_order(struct apply *p, const struct topic *t, co
     json_decref(own);
 }
 
-static void compare_topic(struct apply *p, const struct topic *t, const listed_topic *now)
+static void compare_topic(struct apply *p, const struct topic *t, const listed_topic *now,
+                          const json_t *configs)
 {
     struct admin *a = p->a;
     struct apply_step step = {.request = t, .validates = true};
-    compare_configs_and_order(p, t, now);
+    compare_configs_and_order(p, t, now, configs);
     if (t->partitions && t->partitions != now->partitions_count) {
         step.send = send_partitions;
         step.place = document_get(t->map, "partitions")->place;
@@ -370,23 +376,34 @@ static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes
                        .send = apply_create_topic, .request = t, .validates = true, .place = t->map->place});
 }
 
+static const listed_topic *find_listed(const struct kp_metadata_response *r, const char *name)
+{
+    const listed_topic key = {.name = slice_str(name)};
+    return r->topics_count > 0 ? bsearch(&key, r->topics, (size_t)r->topics_count, sizeof key, by_name)
+                               : NULL;
+}
+
 static void plan_topics(struct apply *p, void *entries, size_t count)
 {
     struct kp_metadata_response r;
     if (!apply_check(p, list_topics(p->a, &r)))
         return;
-    json_t *shapes = json_object();
+    json_t *shapes = json_object(), *configs = json_object();
+    const struct topic *all = entries;
+    for (size_t i = 0; i < count; i++)
+        if (compares_configs(p, &all[i]) && find_listed(&r, all[i].name))
+            json_object_set_new(configs, all[i].name, json_null());
+    configs_read_ahead(p->a, configs);
     for (struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
-        const listed_topic key = {.name = slice_str(t->name)};
-        const listed_topic *now =
-            r.topics_count > 0 ? bsearch(&key, r.topics, (size_t)r.topics_count, sizeof key, by_name) : NULL;
+        const listed_topic *now = find_listed(&r, t->name);
         apply_fit_topic(p, t, &r, now ? most_replicas(now) : 0);
         if (now)
-            compare_topic(p, t, now);
+            compare_topic(p, t, now, configs);
         else if (!t->put_off)
             plan_creation(p, t, shapes);
     }
     json_decref(shapes);
+    json_decref(configs);
     for (int32_t i = 0; p->prune[APPLY_TOPICS] && i < r.topics_count; i++) {
         const char *name = apply_string(p->a, r.topics[i].name);
         if (r.topics[i].is_internal || strncmp(name, "__", 2) == 0 || apply_is_declared(p, "topic", name))
@@ -414,13 +431,18 @@ static int export_topics(struct admin *a, json_t *entries)
 {
     struct kp_metadata_response r;
     int status = list_topics(a, &r);
+    json_t *all = json_object();
+    for (int32_t i = 0; status == ADMIN_OK && i < r.topics_count; i++)
+        if (!r.topics[i].is_internal)
+            json_object_set_new(all, apply_string(a, r.topics[i].name), json_null());
+    configs_read_ahead(a, all);
     for (int32_t i = 0; status == ADMIN_OK && i < r.topics_count; i++) {
         const listed_topic *t = &r.topics[i];
         if (t->is_internal)
             continue;
         json_t *own = json_object(), *configs = NULL, *value;
         const char *key;
-        status = configs_of_topic(a, t->name, own);
+        status = configs_of_topic(a, all, t->name, own);
         json_object_foreach(own, key, value)
         {
             if (!json_is_string(value) || belongs_to_moves(key))
@@ -434,6 +456,7 @@ static int export_topics(struct admin *a, json_t *entries)
                                                  factor_of(t) ? json_integer(factor_of(t)) : NULL, "configs",
                                                  configs));
     }
+    json_decref(all);
     return status;
 }
 

@@ -10,7 +10,6 @@
 // It lasts until the client is used in another way. Arrays are in the order of a->client->brokers.
 struct fan_out {
     struct admin *a;
-    struct kclient_conn **conns;
     size_t count; // above 0
 };
 

@@ -75,7 +75,7 @@ static int ask_coordinators(struct attempt *t, bool releases, int *least)
 static int hold(struct attempt *t)
 {
     for (size_t i = 0; i < t->brokers.count; i++) {
-        if (kclient_version(t->brokers.conns[i], KP_API_HOLD_COMMITS, -1) < 0) {
+        if (kclient_version(t->a->client->brokers[i].conn, KP_API_HOLD_COMMITS, -1) < 0) {
             backup_note(t->m->left_out, MAY_BE_TORN ", since not all brokers run Kraft 0.6 or later");
             return 0;
         }
@@ -136,7 +136,7 @@ static int read_topics(struct attempt *t)
     struct kp_metadata_response r;
     for (size_t i = 0; i < count; i++)
         q.topics[i].name = slice_str(names_at(t->names, i));
-    int err = kclient_call(t->brokers.conns[0], KP_API_METADATA, -1, &q, &r, &a->arena, &a->err);
+    int err = admin_call_node(a, a->client->brokers[0].id, KP_API_METADATA, -1, &q, &r);
     if (err != 0)
         return err;
     t->m->topics = mem_calloc((size_t)r.topics_count + 1, sizeof *t->m->topics);

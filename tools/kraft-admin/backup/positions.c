@@ -20,7 +20,7 @@ static int list_groups(struct group_client *g, json_t **out)
 {
     json_t *found = NULL;
     int err = kclient_refresh(g->a->client, &g->a->err);
-    int status = err != 0 ? admin_failed(g->a, err) : group_list_cluster(g, group_list_broker, &found);
+    int status = err != 0 ? admin_failed(g->a, err) : group_list_all(g, &found);
     *out = json_incref(found);
     return status;
 }

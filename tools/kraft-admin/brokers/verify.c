@@ -8,6 +8,7 @@
 #include "tools/kraft-admin/brokers/verify.h"
 
 #include "core/base/mem.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define GROUP_PARTITIONS_MAX 500
@@ -21,31 +22,34 @@ struct selection {
 
 // ---- brokers --------------------------------------------------------------------------------------------
 
-static const char *connect_broker(struct admin *a, const struct kp_metadata_response *m,
-                                  struct verify_broker *b)
+// Takes the connections over from the client, because requests stay in flight on them.
+static void connect_brokers(struct verify *v)
 {
-    for (int32_t i = 0; i < m->brokers_count; i++) {
-        if (m->brokers[i].node_id != b->id)
+    struct admin *a = v->admin;
+    struct kclient_errands errands = {.arena = &a->arena};
+    for (struct verify_broker *b = v->brokers; b < v->brokers + v->brokers_count; b++)
+        kclient_errands_add(&errands, b->id, KP_API_VERIFY_REPLICAS, NULL)->data = b;
+    (void)kclient_refresh(a->client, &a->err);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        struct verify_broker *b = e->data;
+        b->problem = e->err == ERR_NOTFOUND ? "it is down" : e->failure;
+        if (b->problem)
             continue;
-        const char *host = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->brokers[i].host));
-        if (kclient_dial_broker(&b->conn, host, (uint16_t)m->brokers[i].port, m->cluster_id, b->id,
-                                &a->client->opts, &a->err) != 0)
-            return arena_printf(&a->arena, "%s", a->err.text);
-        return kclient_version(b->conn, KP_API_VERIFY_REPLICAS, 0) == 0
-                   ? NULL
-                   : "it is Apache Kafka or a Kraft older than 0.2.0, which cannot verify replicas";
+        struct kclient_broker *known = kclient_find_broker(a->client, b->id);
+        b->conn = known->conn;
+        known->conn = NULL;
+        if (kclient_version(b->conn, KP_API_VERIFY_REPLICAS, 0) != 0)
+            b->problem = "it is Apache Kafka or a Kraft older than 0.2.0, which cannot verify replicas";
     }
-    return "it is down";
 }
 
-static struct verify_broker *broker_of(struct verify *v, const struct kp_metadata_response *m, broker_id id)
+static struct verify_broker *broker_of(struct verify *v, broker_id id)
 {
     for (int32_t i = 0; i < v->brokers_count; i++)
         if (v->brokers[i].id == id)
             return &v->brokers[i];
     struct verify_broker *b = &v->brokers[v->brokers_count++];
     *b = (struct verify_broker){.id = id};
-    b->problem = connect_broker(v->admin, m, b);
     return b;
 }
 
@@ -72,9 +76,10 @@ void verify_open(struct verify *v, const struct kp_metadata_response *metadata, 
                 .replicas = arena_zalloc(arena, (size_t)from->replica_nodes_count * sizeof *p->replicas + 1),
                 .replicas_count = from->replica_nodes_count};
             for (int32_t k = 0; k < p->replicas_count; k++)
-                p->replicas[k].broker = broker_of(v, metadata, from->replica_nodes[k]);
+                p->replicas[k].broker = broker_of(v, from->replica_nodes[k]);
         }
     }
+    connect_brokers(v);
 }
 
 void verify_close(struct verify *v)

@@ -196,11 +196,11 @@ static int check_older_broker(struct health *h, broker_id id, int16_t *error)
     return rc == 0 && h->may_describe ? ask_older_broker(h, id, error) : rc;
 }
 
-static int ask_broker(struct health *h, broker_id id, int16_t *error)
+static int take_problems(struct health *h, const struct kclient_errand *e, int16_t *error)
 {
-    const struct kp_describe_problems_request q = {.cluster = false};
+    broker_id id = e->node;
     struct kp_describe_problems_response r;
-    int rc = admin_call_node(h->a, id, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
+    int rc = admin_answer(h->a, e, &r);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED ? check_older_broker(h, id, error) : rc;
     h->relay = id;
@@ -212,25 +212,30 @@ static int ask_broker(struct health *h, broker_id id, int16_t *error)
 }
 
 // Returns whether the broker answers.
-static bool check_broker(struct health *h, broker_id id)
+static bool check_broker(struct health *h, const struct kclient_errand *e)
 {
     int16_t error = KE_NONE;
-    int rc = ask_broker(h, id, &error);
+    int rc = take_problems(h, e, &error);
     if (rc != 0 || error != KE_NONE)
-        problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(id), "%s",
+        problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(e->node), "%s",
                      rc ? h->a->err.text : kafka_error_name(error));
     return rc == 0;
 }
 
 static void check_brokers(struct health *h, const struct kp_describe_cluster_response *cluster)
 {
+    const struct kp_describe_problems_request q = {.cluster = false};
+    struct admin *a = h->a;
+    struct kclient_errands errands = {.arena = &a->arena};
     int up = 0;
     for (int32_t i = 0; i < cluster->brokers_count; i++) {
         if (cluster->brokers[i].is_fenced)
             problems_add(&h->found, PROBLEM_BROKER_DOWN, OF_NODE(cluster->brokers[i].broker_id), NULL);
         else
-            up += check_broker(h, cluster->brokers[i].broker_id);
+            (void)kclient_errands_add(&errands, cluster->brokers[i].broker_id, KP_API_DESCRIBE_PROBLEMS, &q);
     }
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
+        up += check_broker(h, e);
     set_number(h, "brokers", cluster->brokers_count);
     set_number(h, "brokers_up", up);
     if (up < h->expected)

@@ -20,6 +20,7 @@
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "tools/kraft-admin/controllers/migrate.h"
 #include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/migration/config_review.h"
 
 #define LEVEL_OF_KAFKA_3_7 19 // the highest metadata.version that a release supports names it
@@ -470,10 +471,13 @@ static void check_all(struct survey *s, const struct kp_metadata_response *m)
             n->broker = true;
     }
     qsort(s->c->nodes, s->c->count, sizeof *s->c->nodes, compare_nodes);
+    s->a->client->dial_ms = s->a->timeout_ms; // silent brokers are waited for once, and together
+    (void)admin_ask_listed(s->a, m, KP_API_API_VERSIONS, NULL);
     for (unsigned i = 0; i < s->c->count; i++) {
         check_broker(s, &s->c->nodes[i]);
         forget_responses(s);
     }
+    s->a->client->dial_ms = 0;
     int next = 0;
     for (const char *address; (address = args_each(&s->a->args, "controller", &next));)
         check_controller(s, address);

@@ -3,15 +3,16 @@
 #include "core/protocol/client_tally.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define SAMPLE_MS 1000 // a broker's rates cover the time since it was last asked
 
 // A broker that fails is named, and the others are still listed.
-static int ask_broker(struct admin *a, broker_id id, const char *topic, client_report *out)
+static int take_report(struct admin *a, const struct kclient_errand *e, client_report *out)
 {
-    struct kp_describe_clients_request request = {.topic = slice_str(topic)};
-    int err = admin_call_node(a, id, KP_API_DESCRIBE_CLIENTS, -1, &request, out);
+    broker_id id = e->node;
+    int err = admin_answer(a, e, out);
     if (err == ERR_UNSUPPORTED)
         return admin_refused(a, "broker %d cannot list its clients; that needs Kraft 0.3.0", id);
     if (err != 0)
@@ -26,25 +27,29 @@ static int collect(struct admin *a, const struct kp_metadata_response *m, const 
                    client_report all[CLIENT_ROLES])
 {
     int status = ADMIN_OK;
-    bool *answers = arena_alloc(&a->arena, (size_t)m->brokers_count + 1);
+    const struct kp_describe_clients_request request = {.topic = slice_str(topic)};
+    struct kclient_errands errands = {.arena = &a->arena};
     client_report report;
-    for (int32_t i = 0; i < m->brokers_count; i++) {
-        answers[i] = ask_broker(a, m->brokers[i].node_id, topic, &report) == ADMIN_OK;
-        status = answers[i] ? status : ADMIN_REFUSED;
+    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_DESCRIBE_CLIENTS, &request); e;
+         e = e->next) {
+        if (take_report(a, e, &report) == ADMIN_OK)
+            (void)kclient_errands_add(&errands, e->node, KP_API_DESCRIBE_CLIENTS, &request);
+        else
+            status = ADMIN_REFUSED;
     }
     sleep_ms(SAMPLE_MS);
     struct client_tally tallies[CLIENT_ROLES];
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         client_tally_init(&tallies[role], &a->arena, SIZE_MAX);
-    for (int32_t i = 0; i < m->brokers_count; i++) {
-        if (!answers[i] || ask_broker(a, m->brokers[i].node_id, topic, &report) != ADMIN_OK) {
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        if (take_report(a, e, &report) != ADMIN_OK) {
             status = ADMIN_REFUSED;
             continue;
         }
         if (report.readers_count < 0)
             (void)admin_refused(
                 a, "warning: broker %d does not tell who fetches or is throttled; that needs Kraft 0.5.0",
-                m->brokers[i].node_id);
+                e->node);
         for (enum client_role role = 0; role < CLIENT_ROLES; role++)
             client_tally_add_report(&tallies[role], &report, role, slice_str(topic));
     }

@@ -2,59 +2,97 @@
 // kraft-admin groups: the table of its commands, and those that configure or delete something.
 #include "tools/kraft-admin/groups/groups.h"
 
+#include "core/protocol/gen/delete_groups_request.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
 #define DELETE_GROUPS_VERSION 2
 
-static int refuse_with_members(struct group_client *g)
+static int refuse_with_members(struct admin *a, const char *id)
 {
-    return admin_refused(g->a, "group %s has members; stop its consumers first", g->id);
+    return admin_refused(a, "group %s has members; stop its consumers first", id);
 }
 
 // At a terminal, the preview has warned already.
+static bool was_previewed(const struct admin *a)
+{
+    return admin_may_ask(a) && !args_flag(&a->args, "dry-run");
+}
+
 static int warn_of_deletion(struct group_client *g, const json_t *changed)
 {
-    bool previewed = admin_may_ask(g->a) && !args_flag(&g->a->args, "dry-run");
-    return previewed ? ADMIN_OK : groups_warn_if_in_use(g, changed);
+    return was_previewed(g->a) ? ADMIN_OK : groups_warn_if_in_use(g, changed);
 }
 
-static int preview_deletion(struct group_client *g, json_t *rows)
+static void preview_deletion(struct group_client *g, struct group_batch batch, json_t *rows)
 {
-    json_t *group, *offsets;
-    int status = group_lookup(g, &group);
-    if (status == ADMIN_OK && !group)
-        return admin_refusal(g->a, slice_str(g->id), KE_GROUP_ID_NOT_FOUND, SLICE_NULL);
-    if (status == ADMIN_OK && field_at(group, "members", 0))
-        return refuse_with_members(g);
-    if (status || (status = g->share ? share_group_offsets(g, &offsets) : group_committed(g, &offsets)))
-        return status;
-    if (!g->share && (status = warn_of_deletion(g, NULL)))
-        return status;
-    int count = (int)json_object_size(offsets);
-    json_t *row = json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets", count);
-    impact_of_offsets(g->a,
-                      (struct impact_change){IMPACT_DELETE_GROUP, slice_str(g->id), .amount = count,
-                                             .undo.share = g->share},
-                      row);
-    json_array_append_new(rows, row);
-    return ADMIN_OK;
+    groups_lookup(g, batch);
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        if (e->status == ADMIN_OK && !e->described)
+            e->status = admin_refusal(g->a, slice_str(e->id), KE_GROUP_ID_NOT_FOUND, SLICE_NULL);
+        if (e->status == ADMIN_OK && field_at(e->described, "members", 0))
+            e->status = refuse_with_members(g->a, e->id);
+    }
+    groups_read_offsets(g, batch, COMMITS_WITH_AGES);
+    batch = group_batch_where(g, batch, NULL);
+    for (size_t i = 0; i < batch.count; i++) {
+        const struct group_entry *e = batch.at[i];
+        int count = (int)json_object_size(e->offsets);
+        json_t *row = json_pack("{s:s, s:b, s:i}", "group", e->id, "dry_run", true, "offsets", count);
+        groups_warn_of_use(g, e, NULL);
+        impact_of_offsets(g->a,
+                          (struct impact_change){IMPACT_DELETE_GROUP, slice_str(e->id), .amount = count,
+                                                 .undo.share = e->share},
+                          row);
+        json_array_append_new(rows, row);
+    }
 }
 
-static int delete_group(struct group_client *g, json_t *rows)
+static const void *ask_deletion(struct slice *ids, int32_t count, struct arena *arena)
 {
-    json_t *r;
-    int status = warn_of_deletion(g, NULL);
-    if (status)
-        return status;
-    status = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
-                        json_pack("{s:[s]}", "groupsNames", g->id), &r);
-    if (group_error(r) == KE_NON_EMPTY_GROUP)
-        return refuse_with_members(g);
-    if (status == ADMIN_OK && (status = group_check(g, r)) == ADMIN_OK)
-        json_array_append_new(rows, json_pack("{s:s}", "group", g->id));
-    return status;
+    const struct kp_delete_groups_request q = {.groups_names = ids, .groups_names_count = count};
+    return arena_dup(arena, &q, sizeof q);
+}
+
+static bool may_be_missing(const struct group_entry *e)
+{
+    return json_object_size(e->offsets) == 0 && e->error != KE_GROUP_AUTHORIZATION_FAILED;
+}
+
+// Afterwards a group that exists has `offsets` or is `described`. A refusal is left to the deletion.
+static void look_before_deletion(struct group_client *g, struct group_batch batch)
+{
+    (void)group_batch_try_commits(g, batch, COMMITS_WITH_AGES);
+    for (size_t i = 0; !was_previewed(g->a) && i < batch.count; i++)
+        groups_warn_of_use(g, batch.at[i], NULL);
+    batch = group_batch_where(g, batch, may_be_missing);
+    g->a->muted = true;
+    groups_lookup(g, batch);
+    g->a->muted = false;
+    for (size_t i = 0; i < batch.count; i++)
+        batch.at[i]->status = ADMIN_OK;
+}
+
+static void delete_groups(struct group_client *g, struct group_batch batch, json_t *rows)
+{
+    static const struct group_api api = {KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION, "results", ask_deletion,
+                                         false};
+    look_before_deletion(g, batch);
+    group_batch_call(g, batch, &api);
+    batch = group_batch_where(g, batch, NULL);
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        bool existed = e->described || json_object_size(e->offsets) > 0;
+        if (e->error == KE_GROUP_ID_NOT_FOUND && e->was_repeated && existed)
+            e->error = KE_NONE;
+        if (e->error == KE_NON_EMPTY_GROUP)
+            e->status = refuse_with_members(g->a, e->id);
+        if (e->error == KE_NONE)
+            json_array_append_new(rows, json_pack("{s:s}", "group", e->id));
+    }
+    group_batch_check(g, batch);
 }
 
 static int groups_delete(struct group_client *g)
@@ -67,10 +105,13 @@ static int groups_delete(struct group_client *g)
     if (status)
         return status;
     json_t *rows = json_array();
-    for (size_t i = 0; (g->id = names_at(names, i)); i++) {
-        g->coordinator = -1;
-        int one = dry_run ? preview_deletion(g, rows) : delete_group(g, rows);
-        status = one == ADMIN_OK ? status : one;
+    for (size_t next = 0; next < json_array_size(names); group_release(g)) {
+        struct group_batch batch = group_batch_next(g, names, &next);
+        if (dry_run)
+            preview_deletion(g, batch, rows);
+        else
+            delete_groups(g, batch, rows);
+        status = group_batch_status(batch, status);
     }
     (void)admin_print(g->a, rows, &view);
     return status;

@@ -4,119 +4,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
 #include "core/metadata/topic_name.h"
-#include "core/protocol/gen/consumer_protocol_assignment.h"
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
 
-#define DESCRIBE_GROUPS_VERSION 5 // an unknown group is "Dead", not an error
-#define QUICK_LAG_MS 2000         // that groups list spends on lag without --lag
+#define QUICK_ANSWER_MS 2000 // for each request about a lag without --lag
+#define QUICK_LAG_MS 10000   // for all of them
 #define CLEAR_SCREEN "\033[H\033[2J"
-
-// ---- members
-
-// Adds what a member is assigned, as a list and as text such as "orders:0,1 refunds:2".
-static void add_assignment(json_t *member, const json_t *topics, const char *name_key)
-{
-    struct strbuf text = {0};
-    json_t *list = json_array(), *topic, *p;
-    for (size_t i = 0; (topic = json_array_get(topics, i)); i++) {
-        json_array_append_new(list, json_pack("{s:s, s:O}", "topic", field_text(topic, name_key),
-                                              "partitions", json_object_get(topic, "partitions")));
-        strbuf_printf(&text, "%s%s", i ? " " : "", field_text(topic, name_key));
-        for (size_t k = 0; (p = field_at(topic, "partitions", k)); k++)
-            strbuf_printf(&text, "%c%lld", k ? ',' : ':', json_integer_value(p));
-    }
-    json_object_set_new(member, "assignment", list);
-    json_object_set_new(member, "assignment_text", json_string(strbuf_text(&text)));
-    strbuf_fini(&text);
-}
-
-static json_t *group_of(struct group_client *g, const json_t *d, const char *type)
-{
-    bool classic = strcmp(type, "classic") == 0;
-    const char *protocol_type = classic ? field_text(d, "protocolType") : type;
-    json_t *members = group_hold(g, json_object()), *m;
-    for (size_t i = 0; (m = field_at(d, "members", i)); i++) {
-        json_t *member =
-            json_pack("{s:s, s:O?, s:s, s:s}", "member_id", field_text(m, "memberId"), "instance_id",
-                      json_object_get(m, classic ? "groupInstanceId" : "instanceId"), "client_id",
-                      field_text(m, "clientId"), "host", field_text(m, "clientHost"));
-        const json_t *topics = json_object_get(json_object_get(m, "assignment"), "topicPartitions");
-        if (classic && strcmp(protocol_type, "consumer") == 0)
-            topics = json_object_get(group_unpack(g, &kp_consumer_protocol_assignment_type,
-                                                  json_object_get(m, "memberAssignment")),
-                                     "assignedPartitions");
-        add_assignment(member, topics, classic ? "topic" : "topicName");
-        if (strcmp(type, "streams") == 0)
-            streams_member_add_tasks(member, m);
-        json_object_set_new(members, field_text(m, "memberId"), member);
-    }
-    return group_hold(g,
-                      json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:O}", "group", g->id, "type", type,
-                                "protocol_type", protocol_type, "state", field_text(d, "groupState"),
-                                "assignor", field_text(d, classic ? "protocolData" : "assignorName"),
-                                "coordinator", g->coordinator, "member_count", (int)json_object_size(members),
-                                "members", group_sorted(g, members, "member_id")));
-}
-
-// While share groups or streams groups are turned off, only ListGroups shows them.
-static bool is_listed_as(struct group_client *g, const char *type)
-{
-    json_t *r, *listed;
-    if (group_call_node(g, g->coordinator, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION,
-                        json_pack("{s:[s]}", "typesFilter", type), &r) != 0)
-        return false;
-    for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
-        if (strcmp(field_text(listed, "groupId"), g->id) == 0)
-            return true;
-    return false;
-}
-
-static bool is_missing(json_t *response)
-{
-    return !response || group_error(response) == KE_GROUP_ID_NOT_FOUND ||
-           group_error(response) == KE_UNSUPPORTED_VERSION;
-}
-
-static int lookup_streams_group(struct group_client *g, json_t **out)
-{
-    json_t *r;
-    int status = streams_group_describe(g, &r);
-    if (status ||
-        (is_missing(r) && !(group_error(r) == KE_UNSUPPORTED_VERSION && is_listed_as(g, "streams"))))
-        return status;
-    if ((status = group_check(g, r)) || (status = streams_group_add_partitions(g, field_at(r, "groups", 0))))
-        return status;
-    *out = group_of(g, field_at(r, "groups", 0), "streams");
-    return ADMIN_OK;
-}
-
-int group_lookup(struct group_client *g, json_t **out)
-{
-    json_t *r;
-    *out = NULL;
-    g->share = false;
-    int status = group_call(g, KP_API_DESCRIBE_GROUPS, DESCRIBE_GROUPS_VERSION,
-                            json_pack("{s:[s]}", "groups", g->id), &r);
-    bool classic = strcmp(field_text(field_at(r, "groups", 0), "groupState"), "Dead") != 0;
-    if (status == ADMIN_OK && !classic)
-        status =
-            group_call(g, KP_API_CONSUMER_GROUP_DESCRIBE, 0, json_pack("{s:[s]}", "groupIds", g->id), &r);
-    bool missing = is_missing(r);
-    if (status == ADMIN_OK && missing)
-        status = share_group_describe(g, &r);
-    if (status == ADMIN_OK && missing && group_error(r) == KE_UNSUPPORTED_VERSION && is_listed_as(g, "share"))
-        return group_check(g, r);
-    if (status || (missing && !g->share))
-        return status ? status : lookup_streams_group(g, out);
-    *out = group_of(g, field_at(r, "groups", 0), classic ? "classic" : g->share ? "share" : "consumer");
-    return group_check(g, r);
-}
 
 // ---- describe
 
@@ -212,22 +109,33 @@ static void explain_stalls(struct admin *a, const json_t *rows)
     }
 }
 
-static int describe_group(struct group_client *g, json_t *groups)
+static int refuse_unknown(struct admin *a, const char *id)
 {
-    struct admin *a = g->a;
-    json_t *group, *rows;
-    int status = group_lookup(g, &group);
-    if (status == ADMIN_OK && !group) {
-        const char *similar = names_suggest(a, NAMES_GROUP, slice_str(g->id));
-        return admin_refused(a, "group %s does not exist%s", g->id,
-                             *similar ? similar : "; 'kraft-admin groups list' shows those that do");
+    const char *similar = names_suggest(a, NAMES_GROUP, slice_str(id));
+    return admin_refused(a, "group %s does not exist%s", id,
+                         *similar ? similar : "; 'kraft-admin groups list' shows those that do");
+}
+
+static void describe_batch(struct group_client *g, struct group_batch batch, json_t *groups)
+{
+    groups_lookup(g, batch);
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        e->summary = e->described;
+        if (e->status == ADMIN_OK && !e->described)
+            e->status = refuse_unknown(g->a, e->id);
     }
-    if (status || (status = groups_add_lag(g, group, &rows)) ||
-        (g->share && (status = add_share_details(g, group, rows))))
-        return status;
-    json_object_set(group, "partitions", rows);
-    json_array_append(groups, group);
-    return ADMIN_OK;
+    groups_add_lag(g, batch);
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        g->id = e->id;
+        if (e->status == ADMIN_OK && e->share)
+            e->status = add_share_details(g, e->summary, e->rows);
+        if (e->status != ADMIN_OK)
+            continue;
+        json_object_set(e->summary, "partitions", e->rows);
+        json_array_append(groups, e->summary);
+    }
 }
 
 static void print_group(struct admin *a, json_t *group)
@@ -252,10 +160,10 @@ static int describe_once(struct group_client *g, const json_t *names, bool watch
     struct admin *a = g->a;
     json_t *groups = group_hold(g, json_array());
     int status = ADMIN_OK;
-    for (size_t i = 0; status != ADMIN_UNREACHABLE && (g->id = names_at(names, i)); i++) {
-        g->coordinator = -1;
-        int one = describe_group(g, groups);
-        status = one == ADMIN_OK ? status : one;
+    for (size_t next = 0; status != ADMIN_UNREACHABLE && next < json_array_size(names);) {
+        struct group_batch batch = group_batch_next(g, names, &next);
+        describe_batch(g, batch, groups);
+        status = group_batch_status(batch, status);
     }
     if (json_array_size(groups) == 0)
         return status;
@@ -320,25 +228,37 @@ static void keep_named(json_t *groups, const json_t *names)
     json_object_update_new(groups, kept);
 }
 
+// Once a group has failed, the rest are not waited for. *missed counts those that are left without a lag.
+static int add_lag(struct group_client *g, const json_t *groups, enum kclient_patience patience,
+                   size_t *missed)
+{
+    int status = ADMIN_OK;
+    for (size_t next = 0; next < json_array_size(groups); group_release(g)) {
+        struct group_batch batch = group_batch_next(g, groups, &next);
+        batch.patience = status == ADMIN_OK ? patience : KCLIENT_BRIEF;
+        groups_add_lag(g, batch);
+        status = group_batch_status(batch, status);
+        for (size_t i = 0; i < batch.count; i++) {
+            if (batch.at[i]->status == ADMIN_OK)
+                continue;
+            groups_forget_lag(batch.at[i]->summary);
+            ++*missed;
+        }
+    }
+    return status;
+}
+
 // A lag that nobody asked for must neither fail the list nor hold it up for long.
 static void add_lag_if_quick(struct group_client *g, json_t *groups)
 {
     struct admin *a = g->a;
-    int64_t deadline = kclient_now_ms() + QUICK_LAG_MS;
     size_t missed = 0;
-    json_t *group, *rows;
-    kclient_set_timeout(a->client, QUICK_LAG_MS < a->timeout_ms ? QUICK_LAG_MS : a->timeout_ms);
+    kclient_set_timeout(a->client, QUICK_ANSWER_MS < a->timeout_ms ? QUICK_ANSWER_MS : a->timeout_ms);
     a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    a->client->deadline_ms = kclient_now_ms() + QUICK_LAG_MS;
     a->muted = true;
-    for (size_t i = 0; (group = json_array_get(groups, i)); i++) {
-        g->id = field_text(group, "group");
-        g->coordinator = (node_id)field_number(group, "coordinator");
-        if (kclient_now_ms() >= deadline || groups_add_lag(g, group, &rows) != ADMIN_OK) {
-            groups_forget_lag(group);
-            missed++;
-        }
-        group_release(g);
-    }
+    (void)add_lag(g, groups, KCLIENT_BRIEF, &missed);
+    a->client->deadline_ms = 0;
     a->muted = false;
     if (missed > 0)
         (void)admin_refused(a, "the lag of %zu group%s is not shown; --lag waits for it", missed,
@@ -354,21 +274,18 @@ int groups_list(struct group_client *g)
     int rc = kclient_refresh(a->client, &a->err);
     if (rc)
         return admin_failed(a, rc);
-    json_t *found, *group, *rows, *names;
+    json_t *found, *names;
     int status = names_select(a, NAMES_GROUP, false, &names), lag_status = ADMIN_OK;
     if (status)
         return status;
-    status = group_list_cluster(g, group_list_broker, &found);
+    status = group_list_all(g, &found);
     if (args_flag(&a->args, "group"))
         keep_named(found, names);
     json_t *groups = json_incref(group_sorted(g, found, "group"));
-    for (size_t i = 0; lag && lag_status == ADMIN_OK && (group = json_array_get(groups, i)); i++) {
-        g->id = field_text(group, "group");
-        g->coordinator = (node_id)field_number(group, "coordinator");
-        lag_status = groups_add_lag(g, group, &rows);
-        group_release(g);
-    }
-    if (!lag)
+    size_t missed = 0;
+    if (lag)
+        lag_status = add_lag(g, groups, KCLIENT_INSIST, &missed);
+    else
         add_lag_if_quick(g, groups);
     const struct view view = {.empty = status ? NULL : "no groups",
                               .columns = {{"GROUP", "{group}"},

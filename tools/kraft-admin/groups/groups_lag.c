@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Computes a group's lag in records and in time, how much of it has expired, and how old its commits are.
-#include <strings.h>
-
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/topics/topics.h"
 
@@ -120,123 +118,165 @@ static void sum_commits(json_t *group, json_t *rows)
     set_commits(group, newest_ms, total);
 }
 
-// Returns whether the log starts after the commit in any partition.
-static bool count_expired(json_t *behind, const json_t *commits)
+static void count_expired(json_t *row, const json_t *commit)
 {
-    bool any = false;
-    for (void *it = json_object_iter(behind); it; it = json_object_iter_next(behind, it)) {
-        json_t *row = json_object_iter_value(it);
-        int64_t committed =
-            field_number(json_object_get(commits, json_object_iter_key(it)), "committed_offset");
-        int64_t expired = distance(committed, field_number(row, "start_offset"));
-        json_object_set_new(row, "expired", json_integer(expired));
-        any |= expired > 0;
-    }
-    return any;
+    json_object_set_new(
+        row, "expired",
+        json_integer(distance(field_number(commit, "committed_offset"), field_number(row, "start_offset"))));
+}
+
+static bool has_expired(const struct group_entry *e)
+{
+    for (size_t i = 0; i < json_array_size(e->rows); i++)
+        if (field_number(json_array_get(e->rows, i), "expired") > 0)
+            return true;
+    return false;
+}
+
+static json_t *rows_behind(struct group_client *g, struct group_batch batch)
+{
+    json_t *behind = group_hold(g, json_array()), *row;
+    for (size_t i = 0; i < batch.count; i++)
+        for (size_t k = 0; (row = json_array_get(batch.at[i]->rows, k)); k++)
+            if (lag_of(row) > 0)
+                json_array_append(behind, row);
+    return behind;
 }
 
 // Adds "expired": the offsets that were deleted before the group had read them. An application may delete
 // what it has just committed, as Kafka Streams does, so only commits that are read after the starts prove
-// that.
-static int add_expired(struct group_client *g, json_t *behind)
+// that. They replace `offsets`.
+static int add_expired(struct group_client *g, struct group_batch batch)
 {
+    json_t *behind = rows_behind(g, batch), *row;
     int status = group_list_offsets(
         g, behind, &(struct offsets_query){.into = "start_offset", .timestamp = OFFSET_EARLIEST});
-    json_t *commits = NULL;
-    if (status != ADMIN_OK || !count_expired(behind, behind))
-        return status;
-    status = group_committed(g, &commits);
-    (void)count_expired(behind, commits);
+    for (size_t i = 0; (row = json_array_get(behind, i)); i++)
+        count_expired(row, row);
+    batch = group_batch_where(g, batch, has_expired);
+    group_batch_read_commits(g, batch, COMMITS_PLAIN);
+    for (size_t i = 0; i < batch.count; i++)
+        for (size_t k = 0; (row = json_array_get(batch.at[i]->rows, k)); k++)
+            if (field_number(row, "expired") > 0)
+                count_expired(row, group_find_row(batch.at[i]->offsets, field_text(row, "topic"),
+                                                  field_number(row, "partition")));
     return status;
 }
 
-// Lists the partitions of the group's topics that hold records but have no commit. Where its consumers will
-// start in them is their own choice, so their lag is unknown.
-static int add_uncommitted(struct group_client *g, json_t *group, const json_t *table, json_t *existing)
+static int find_existing(struct group_client *g, const json_t *rows, json_t **existing)
 {
-    json_t *missing = group_hold(g, json_object());
-    for (void *it = json_object_iter(existing); it; it = json_object_iter_next(existing, it)) {
-        const json_t *row = json_object_iter_value(it);
-        if (field_number(json_object_get(table, json_object_iter_key(it)), "committed_offset") < 0)
-            (void)group_row(missing, field_text(row, "topic"), field_number(row, "partition"));
+    json_t *topics = group_hold(g, json_object());
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        (void)group_row(topics, field_text(json_array_get(rows, i), "topic"), 0);
+    return json_object_size(topics) > 0 ? group_partitions(g, topics, existing) : ADMIN_OK;
+}
+
+// The partitions of the group's topics that have no commit. All groups share the rows of the table `missing`.
+static json_t *list_uncommitted(const struct group_entry *e, const json_t *existing, json_t *missing)
+{
+    json_t *list = json_array();
+    const char *previous = "";
+    for (size_t i = 0; !e->share && i < json_array_size(e->rows); i++) {
+        const char *topic = field_text(json_array_get(e->rows, i), "topic");
+        for (int64_t p = 0; strcmp(topic, previous) != 0 && group_find_row(existing, topic, p); p++)
+            if (field_number(group_find_row(e->offsets, topic, p), "committed_offset") < 0)
+                json_array_append(list, group_row(missing, topic, p));
+        previous = topic;
     }
+    return list;
+}
+
+// Lists those of them that hold records. Where a group's consumers will start in them is their own choice, so
+// their lag is unknown.
+static int add_uncommitted(struct group_client *g, struct group_batch batch, const json_t *existing)
+{
+    json_t *missing = group_hold(g, json_object()), *lists = group_hold(g, json_array()), *row;
+    for (size_t i = 0; i < batch.count; i++)
+        json_array_append_new(lists, list_uncommitted(batch.at[i], existing, missing));
     int status = group_list_offsets(
         g, missing, &(struct offsets_query){.into = "start_offset", .timestamp = OFFSET_EARLIEST});
     if (status == ADMIN_OK)
         status = group_list_offsets(
             g, missing, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
-    json_t *rows = group_sorted(g, missing, "topic");
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        json_t *row = json_array_get(rows, i);
-        int64_t records = distance(field_number(row, "start_offset"), field_number(row, "end_offset"));
-        json_object_set_new(row, "records", records < 0 ? json_null() : json_integer(records));
-        if (records != 0)
-            json_array_append(json_object_get(group, "uncommitted"), row);
+    for (size_t i = 0; i < batch.count; i++) {
+        json_t *uncommitted = json_array();
+        for (size_t k = 0; (row = json_array_get(json_array_get(lists, i), k)); k++) {
+            int64_t records = distance(field_number(row, "start_offset"), field_number(row, "end_offset"));
+            json_object_set_new(row, "records", records < 0 ? json_null() : json_integer(records));
+            if (records != 0)
+                json_array_append(uncommitted, row);
+        }
+        json_object_set_new(batch.at[i]->summary, "uncommitted", uncommitted);
     }
     return status;
 }
 
 // Offsets in a topic that was deleted do not count.
-static int judge_sum(struct group_client *g, json_t *group, json_t *table)
+static void judge_sum(const struct group_entry *e, const json_t *existing)
 {
-    json_t *existing = NULL;
-    json_object_set_new(group, "uncommitted", json_array());
-    int status = json_object_size(table) > 0 ? group_partitions(g, table, &existing) : ADMIN_OK;
-    if (status == ADMIN_OK && !g->share)
-        status = add_uncommitted(g, group, table, existing);
-    bool partial = field_at(group, "uncommitted", 0) != NULL;
-    for (void *it = json_object_iter(existing); it; it = json_object_iter_next(existing, it)) {
-        const json_t *row = json_object_get(table, json_object_iter_key(it));
-        partial |=
-            row && field_number(row, "lag") < 0 && (g->share || field_number(row, "committed_offset") >= 0);
-    }
-    json_object_set_new(group, "lag_partial", json_boolean(partial && field_number(group, "lag") >= 0));
+    bool partial = field_at(e->summary, "uncommitted", 0) != NULL;
+    const json_t *row;
+    for (size_t i = 0; (row = json_array_get(e->rows, i)); i++)
+        partial |= field_number(row, "lag") < 0 && (e->share || field_number(row, "committed_offset") >= 0) &&
+                   group_find_row(existing, field_text(row, "topic"), field_number(row, "partition"));
+    json_object_set_new(e->summary, "lag_partial",
+                        json_boolean(partial && field_number(e->summary, "lag") >= 0));
+}
+
+// The searches for the lag in time read the logs, so they come last.
+static int ask_leaders(struct group_client *g, struct group_batch batch, json_t **existing)
+{
+    json_t *rows = group_batch_rows(g, batch);
+    int status = find_existing(g, rows, existing);
+    if (status == ADMIN_OK)
+        status = group_list_offsets(
+            g, rows, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
+    if (status == ADMIN_OK)
+        status = add_uncommitted(g, batch, *existing);
+    if (status == ADMIN_OK) // a share group goes on at the log's start
+        status = add_expired(g, group_batch_where(g, batch, group_has_commits));
+    if (status == ADMIN_OK)
+        status =
+            group_list_offsets(g, rows_behind(g, batch),
+                               &(struct offsets_query){.into = "next_timestamp", .from = "committed_offset"});
     return status;
 }
 
-int groups_add_lag(struct group_client *g, json_t *group, json_t **rows)
+void groups_add_lag(struct group_client *g, struct group_batch batch)
 {
-    json_t *table = NULL;
-    json_t *described = group;
-    json_t *behind = group_hold(g, json_object());
-    bool share = strcasecmp(field_text(group, "type"), "share") == 0;
-    bool lacks_members =
-        !json_object_get(group, "members") && strcmp(field_text(group, "state"), "Empty") != 0;
-    int status = lacks_members && !share ? group_lookup(g, &described) : ADMIN_OK;
-    int64_t outside_ms;
-    g->share = share;
-    if (status == ADMIN_OK)
-        status = share ? share_group_offsets(g, &table) : group_committed_ages(g, &table, &outside_ms);
-    if (status == ADMIN_OK && !share)
-        groups_add_owners(table, described);
-    if (status == ADMIN_OK)
-        status = group_list_offsets(
-            g, table, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
-    for (void *it = json_object_iter(table); it; it = json_object_iter_next(table, it))
-        if (lag_of(json_object_iter_value(it)) > 0)
-            json_object_set(behind, json_object_iter_key(it), json_object_iter_value(it));
-    if (status == ADMIN_OK)
-        status = group_list_offsets(
-            g, behind, &(struct offsets_query){.into = "next_timestamp", .from = "committed_offset"});
-    if (status == ADMIN_OK && !share) // a share group goes on at the log's start
-        status = add_expired(g, behind);
-    *rows = group_sorted(g, table, "topic");
-    sum_commits(group, *rows);
-    sum_lag(group, *rows);
-    return status == ADMIN_OK ? judge_sum(g, group, table) : status;
+    groups_lookup_members(g, group_batch_where(g, batch, group_has_commits));
+    groups_read_offsets(g, batch, COMMITS_WITH_AGES);
+    batch = group_batch_where(g, batch, NULL);
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        if (!e->share)
+            groups_add_owners(e->offsets, e->described);
+        e->rows = group_sorted(g, e->offsets, "topic");
+    }
+    json_t *existing = NULL;
+    int status = ask_leaders(g, batch, &existing);
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        sum_commits(e->summary, e->rows);
+        sum_lag(e->summary, e->rows);
+        judge_sum(e, existing);
+        e->status = status == ADMIN_OK ? e->status : status;
+    }
 }
 
+// A refusal is left to the change itself, which names the right that it needs.
 int groups_warn_if_in_use(struct group_client *g, const json_t *changed)
 {
-    json_t *table;
-    int64_t outside_ms;
-    g->a->muted = true; // a refusal is left to the change itself, which names the right that it needs
-    int status = group_committed_ages(g, &table, &outside_ms);
-    g->a->muted = false;
-    if (status != ADMIN_OK && g->coordinator < 0) {
-        (void)admin_refused(g->a, "%s", g->a->said.text);
-        return status;
-    }
+    struct group_batch one = group_batch_of_one(g);
+    (void)group_batch_try_commits(g, one, COMMITS_WITH_AGES);
+    groups_warn_of_use(g, one.at[0], changed);
+    return group_batch_end_one(g, one);
+}
+
+void groups_warn_of_use(struct group_client *g, const struct group_entry *e, const json_t *changed)
+{
+    json_t *table = e->offsets;
+    int64_t outside_ms = e->outside_ms;
     bool recent = false;
     for (void *it = json_object_iter(table); it; it = json_object_iter_next(table, it)) {
         int64_t age_ms = field_number(json_object_iter_value(it), "commit_age_ms");
@@ -248,6 +288,5 @@ int groups_warn_if_in_use(struct group_client *g, const json_t *changed)
             g->a,
             "warning: group %s may be in use: a consumer that is no member committed %s ago. If it "
             "still runs, its next commit undoes this; stop it first",
-            g->id, json_string_value(group_hold(g, duration_text(outside_ms))));
-    return ADMIN_OK;
+            e->id, json_string_value(group_hold(g, duration_text(outside_ms))));
 }

@@ -2,9 +2,9 @@
 // The requests that kraft-admin groups sends about share groups in place of those about consumer groups.
 #include <stdlib.h>
 
+#include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "tools/kraft-admin/groups/groups.h"
 
-#define SHARE_GROUP_DESCRIBE_VERSION 1
 #define DESCRIBE_OFFSETS_VERSION 1 // has the lag
 
 int share_group_describe(struct group_client *g, json_t **response)
@@ -34,21 +34,41 @@ static void add_start_offset(json_t *table, const char *topic, json_t *p)
         json_object_set_new(row, "error", json_string(kafka_error_name(error)));
 }
 
+static const void *ask_offsets(struct slice *ids, int32_t count, struct arena *arena)
+{
+    struct kp_describe_share_group_offsets_request q = {
+        .groups = arena_zalloc(arena, (size_t)count * sizeof *q.groups), .groups_count = count};
+    for (int32_t i = 0; i < count; i++) {
+        q.groups[i].group_id = ids[i];
+        q.groups[i].topics_count = -1; // all
+    }
+    return arena_dup(arena, &q, sizeof q);
+}
+
+void share_groups_read_offsets(struct group_client *g, struct group_batch batch)
+{
+    static const struct group_api api = {KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, DESCRIBE_OFFSETS_VERSION,
+                                         "groups", ask_offsets, false};
+    json_t *topic, *p;
+    group_batch_call(g, batch, &api);
+    for (size_t n = 0; n < batch.count; n++) {
+        struct group_entry *e = batch.at[n];
+        e->offsets = group_hold(g, json_object());
+        for (size_t i = 0; e->error == KE_NONE && (topic = field_at(e->answer, "topics", i)); i++)
+            for (size_t k = 0; (p = field_at(topic, "partitions", k)); k++)
+                add_start_offset(e->offsets, field_text(topic, "topicName"), p);
+        if (e->error == KE_GROUP_ID_NOT_FOUND)
+            e->error = KE_NONE;
+    }
+    group_batch_check(g, batch);
+}
+
 int share_group_offsets(struct group_client *g, json_t **out)
 {
-    json_t *r, *topic, *p;
-    *out = group_hold(g, json_object());
-    int status = group_call(g, KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, DESCRIBE_OFFSETS_VERSION,
-                            json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", g->id, "topics"), &r);
-    json_t *group = field_at(r, "groups", 0);
-    if (status || field_number(group, "errorCode") == KE_GROUP_ID_NOT_FOUND)
-        return status;
-    if (field_number(group, "errorCode") > 0)
-        return group_check(g, group);
-    for (size_t i = 0; (topic = field_at(group, "topics", i)); i++)
-        for (size_t k = 0; (p = field_at(topic, "partitions", k)); k++)
-            add_start_offset(*out, field_text(topic, "topicName"), p);
-    return ADMIN_OK;
+    struct group_batch one = group_batch_of_one(g);
+    share_groups_read_offsets(g, one);
+    *out = one.at[0]->offsets;
+    return group_batch_end_one(g, one);
 }
 
 // ---- changes
@@ -158,12 +178,10 @@ static void add_window(json_t *row, const json_t *window, const json_t *group)
 }
 
 // Nothing is in flight in a partition whose leader has no window for it.
-static void ask_leader(struct group_client *g, node_id leader, json_t *rows, const json_t *group)
+static void take_windows(json_t *r, json_t *rows, const json_t *group)
 {
-    json_t *r, *window, *row;
-    if (group_call_node(g, leader, KP_API_DESCRIBE_SHARE_WINDOWS, 0, json_pack("{s:s}", "groupId", g->id),
-                        &r) ||
-        group_error(r))
+    json_t *window, *row;
+    if (!r || group_error(r))
         return;
     for (void *it = json_object_iter(rows); it; it = json_object_iter_next(rows, it))
         json_object_update_new(json_object_iter_value(it),
@@ -189,7 +207,15 @@ int share_group_add_windows(struct group_client *g, const json_t *group, json_t 
     if (status)
         return status;
     json_t *by_leader = group_by_leader(g, table, leaders);
-    for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it))
-        ask_leader(g, (node_id)strtol(json_object_iter_key(it), NULL, 10), json_object_iter_value(it), group);
+    struct kclient_errands errands = {.arena = &g->a->arena};
+    const void *q = group_request(g, KP_API_DESCRIBE_SHARE_WINDOWS, 0, json_pack("{s:s}", "groupId", g->id),
+                                  errands.arena);
+    for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it)) {
+        node_id leader = (node_id)strtol(json_object_iter_key(it), NULL, 10);
+        kclient_errands_add(&errands, leader, KP_API_DESCRIBE_SHARE_WINDOWS, q)->data =
+            json_object_iter_value(it);
+    }
+    for (const struct kclient_errand *e = kclient_errands_run(g->a->client, &errands); e; e = e->next)
+        take_windows(group_response(g, e), e->data, group);
     return ADMIN_OK;
 }

@@ -3,8 +3,6 @@
 #include "core/base/strbuf.h"
 #include "tools/kraft-admin/groups/groups.h"
 
-#define STREAMS_GROUP_DESCRIBE_VERSION 1
-
 int streams_group_describe(struct group_client *g, json_t **response)
 {
     return group_call_if_served(g, KP_API_STREAMS_GROUP_DESCRIBE, STREAMS_GROUP_DESCRIBE_VERSION,
@@ -66,16 +64,22 @@ static json_t *partitions_of(const json_t *assignment, const json_t *inputs, jso
     return topics;
 }
 
-int streams_group_add_partitions(struct group_client *g, json_t *described)
+int streams_groups_add_partitions(struct group_client *g, struct group_batch described)
 {
     json_t *topics = group_hold(g, json_object());
+    json_t *inputs = group_hold(g, json_array());
     json_t *existing = NULL;
-    const json_t *inputs = list_inputs(g, json_object_get(described, "topology"), topics);
+    for (size_t i = 0; i < described.count; i++)
+        json_array_append(inputs,
+                          list_inputs(g, json_object_get(described.at[i]->answer, "topology"), topics));
     int status = json_object_size(topics) > 0 ? group_partitions(g, topics, &existing) : ADMIN_OK;
-    for (size_t i = 0; status == ADMIN_OK && field_at(described, "members", i); i++) {
-        json_t *assignment = json_object_get(field_at(described, "members", i), "assignment");
-        json_object_set_new(assignment, "topicPartitions", partitions_of(assignment, inputs, existing));
-    }
+    const json_t *member;
+    for (size_t i = 0; status == ADMIN_OK && i < described.count; i++)
+        for (size_t k = 0; (member = field_at(described.at[i]->answer, "members", k)); k++) {
+            json_t *assignment = json_object_get(member, "assignment");
+            json_object_set_new(assignment, "topicPartitions",
+                                partitions_of(assignment, json_array_get(inputs, i), existing));
+        }
     return status;
 }
 

@@ -44,27 +44,25 @@ int txn_lookup(struct group_client *g, const char *id, json_t **txn)
     return ADMIN_OK;
 }
 
-static int list_broker(struct group_client *g, node_id broker, json_t *found)
+static void take_listed(node_id broker, const json_t *r, json_t *found)
 {
-    json_t *r, *t;
-    json_t *q = json_pack("{s:[s*]}", "stateFilters", args_value(&g->a->args, "state"));
-    int rc = group_call_node(g, broker, KP_API_LIST_TRANSACTIONS, 0, q, &r);
-    if (rc == 0 && field_number(r, "errorCode") != KE_NONE)
-        rc = err_set(&g->a->err, ERR_AGAIN, "broker %d: %s", broker, kafka_error_name(group_error(r)));
-    for (size_t i = 0; rc == 0 && (t = field_at(r, "transactionStates", i)); i++)
+    const json_t *t;
+    for (size_t i = 0; (t = field_at(r, "transactionStates", i)); i++)
         json_object_set_new(found, field_text(t, "transactionalId"),
                             json_pack("{s:s, s:s, s:I, s:i}", "transactional_id",
                                       field_text(t, "transactionalId"), "state",
                                       field_text(t, "transactionState"), "producer_id",
                                       field_number(t, "producerId"), "coordinator", broker));
-    return rc;
 }
 
 int txn_find_all(struct group_client *g, json_t **found)
 {
     *found = NULL;
     int rc = kclient_refresh(g->a->client, &g->a->err);
-    return rc ? admin_failed(g->a, rc) : group_list_cluster(g, list_broker, found);
+    if (rc)
+        return admin_failed(g->a, rc);
+    json_t *q = json_pack("{s:[s*]}", "stateFilters", args_value(&g->a->args, "state"));
+    return group_list_cluster(g, KP_API_LIST_TRANSACTIONS, 0, q, take_listed, found);
 }
 
 static int list(struct group_client *g)

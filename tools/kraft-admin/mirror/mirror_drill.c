@@ -115,7 +115,7 @@ static int list_active_groups(struct admin *a, json_t *found)
     json_t *all = NULL;
     int status = group_open(&g, a), rc = status == ADMIN_OK ? kclient_refresh(a->client, &a->err) : 0;
     if (status == ADMIN_OK)
-        status = rc != 0 ? admin_failed(a, rc) : group_list_cluster(&g, group_list_broker, &all);
+        status = rc != 0 ? admin_failed(a, rc) : group_list_all(&g, &all);
     for (void *it = json_object_iter(all); it; it = json_object_iter_next(all, it)) {
         const char *state = field_text(json_object_iter_value(it), "state");
         if (strcmp(state, "Empty") != 0 && strcmp(state, "Dead") != 0)
@@ -126,27 +126,33 @@ static int list_active_groups(struct admin *a, json_t *found)
 }
 
 // A member would go on from where the drill has taken it, and commit that over the group's real offset.
-static int check_group(struct admin *a, const mirror_report *m, const json_t *listed)
+static int check_group(struct admin *a, const mirror_report *m, const struct group_entry *e)
 {
-    struct group_client g;
-    json_t *offsets = NULL;
-    int status = group_open(&g, a);
-    g.id = field_text(listed, "group");
-    g.share = strcmp(field_text(listed, "protocol_type"), "share") == 0;
-    if (status == ADMIN_OK)
-        status = g.share ? share_group_offsets(&g, &offsets) : group_committed(&g, &offsets);
-    for (void *it = json_object_iter(offsets); it && status == ADMIN_OK;
-         it = json_object_iter_next(offsets, it)) {
+    for (void *it = json_object_iter(e->offsets); it; it = json_object_iter_next(e->offsets, it)) {
         const char *topic = field_text(json_object_iter_value(it), "topic");
         if (mirror_find_topic(m, slice_str(topic)))
-            status =
-                admin_refused(a,
-                              "nothing was changed: group %s has offsets in %s, and still has members. Stop "
-                              "them first, or give --ignore-members",
-                              g.id, topic);
+            return admin_refused(
+                a,
+                "nothing was changed: group %s has offsets in %s, and still has members. Stop "
+                "them first, or give --ignore-members",
+                e->id, topic);
+    }
+    return e->status;
+}
+
+static bool groups_are_at_rest(struct admin *a, const mirror_report *m, json_t *active)
+{
+    struct group_client g;
+    bool at_rest = group_open(&g, a) == ADMIN_OK;
+    const json_t *groups = group_sorted(&g, active, "group");
+    for (size_t next = 0; next < json_array_size(groups);) {
+        struct group_batch batch = group_batch_next(&g, groups, &next);
+        groups_read_offsets(&g, batch, COMMITS_PLAIN);
+        for (size_t i = 0; i < batch.count; i++)
+            at_rest &= check_group(a, m, batch.at[i]) == ADMIN_OK;
     }
     group_close(&g);
-    return status;
+    return at_rest;
 }
 
 static json_t *losses_json(const mirror_report *m)
@@ -257,9 +263,8 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     m = mirror_narrow(a, m, &chosen);
     for (int32_t i = 0; status == ADMIN_OK && i < m->topics_count; i++)
         status = check_forks(a, m, &m->topics[i]);
-    for (void *it = json_object_iter(active_groups); it; it = json_object_iter_next(active_groups, it))
-        if (check_group(a, m, json_object_iter_value(it)) != ADMIN_OK)
-            status = ADMIN_REFUSED;
+    if (!groups_are_at_rest(a, m, active_groups))
+        status = ADMIN_REFUSED;
     if (status != ADMIN_OK)
         return status;
     if (args_flag(&a->args, "dry-run"))

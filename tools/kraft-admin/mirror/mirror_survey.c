@@ -2,6 +2,7 @@
 // Asks the brokers about mirrors, sends changes, and waits for their outcome.
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/protocol/gen/describe_mirrors_request.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/text/units.h"
@@ -45,13 +46,14 @@ static int survey(struct admin *a, const char *name, mirrors_report *out, struct
     if (err != 0)
         return admin_failed(a, err);
     a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
-    for (size_t i = 0; a->client->brokers_count > 1 && i < a->client->brokers_count; i++) {
-        broker_id id = a->client->brokers[i].id;
+    const struct kclient_errand *e =
+        a->client->brokers_count > 1 ? admin_ask_all(a, KP_API_DESCRIBE_MIRRORS, &q) : NULL;
+    for (; e; e = e->next) {
         mirrors_report r;
-        if (admin_call_node(a, id, KP_API_DESCRIBE_MIRRORS, -1, &q, &r) != 0 || is_refusal(&r))
+        if (admin_answer(a, e, &r) != 0 || is_refusal(&r))
             continue;
         note_version(versions, &r);
-        mirror_report_merge(out, id, &r);
+        mirror_report_merge(out, e->node, &r);
     }
     a->client->dial_ms = dial_ms;
     return ADMIN_OK;

@@ -7,6 +7,7 @@
 #include "core/protocol/gen/describe_move_plan_request.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/moves/moves.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/text/progress.h"
 #include "tools/kraft-admin/text/units.h"
 
@@ -56,16 +57,25 @@ static int64_t size_in(const struct kp_describe_log_dirs_response_describe_log_d
     return -1;
 }
 
-static void measure_broker(struct admin *a, broker_id id, const plan_status *plan, struct copy *copies)
+static void ask_for_sizes(struct admin *a, broker_id id, const plan_status *plan,
+                          struct kclient_errands *errands)
 {
     struct kp_describe_log_dirs_request q = {
         .topics = arena_alloc(&a->arena, (size_t)plan->moves_count * sizeof *q.topics + 1)};
-    struct kp_describe_log_dirs_response r;
     for (move_status *m = plan->moves; m < plan->moves + plan->moves_count; m++)
         if (receives(m, id) || (m->running && m->leader == id))
             q.topics[q.topics_count++] = (struct kp_describe_log_dirs_request_describable_log_dir_topic){
                 .topic = m->topic, .partitions = &m->partition_index, .partitions_count = 1};
-    if (q.topics_count == 0 || admin_call_node(a, id, KP_API_DESCRIBE_LOG_DIRS, -1, &q, &r) != 0)
+    if (q.topics_count > 0)
+        (void)kclient_errands_add(errands, id, KP_API_DESCRIBE_LOG_DIRS, arena_dup(&a->arena, &q, sizeof q));
+}
+
+static void take_sizes(struct admin *a, const struct kclient_errand *e, const plan_status *plan,
+                       struct copy *copies)
+{
+    broker_id id = e->node;
+    struct kp_describe_log_dirs_response r;
+    if (admin_answer(a, e, &r) != 0)
         return;
     for (int32_t d = 0; d < r.results_count; d++) {
         for (int32_t i = 0; i < plan->moves_count; i++) {
@@ -90,9 +100,12 @@ static struct copy *measure(struct admin *a, const plan_status *plan)
     struct copy *copies = arena_alloc(&a->arena, (size_t)plan->moves_count * sizeof *copies + 1);
     for (int32_t i = 0; i < plan->moves_count; i++)
         copies[i] = (struct copy){.source_size = plan->moves[i].size};
+    struct kclient_errands errands = {.arena = &a->arena};
     if (moves_active(plan) && kclient_refresh(a->client, &a->err) == 0)
         for (size_t i = 0; i < a->client->brokers_count; i++)
-            measure_broker(a, a->client->brokers[i].id, plan, copies);
+            ask_for_sizes(a, a->client->brokers[i].id, plan, &errands);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
+        take_sizes(a, e, plan, copies);
     return copies;
 }
 

@@ -35,8 +35,9 @@ struct admin {
     int timeout_ms;         // --timeout; admin_connect gives it to the client
     bool muted;             // messages are not printed; for commands that poll, and for optional requests
     struct errmsg said;     // the last message, printed or not
-    bool impatient; // a request for the active controller fails as soon as no majority of voters answers
-    bool patient;   // requests outlast a lost quorum until --timeout, unless `impatient` is set
+    bool impatient;    // a request for the active controller fails as soon as no majority of voters answers
+    bool patient;      // requests outlast a lost quorum until --timeout, unless `impatient` is set
+    bool was_repeated; // the last request reached the cluster twice, so a refusal may be of its own effect
     int64_t voters_seen_ms;         // private to no_quorum.c
     bool majority_lost;             // the same
     json_t *destroys;               // private to impact_report.c

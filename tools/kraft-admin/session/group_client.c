@@ -44,11 +44,44 @@ void group_release(struct group_client *g)
     arena_reset(&g->a->arena);
 }
 
+struct kclient_retries group_retries(struct group_client *g, enum kclient_patience patience)
+{
+    return g->retry_until ? (struct kclient_retries){.patience = patience} : admin_retries(g->a, patience);
+}
+
+bool group_goes_on(struct group_client *g, int rc)
+{
+    if (rc == 0 || kclient_failure_lasts(rc) || !g->retry_until || *g->retry_until)
+        return false;
+    (void)admin_refused(g->a, "still retrying: %s", g->a->err.text);
+    return true;
+}
+
+const void *group_request(struct group_client *g, int api_key, int version, json_t *request,
+                          struct arena *arena)
+{
+    const struct kp_message_type *type = kp_message_of_api(api_key, KP_REQUEST);
+    void *q = arena_zalloc(arena, type->size);
+    return kp_message_from_json(type, q, group_hold(g, request), version, KP_JSON_LOOSE, arena, &g->a->err) ==
+                   0
+               ? q
+               : NULL;
+}
+
+json_t *group_response(struct group_client *g, const struct kclient_errand *e)
+{
+    if (e->err != 0)
+        (void)err_set(&g->a->err, e->err, "%s", e->failure);
+    if (!e->response)
+        return NULL;
+    return group_hold(
+        g, kp_message_to_json(kp_message_of_api(e->api_key, KP_RESPONSE), e->response, e->version));
+}
+
 bool group_retry(struct group_client *g, int64_t *since_ms)
 {
     bool again = admin_retry(g->a, since_ms) && (g->retry_until || !no_quorum_ends_retries(g->a, *since_ms));
-    if (!again && g->retry_until && !*g->retry_until) {
-        (void)admin_refused(g->a, "still retrying: %s", g->a->err.text);
+    if (!again && group_goes_on(g, ERR_AGAIN)) {
         *since_ms = 0;
         again = true;
     }
@@ -80,8 +113,6 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
         conn->opts.timeout_ms = a->client->opts.timeout_ms;
     }
     *response = rc ? NULL : group_hold(g, kp_message_to_json(answered, r, version));
-    if (rc == 0 && node >= 0 && g->take_tags)
-        g->take_tags(r, *response);
     arena_fini(&arena);
     json_decref(request);
     return rc;
@@ -143,8 +174,7 @@ static int call(struct group_client *g, int api_key, int version, json_t *reques
         *response = NULL;
         while (json_array_size(g->held) > held) // an outage may be long
             json_array_remove(g->held, held);
-        if (rc == ERR_UNSUPPORTED || rc == ERR_INVALID || rc == ERR_TOO_LARGE || rc == ERR_LOGIN ||
-            !group_retry(g, &since))
+        if (kclient_failure_lasts(rc) || !group_retry(g, &since))
             break;
     }
     json_decref(request);
@@ -170,7 +200,8 @@ static const char *state_topic(const struct group_client *g)
 
 // Asks every broker, even after one has failed. `shards` are the partitions of that topic: no broker
 // lists the groups of one without a leader.
-static int list_brokers(struct group_client *g, group_lister *list_broker, json_t *shards, json_t *groups)
+static int list_brokers(struct group_client *g, const struct kclient_errands *errands, group_lister *take,
+                        json_t *shards, json_t *groups)
 {
     struct admin *a = g->a;
     struct errmsg why = {""};
@@ -179,19 +210,25 @@ static int list_brokers(struct group_client *g, group_lister *list_broker, json_
         if (field_number(json_object_iter_value(it), "leader") < 0)
             rc = err_set(&why, ERR_AGAIN, "%s-%lld has no leader", state_topic(g),
                          field_number(json_object_iter_value(it), "partition"));
-    for (size_t i = 0; i < a->client->brokers_count; i++) {
-        int one = list_broker(g, a->client->brokers[i].id, groups);
-        if (one)
-            rc = err_set(&why, one, "%s", a->err.text);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, errands); e; e = e->next) {
+        json_t *r = group_response(g, e);
+        if (!r)
+            rc = err_set(&why, e->err ? e->err : ERR_INVALID, "%s", a->err.text);
+        else if (field_number(r, "errorCode") != KE_NONE)
+            rc = err_set(&why, ERR_AGAIN, "broker %d: %s", e->node, kafka_error_name(group_error(r)));
+        else
+            take(e->node, r, groups);
     }
     return rc ? err_set(&a->err, rc, "the list may be incomplete: %s", why.text) : 0;
 }
 
 // Starts over after a failure, because the groups of a failed broker move to those that were already asked.
-int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t **found)
+int group_list_cluster(struct group_client *g, int api_key, int version, json_t *request, group_lister *take,
+                       json_t **found)
 {
     int64_t since = 0;
-    int rc;
+    int rc = 0;
+    int status;
     if (!g->a->patient) // a machine that is gone must not use up the time in which the voters are looked at
         g->a->client->dial_ms = LIST_DIAL_MS;
     do {
@@ -199,13 +236,17 @@ int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t
         *found = group_hold(g, json_object());
         json_t *topic = group_hold(g, json_object()), *shards;
         (void)group_row(topic, state_topic(g), 0);
-        int status = group_partitions(g, topic, &shards);
-        if (status)
-            return status;
-        rc = list_brokers(g, list_broker, shards, *found);
+        if ((status = group_partitions(g, topic, &shards)) != ADMIN_OK)
+            break;
+        struct kclient_errands errands = {.arena = &g->a->arena};
+        const void *q = group_request(g, api_key, version, json_incref(request), errands.arena);
+        for (size_t i = 0; i < g->a->client->brokers_count; i++)
+            kclient_errands_add(&errands, g->a->client->brokers[i].id, api_key, q)->version = version;
+        rc = list_brokers(g, &errands, take, shards, *found);
     } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
     g->a->client->dial_ms = 0;
-    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+    json_decref(request);
+    return rc && status == ADMIN_OK ? admin_failed(g->a, rc) : status;
 }
 
 json_t *group_unpack(struct group_client *g, const struct kp_message_type *type, const json_t *bytes)
@@ -246,24 +287,22 @@ int64_t group_wall_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-int group_list_broker(struct group_client *g, node_id broker, json_t *groups)
+static void take_groups(node_id broker, const json_t *r, json_t *groups)
 {
-    struct admin *a = g->a;
-    json_t *r, *listed;
-    json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&a->args, "state"), "typesFilter",
-                          args_value(&a->args, "type"));
-    int rc = group_call_node(g, broker, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION, q, &r);
-    if (rc)
-        return rc;
-    if (group_error(r))
-        return err_set(&a->err, ERR_AGAIN, "broker %d: %s", broker, kafka_error_name(group_error(r)));
+    const json_t *listed;
     for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
         json_object_set_new(groups, field_text(listed, "groupId"),
                             json_pack("{s:s, s:s, s:s, s:s, s:i}", "group", field_text(listed, "groupId"),
                                       "type", field_text(listed, "groupType"), "protocol_type",
                                       field_text(listed, "protocolType"), "state",
                                       field_text(listed, "groupState"), "coordinator", broker));
-    return 0;
+}
+
+int group_list_all(struct group_client *g, json_t **found)
+{
+    json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&g->a->args, "state"), "typesFilter",
+                          args_value(&g->a->args, "type"));
+    return group_list_cluster(g, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION, q, take_groups, found);
 }
 
 int groups_list_names(struct admin *a, json_t *names)
@@ -272,7 +311,7 @@ int groups_list_names(struct admin *a, json_t *names)
     json_t *found = NULL;
     int status = group_open(&g, a), rc = status ? 0 : kclient_refresh(a->client, &a->err);
     if (status == ADMIN_OK)
-        status = rc ? admin_failed(a, rc) : group_list_cluster(&g, group_list_broker, &found);
+        status = rc ? admin_failed(a, rc) : group_list_all(&g, &found);
     for (void *it = json_object_iter(found); it; it = json_object_iter_next(found, it))
         json_array_append_new(names, json_string(json_object_iter_key(it)));
     admin_sort(names, NULL);

@@ -9,7 +9,7 @@
 
 #include <signal.h>
 
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/asking.h"
 
 #define LIST_GROUPS_VERSION 5
 
@@ -21,9 +21,8 @@ struct group_client {
     node_id coordinator;                      // -1 until it is found
     int extra_wait_ms;                        // how long the coordinator may hold the next requests
     const volatile sig_atomic_t *retry_until; // if set, --timeout ends retries only once this is true
-    void (*add_tags)(void *request, struct arena *arena);  // if set, to each request for a named node
-    void (*take_tags)(const void *response, json_t *json); // if set, from each response of one
-    json_t *held;                                          // array of all that was handed out
+    void (*add_tags)(void *request, struct arena *arena); // if set, to each group_call
+    json_t *held;                                         // array of all that was handed out
 };
 
 // ---- group_client.c
@@ -32,6 +31,14 @@ void group_close(struct group_client *g);
 json_t *group_hold(struct group_client *g, json_t *value); // takes over a reference
 void group_release(struct group_client *g);                // also resets the arena of the command
 bool group_retry(struct group_client *g, int64_t *since_ms);
+// For kclient_ask. If that fails with `rc`, group_goes_on says whether to ask again, for `retry_until`.
+struct kclient_retries group_retries(struct group_client *g, enum kclient_patience patience);
+bool group_goes_on(struct group_client *g, int rc);
+// The struct of a request, which borrows from the JSON until group_release. NULL with a->err if that does not
+// fit.
+const void *group_request(struct group_client *g, int api_key, int version, json_t *request,
+                          struct arena *arena);
+json_t *group_response(struct group_client *g, const struct kclient_errand *e); // NULL with a->err
 // Calls a broker, or any for -1. Returns 0 or an ERR_ code, and prints nothing.
 int group_call_node(struct group_client *g, node_id node, int api_key, int version, json_t *request,
                     json_t **response);
@@ -42,10 +49,11 @@ int group_call_if_served(struct group_client *g, int api_key, int version, json_
                          json_t **response);
 int group_error(json_t *response);                         // its first error code at any depth, or KE_NONE
 int group_check(struct group_client *g, json_t *response); // reports that error
-// Calls `list_broker` (0 or an ERR_ code) for every broker, to fill one object. Begins with group_release.
-typedef int group_lister(struct group_client *g, node_id broker, json_t *found);
-int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t **found);
-int group_list_broker(struct group_client *g, node_id broker, json_t *groups); // by --state and --type
+// Asks every broker, and lets `take` fill one object from the responses. Begins with group_release.
+typedef void group_lister(node_id broker, const json_t *response, json_t *found);
+int group_list_cluster(struct group_client *g, int api_key, int version, json_t *request, group_lister *take,
+                       json_t **found);
+int group_list_all(struct group_client *g, json_t **found); // the groups, by --state and --type
 // Appends the names of all groups. ADMIN_OK, or an exit code after printing why some may be missing.
 int groups_list_names(struct admin *a, json_t *names);
 // A subscription or assignment of the classic protocol from its bytes; NULL if they are not one.
@@ -68,9 +76,6 @@ json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *lea
 int group_select(struct group_client *g, json_t **out);
 int group_committed(struct group_client *g, json_t **out);        // a table with "committed_offset"
 int group_committed_epochs(struct group_client *g, json_t **out); // and with "committed_epoch"
-// The table of group_committed, with "commit_age_ms" where the coordinator tells it. *outside_ms is the age
-// of the last commit of a consumer that is no member, or -1.
-int group_committed_ages(struct group_client *g, json_t **out, int64_t *outside_ms);
 // The `topics` of an OffsetDelete request, or of an OffsetCommit request for the rows' "new_offset" and
 // "new_epoch".
 json_t *group_topics(struct group_client *g, json_t *table);
@@ -87,6 +92,7 @@ struct offsets_query {
     // says that none is left, it becomes false.
     const char *from;
 };
+// Also takes an array of rows, which may repeat a partition.
 int group_list_offsets(struct group_client *g, json_t *table, const struct offsets_query *query);
 
 // ---- reading JSON: what is missing counts as "", -1 or empty

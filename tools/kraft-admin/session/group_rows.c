@@ -2,17 +2,12 @@
 // Tables of partitions, filled with a group's offsets and those of the logs.
 #include <stdlib.h>
 
-#include "core/protocol/copied_offset.h"
-#include "core/protocol/gen/list_offsets_request.h"
-#include "core/protocol/gen/list_offsets_response.h"
-#include "core/protocol/gen/offset_fetch_request.h"
-#include "core/protocol/gen/offset_fetch_response.h"
-#include "tools/kraft-admin/session/group_client.h"
+#include "core/base/mem.h"
+#include "tools/kraft-admin/session/group_batch.h"
 #include "tools/kraft-admin/session/names.h"
 
-#define METADATA_VERSION 9     // topics by name
-#define OFFSET_FETCH_VERSION 7 // one group, topics by name
-#define ROW_KEY_BYTES 300      // a partition number and a topic name
+#define METADATA_VERSION 9 // topics by name
+#define ROW_KEY_BYTES 300  // a partition number and a topic name
 
 static const char *row_key(char key[ROW_KEY_BYTES], const char *topic, int64_t partition)
 {
@@ -121,60 +116,22 @@ int group_check_rows(struct group_client *g, json_t *response, json_t *table)
     return status;
 }
 
-static int fetch_offsets(struct group_client *g, json_t **response, json_t **out)
+static int fetch_offsets(struct group_client *g, enum commit_detail detail, json_t **out)
 {
-    int status = group_call(g, KP_API_OFFSET_FETCH, OFFSET_FETCH_VERSION,
-                            json_pack("{s:s, s:n}", "groupId", g->id, "topics"), response);
-    *out = table_of(g, *response, "committedOffset", "committed_offset");
-    return status ? status : group_check(g, *response);
+    struct group_batch one = group_batch_of_one(g);
+    group_batch_read_commits(g, one, detail);
+    *out = one.at[0]->offsets;
+    return group_batch_end_one(g, one);
 }
 
 int group_committed(struct group_client *g, json_t **out)
 {
-    json_t *r;
-    return fetch_offsets(g, &r, out);
+    return fetch_offsets(g, COMMITS_PLAIN, out);
 }
 
 int group_committed_epochs(struct group_client *g, json_t **out)
 {
-    json_t *r;
-    int status = fetch_offsets(g, &r, out);
-    json_object_update_recursive(*out, table_of(g, r, "committedLeaderEpoch", "committed_epoch"));
-    return status;
-}
-
-static void ask_for_ages(void *request, struct arena *arena)
-{
-    kp_tag_add_flag(&((struct kp_offset_fetch_request *)request)->unknown_tags, KP_TAG_COMMIT_AGE, arena);
-}
-
-static void take_age(const struct kp_unknown_tags *tags, json_t *json)
-{
-    bool told = kp_tag_has(tags, KP_TAG_COMMIT_AGE);
-    json_object_set_new(json, "commitAgeMs", told ? json_integer(kp_tag_get_commit_age(tags)) : json_null());
-}
-
-static void take_ages(const void *response, json_t *json)
-{
-    const struct kp_offset_fetch_response *r = response;
-    take_age(&r->unknown_tags, json);
-    for (int32_t i = 0; i < r->topics_count; i++)
-        for (int32_t k = 0; k < r->topics[i].partitions_count; k++)
-            take_age(&r->topics[i].partitions[k].unknown_tags,
-                     field_at(field_at(json, "topics", (size_t)i), "partitions", (size_t)k));
-}
-
-int group_committed_ages(struct group_client *g, json_t **out, int64_t *outside_ms)
-{
-    json_t *r;
-    g->add_tags = ask_for_ages;
-    g->take_tags = take_ages;
-    int status = fetch_offsets(g, &r, out);
-    g->add_tags = NULL;
-    g->take_tags = NULL;
-    json_object_update_recursive(*out, table_of(g, r, "commitAgeMs", "commit_age_ms"));
-    *outside_ms = field_number(r, "commitAgeMs");
-    return status;
+    return fetch_offsets(g, COMMITS_WITH_EPOCHS, out);
 }
 
 int group_partitions(struct group_client *g, json_t *table, json_t **out)
@@ -230,66 +187,6 @@ int group_select(struct group_client *g, json_t **out)
     return status;
 }
 
-// ---- ListOffsets
-
-static void fill_request(struct arena *arena, const json_t *rows, const struct offsets_query *query,
-                         struct kp_list_offsets_request *q)
-{
-    struct kp_list_offsets_request_list_offsets_partition *p =
-        arena_alloc(arena, json_array_size(rows) * sizeof *p);
-    struct kp_list_offsets_request_list_offsets_topic *t = NULL;
-    q->topics = arena_zalloc(arena, json_array_size(rows) * sizeof *t);
-    const json_t *row;
-    for (size_t i = 0; (row = json_array_get(rows, i)); i++, p++) {
-        if (!t || !slice_equal_str(t->name, field_text(row, "topic"))) {
-            t = &q->topics[q->topics_count++];
-            t->name = slice_str(field_text(row, "topic"));
-            t->partitions = p;
-        }
-        t->partitions_count++;
-        kp_list_offsets_request_list_offsets_partition_init(p);
-        p->partition_index = (int32_t)field_number(row, "partition");
-        p->timestamp = query->timestamp;
-        if (query->from)
-            kp_tag_add_search_from_offset(&p->unknown_tags, field_number(row, query->from), arena);
-    }
-}
-
-// Asks a leader about a table of its partitions. Returns for how many it had an answer.
-static size_t ask_leader(struct group_client *g, node_id leader, json_t *table,
-                         const struct offsets_query *query)
-{
-    struct admin *a = g->a;
-    struct kp_list_offsets_request q = {.replica_id = -1,
-                                        .isolation_level = query->committed ? 1 : 0,
-                                        .timeout_ms = a->client->opts.timeout_ms};
-    struct kp_list_offsets_response r;
-    fill_request(&a->arena, group_sorted(g, table, "topic"), query, &q);
-    if (admin_call_node(a, leader, KP_API_LIST_OFFSETS, -1, &q, &r))
-        return 0;
-    size_t answered = 0;
-    for (int32_t i = 0; i < r.topics_count; i++) {
-        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.topics[i].name));
-        for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
-            const struct kp_list_offsets_response_list_offsets_partition_response *p =
-                &r.topics[i].partitions[k];
-            json_t *row = group_find_row(table, topic, p->partition_index);
-            answered += p->error_code == KE_NONE;
-            if (p->error_code)
-                (void)err_set(&a->err, ERR_AGAIN, "%s-%d: %s", topic, p->partition_index,
-                              kafka_error_name(p->error_code));
-            else if (!query->from)
-                json_object_set_new(row, query->into, json_integer(p->offset));
-            else if (p->offset >= field_number(row, query->from)) // else the broker may not know the tag
-                json_object_set_new(row, query->into,
-                                    p->timestamp < 0 ? json_false() : json_integer(p->timestamp));
-            if (query->epoch_into && p->error_code == KE_NONE)
-                json_object_set_new(row, query->epoch_into, json_integer(p->leader_epoch));
-        }
-    }
-    return answered;
-}
-
 json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *leaders)
 {
     json_t *by_leader = group_hold(g, json_object());
@@ -309,27 +206,53 @@ json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *lea
     return by_leader;
 }
 
-static size_t ask_leaders(struct group_client *g, json_t *table, const json_t *leaders,
-                          const struct offsets_query *query)
+// ---- ListOffsets
+
+static void take_offset(json_t *row, const struct kclient_offset *found, const struct offsets_query *query)
 {
-    json_t *by_leader = group_by_leader(g, table, leaders);
-    size_t answered = 0;
-    for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it))
-        answered += ask_leader(g, (node_id)strtol(json_object_iter_key(it), NULL, 10),
-                               json_object_iter_value(it), query);
-    return answered;
+    if (!query->from)
+        json_object_set_new(row, query->into, json_integer(found->offset));
+    else if (found->offset >= found->from) // else the broker may not know the tag
+        json_object_set_new(row, query->into,
+                            found->timestamp < 0 ? json_false() : json_integer(found->timestamp));
+    if (query->epoch_into)
+        json_object_set_new(row, query->epoch_into, json_integer(found->epoch));
+}
+
+// Even an optional query fails if no broker names the leaders.
+static int list_offsets(struct group_client *g, const json_t *rows, const struct offsets_query *query,
+                        enum kclient_patience patience)
+{
+    size_t count = json_array_size(rows);
+    struct kclient_offset *found = mem_calloc(count + 1, sizeof *found);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *row = json_array_get(rows, i);
+        found[i].item = (struct kclient_item){.name = slice_str(field_text(row, "topic")),
+                                              .partition = (partition_id)field_number(row, "partition"),
+                                              .node = KCLIENT_LOOK_UP};
+        found[i].from = query->from ? field_number(row, query->from) : 0;
+    }
+    const struct kclient_offset_query asked = {query->timestamp, query->committed, query->from != NULL};
+    int rc = kclient_list_offsets(g->a->client, asked, found, count, group_retries(g, patience), &g->a->err);
+    bool matters = query->required;
+    for (size_t i = 0; i < count; i++) {
+        const struct kclient_item *item = &found[i].item;
+        matters |= item->node == KCLIENT_LOOK_UP;
+        if (item->error == KE_NONE)
+            take_offset(json_array_get(rows, i), &found[i], query);
+        else if (rc == 0)
+            rc = err_set(&g->a->err, ERR_INVALID, SLICE_FMT "-%d: %s", SLICE_ARG(item->name), item->partition,
+                         kafka_error_name(item->error));
+    }
+    mem_free(found);
+    return matters ? rc : 0;
 }
 
 int group_list_offsets(struct group_client *g, json_t *table, const struct offsets_query *query)
 {
-    if (json_object_size(table) == 0)
-        return ADMIN_OK;
-    int64_t since = 0;
-    do {
-        json_t *leaders;
-        int status = group_partitions(g, table, &leaders);
-        if (status || ask_leaders(g, table, leaders, query) == json_object_size(table) || !query->required)
-            return status;
-    } while (group_retry(g, &since));
-    return admin_failed(g->a, ERR_AGAIN);
+    const json_t *rows = json_is_array(table) ? table : group_sorted(g, table, "topic");
+    int rc = list_offsets(g, rows, query, query->required ? KCLIENT_INSIST : KCLIENT_BRIEF);
+    while (group_goes_on(g, rc))
+        rc = list_offsets(g, rows, query, query->required ? KCLIENT_INSIST : KCLIENT_FOLLOW);
+    return rc ? admin_failed(g->a, query->required ? ERR_AGAIN : rc) : ADMIN_OK;
 }

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/asking.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 
@@ -279,11 +280,14 @@ static void add_sizes(struct inventory *inv, struct inventory_broker *b, const l
 void inventory_measure(struct admin *a, struct inventory *inv)
 {
     const struct kp_describe_log_dirs_request all = {.topics_count = -1};
-    for (struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++) {
+    struct kclient_errands errands = {.arena = &a->arena};
+    for (struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++)
+        if (!b->info.fenced)
+            kclient_errands_add(&errands, b->info.broker_id, KP_API_DESCRIBE_LOG_DIRS, &all)->data = b;
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        struct inventory_broker *b = e->data;
         struct kp_describe_log_dirs_response r;
-        if (b->info.fenced ||
-            admin_call_node(a, b->info.broker_id, KP_API_DESCRIBE_LOG_DIRS, -1, &all, &r) != 0 ||
-            r.error_code)
+        if (admin_answer(a, e, &r) != 0 || r.error_code)
             continue;
         b->dirs = r;
         b->bytes = 0;

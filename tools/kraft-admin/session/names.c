@@ -11,6 +11,7 @@
 #include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/group_client.h"
 
 #define QUICK_MS 2000 // for each broker, where the names are only a courtesy
@@ -24,12 +25,14 @@ static void add_topics(const struct kp_metadata_response *m, json_t *names)
             json_array_append_new(names, admin_text(m->topics[i].name));
 }
 
-static void add_groups_of(struct admin *a, node_id broker, json_t *names)
+static void add_groups(struct admin *a, const struct kp_metadata_response *m, json_t *names)
 {
-    struct kp_list_groups_response r;
-    if (admin_call_node(a, broker, KP_API_LIST_GROUPS, -1, &(struct kp_list_groups_request){0}, &r) == 0)
-        for (int32_t i = 0; i < r.groups_count; i++)
-            json_array_append_new(names, admin_text(r.groups[i].group_id));
+    const struct kp_list_groups_request all = {0};
+    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_LIST_GROUPS, &all); e; e = e->next) {
+        const struct kp_list_groups_response *r = e->response;
+        for (int32_t i = 0; r && i < r->groups_count; i++)
+            json_array_append_new(names, admin_text(r->groups[i].group_id));
+    }
 }
 
 // It has connections of its own, because the command's may have requests in flight.
@@ -47,8 +50,8 @@ json_t *names_known(struct admin *a, enum names_kind kind)
         bool answered = admin_call(a, KP_API_METADATA, &q, &m) == 0;
         if (answered)
             add_topics(&m, names);
-        for (int32_t i = 0; answered && kind == NAMES_GROUP && i < m.brokers_count; i++)
-            add_groups_of(a, m.brokers[i].node_id, names);
+        if (answered && kind == NAMES_GROUP)
+            add_groups(a, &m, names);
         kclient_close(a->client);
     }
     a->client = own;

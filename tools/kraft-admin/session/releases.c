@@ -5,8 +5,7 @@
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/kraft_tags.h"
-
-#define SEARCH_MS 1000 // no further broker is asked after this time
+#include "tools/kraft-admin/session/asking.h"
 
 enum { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
 
@@ -15,11 +14,13 @@ static struct slice ask_others(struct admin *a, const struct kp_describe_cluster
 {
     struct slice told = SLICE_NULL;
     int dial_ms = a->client->dial_ms;
-    int64_t until = kclient_now_ms() + SEARCH_MS;
+    struct kclient_errands errands = {.arena = &a->arena};
     a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
-    for (int32_t i = 0; i < listing->brokers_count && slice_is_null(told) && kclient_now_ms() < until; i++) {
+    for (int32_t i = 0; i < listing->brokers_count; i++)
+        (void)kclient_errands_add(&errands, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, q);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
         struct kp_describe_cluster_response r;
-        if (admin_call_node(a, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, -1, q, &r) == 0)
+        if (slice_is_null(told) && admin_answer(a, e, &r) == 0)
             told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
     }
     a->client->dial_ms = dial_ms;

@@ -45,11 +45,17 @@ static int report_dir_problems(struct admin *a, const struct kp_manage_set_aside
     return status;
 }
 
-void log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows)
+struct kclient_errand *log_dirs_ask_aside(struct kclient_errands *errands, node_id broker)
 {
-    struct kp_manage_set_aside_request request = {0};
+    static const struct kp_manage_set_aside_request all = {0};
+    return kclient_errands_add(errands, broker, KP_API_MANAGE_SET_ASIDE, &all);
+}
+
+void log_dirs_add_aside(struct admin *a, const struct kclient_errand *asked, json_t *rows)
+{
+    node_id broker = asked->node;
     struct kp_manage_set_aside_response response;
-    int err = admin_call_node(a, broker, KP_API_MANAGE_SET_ASIDE, -1, &request, &response);
+    int err = admin_answer(a, asked, &response);
     if (err != 0)
         response = (struct kp_manage_set_aside_response){0};
     for (size_t i = 0; i < json_array_size(rows); i++) {

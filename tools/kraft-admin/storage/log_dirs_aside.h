@@ -3,11 +3,12 @@
 #ifndef KRAFT_TOOLS_ADMIN_LOG_DIRS_ASIDE_H
 #define KRAFT_TOOLS_ADMIN_LOG_DIRS_ASIDE_H
 
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/asking.h"
 
 // Adds the set_aside keys to the rows of this broker's directories. They are null if the broker cannot tell.
 // A failure is printed, but does not fail the command.
-void log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows);
+void log_dirs_add_aside(struct admin *a, const struct kclient_errand *asked, json_t *rows);
+struct kclient_errand *log_dirs_ask_aside(struct kclient_errands *errands, node_id broker); // for that
 // Prints the items of all rows as one table, if there are any.
 void log_dirs_print_aside(json_t *rows);
 

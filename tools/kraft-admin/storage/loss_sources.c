@@ -12,14 +12,13 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_restores_request.h"
 #include "core/protocol/gen/describe_restores_response.h"
-#include "core/protocol/gen/list_offsets_request.h"
-#include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/recovery/undo/entries.h"
 #include "core/recovery/undo/replay_offers.h"
+#include "tools/kraft-admin/session/asking.h"
 
 #define EARLIEST_TIMESTAMP (-2) // of ListOffsets
 
@@ -139,17 +138,11 @@ static broker_id find_leader(struct lossy *p)
 
 static log_offset ask_log_start(const struct lossy *p)
 {
-    struct kp_list_offsets_request_list_offsets_partition partition = {
-        .partition_index = p->index, .current_leader_epoch = -1, .timestamp = EARLIEST_TIMESTAMP};
-    struct kp_list_offsets_request_list_offsets_topic topic = {
-        .name = slice_str(p->topic), .partitions = &partition, .partitions_count = 1};
-    const struct kp_list_offsets_request q = {
-        .replica_id = -1, .topics = &topic, .topics_count = 1, .timeout_ms = p->a->client->opts.timeout_ms};
-    struct kp_list_offsets_response r;
-    if (p->leader < 0 || admin_call_node(p->a, p->leader, KP_API_LIST_OFFSETS, -1, &q, &r) != 0 ||
-        r.topics_count != 1 || r.topics->partitions_count != 1)
-        return -1;
-    return r.topics->partitions->error_code == KE_NONE ? r.topics->partitions->offset : -1;
+    struct kclient_offset row = {
+        .item = {.name = slice_str(p->topic), .partition = p->index, .node = p->leader}};
+    (void)kclient_list_offsets(p->a->client, (struct kclient_offset_query){.timestamp = EARLIEST_TIMESTAMP},
+                               &row, 1, admin_retries(p->a, KCLIENT_BRIEF), &p->a->err);
+    return row.offset;
 }
 
 static bool ask_end_of_epoch(void *data, leader_epoch epoch, struct aside_epoch *answer)
@@ -314,10 +307,13 @@ static void ask_brokers(struct admin *a, json_t *by_name, const json_t *among)
     mark_restored(a, by_name, &restores);
     struct listing *listings = arena_alloc(&a->arena, ((size_t)cluster.brokers_count + 1) * sizeof *listings);
     int32_t count = 0;
-    for (int32_t i = 0; i < cluster.brokers_count; i++) {
+    struct kclient_errands errands = {.arena = &a->arena};
+    for (int32_t i = 0; i < cluster.brokers_count; i++)
+        (void)kclient_errands_add(&errands, cluster.brokers[i].broker_id, KP_API_MANAGE_SET_ASIDE, &all);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
         struct listing *l = &listings[count];
-        l->broker = cluster.brokers[i].broker_id;
-        if (admin_call_node(a, l->broker, KP_API_MANAGE_SET_ASIDE, -1, &all, &l->all) != 0)
+        l->broker = e->node;
+        if (admin_answer(a, e, &l->all) != 0)
             continue;
         for (int32_t k = 0; k < l->all.dirs_count; k++)
             read_items(a, by_name, l->broker, &l->all.dirs[k]);

@@ -16,7 +16,8 @@
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
-#define SOURCE_TOPIC 1 // where a value comes from, as DescribeConfigs says it
+#define TOPICS_PER_REQUEST 200 // each has about 50 configs
+#define SOURCE_TOPIC 1         // where a value comes from, as DescribeConfigs says it
 #define SOURCE_CLUSTER 3
 #define SOURCE_GROUP 8
 
@@ -122,22 +123,56 @@ int configs_fetch(struct admin *a, int8_t type, struct slice name, bool document
     return ADMIN_OK;
 }
 
+static void take_own(const struct kp_describe_configs_response_describe_configs_result *r, int source,
+                     json_t *out)
+{
+    for (int32_t i = 0; i < r->configs_count; i++)
+        if (r->configs[i].config_source == source)
+            json_object_setn_new(out, (const char *)r->configs[i].name.data, r->configs[i].name.len,
+                                 admin_text(r->configs[i].value));
+}
+
 static int own_configs(struct admin *a, int8_t type, int source, struct slice name, json_t *out)
 {
     struct kp_describe_configs_response r;
     int status = configs_fetch(a, type, name, false, &r);
-    for (int32_t i = 0; status == ADMIN_OK && i < r.results[0].configs_count; i++) {
-        const struct kp_describe_configs_response_describe_configs_resource_result *c =
-            &r.results[0].configs[i];
-        if (c->config_source == source)
-            json_object_set_new(out, (const char *)arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(c->name)),
-                                admin_text(c->value));
-    }
+    if (status == ADMIN_OK)
+        take_own(r.results, source, out);
     return status;
 }
 
-int configs_of_topic(struct admin *a, struct slice topic, json_t *out)
+void configs_read_ahead(struct admin *a, json_t *topics)
 {
+    struct arena scratch = {0};
+    struct kclient_conn *conn = NULL;
+    for (void *it = json_object_iter(topics); it; arena_reset(&scratch)) {
+        struct kp_describe_configs_request q = {
+            .resources = arena_alloc(&scratch, TOPICS_PER_REQUEST * sizeof *q.resources)};
+        struct kp_describe_configs_response r;
+        for (; it && q.resources_count < TOPICS_PER_REQUEST; it = json_object_iter_next(topics, it))
+            q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
+                .resource_type = CONFIG_RESOURCE_TOPIC,
+                .resource_name = slice_str(json_object_iter_key(it)),
+                .configuration_keys_count = -1};
+        if (kclient_any(a->client, &conn, &a->err) != 0 ||
+            kclient_call(conn, KP_API_DESCRIBE_CONFIGS, -1, &q, &r, &scratch, &a->err) != 0)
+            break;
+        for (int32_t i = 0; i < r.results_count; i++) {
+            void *asked = json_object_iter_at(
+                topics, arena_printf(&scratch, SLICE_FMT, SLICE_ARG(r.results[i].resource_name)));
+            if (!asked || r.results[i].error_code != KE_NONE)
+                continue;
+            json_object_iter_set_new(topics, asked, json_object());
+            take_own(&r.results[i], SOURCE_TOPIC, json_object_iter_value(asked));
+        }
+    }
+    arena_fini(&scratch);
+}
+
+int configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic, json_t *out)
+{
+    if (json_object_update(out, json_object_getn(read_ahead, (const char *)topic.data, topic.len)) == 0)
+        return ADMIN_OK;
     return own_configs(a, CONFIG_RESOURCE_TOPIC, SOURCE_TOPIC, topic, out);
 }
 

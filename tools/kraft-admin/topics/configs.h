@@ -43,8 +43,11 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
 // A value for display. Unless the output is JSON, a large time or size gets units: "604800000 (7 d)".
 json_t *configs_value_json(struct admin *a, struct slice name, struct slice value);
 
+// Reads the own configs of many topics in few requests. `topics` has a null under each name, which becomes an
+// object unless that topic fails. Prints nothing.
+void configs_read_ahead(struct admin *a, json_t *topics);
 // Puts the configs that are set on the topic or group itself into `out`. ADMIN_OK or an exit code.
-int configs_of_topic(struct admin *a, struct slice topic, json_t *out);
+int configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic, json_t *out);
 int configs_of_group(struct admin *a, struct slice group, json_t *out);
 
 #endif

@@ -61,12 +61,20 @@ static void survey_end(struct survey *s)
 }
 
 // `broker` is an index into the metadata's brokers.
-static bool ask(struct survey *s, int32_t broker, int api, const void *request, void *response)
+static void add_errand(struct survey *s, struct kclient_errands *errands, int32_t broker, int api,
+                       const void *request)
 {
     if (!s->silent[broker])
-        s->silent[broker] =
-            admin_call_node(s->a, s->metadata.brokers[broker].node_id, api, -1, request, response) != 0;
-    return !s->silent[broker];
+        kclient_errands_add(errands, s->metadata.brokers[broker].node_id, api, request)->data =
+            &s->silent[broker];
+}
+
+// A broker that lacks the API does not count as silent for that.
+static const struct kclient_errand *run_errands(struct survey *s, const struct kclient_errands *errands)
+{
+    for (const struct kclient_errand *e = kclient_errands_run(s->a->client, errands); e; e = e->next)
+        *(bool *)e->data |= e->err != 0 && e->err != ERR_UNSUPPORTED;
+    return errands->first;
 }
 
 static bool has_replica_on(const listed_topic *t, broker_id id)
@@ -75,6 +83,16 @@ static bool has_replica_on(const listed_topic *t, broker_id id)
         if (broker_list_has(BROKER_LIST(&t->partitions[i], replica_nodes), id))
             return true;
     return false;
+}
+
+static const struct kclient_errand *ask_holders(struct survey *s, const listed_topic *t, int api,
+                                                const void *request)
+{
+    struct kclient_errands errands = {.arena = &s->a->arena};
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++)
+        if (has_replica_on(t, s->metadata.brokers[b].node_id))
+            add_errand(s, &errands, b, api, request);
+    return run_errands(s, &errands);
 }
 
 // ---- offsets and sizes
@@ -111,10 +129,9 @@ static void fetch_sizes(struct survey *s, const listed_topic *t, struct impact_c
     struct kp_describe_log_dirs_request_describable_log_dir_topic wanted = {
         .topic = t->name, .partitions = indexes, .partitions_count = c->partitions_count};
     const struct kp_describe_log_dirs_request q = {.topics = &wanted, .topics_count = 1};
-    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+    for (const struct kclient_errand *e = ask_holders(s, t, KP_API_DESCRIBE_LOG_DIRS, &q); e; e = e->next) {
         struct kp_describe_log_dirs_response r;
-        if (!has_replica_on(t, s->metadata.brokers[b].node_id) ||
-            !ask(s, b, KP_API_DESCRIBE_LOG_DIRS, &q, &r))
+        if (admin_answer(s->a, e, &r) != 0)
             continue;
         for (int32_t d = 0; d < r.results_count; d++)
             for (int32_t i = 0; i < r.results[d].topics_count; i++) {
@@ -126,15 +143,12 @@ static void fetch_sizes(struct survey *s, const listed_topic *t, struct impact_c
     }
 }
 
-// A broker that lacks the API does not count as silent for that.
 static void fetch_segments(struct survey *s, const listed_topic *t, struct impact_change *c)
 {
     const struct kp_manage_set_aside_request q = {.segments_of = t->name};
-    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+    for (const struct kclient_errand *e = ask_holders(s, t, KP_API_MANAGE_SET_ASIDE, &q); e; e = e->next) {
         struct kp_manage_set_aside_response r;
-        node_id id = s->metadata.brokers[b].node_id;
-        if (s->silent[b] || !has_replica_on(t, id) ||
-            admin_call_node(s->a, id, KP_API_MANAGE_SET_ASIDE, -1, &q, &r) != 0)
+        if (admin_answer(s->a, e, &r) != 0)
             continue;
         for (int32_t i = 0; i < r.logs_count; i++)
             if (r.logs[i].bases_count == r.logs[i].sizes_count)
@@ -157,18 +171,16 @@ static listed_topic without_silent_leaders(const struct survey *s, const listed_
     return copy;
 }
 
-// It comes last, because a broker that lacks the API counts as silent afterwards.
 static struct impact_readers fetch_readers(struct survey *s, const listed_topic *t)
 {
     const struct kp_describe_clients_request q = {.topic = t->name};
     struct strbuf ids = {0};
     bool complete = s->metadata.brokers_count > 0;
-    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++)
+        complete &= !s->silent[b] || !has_replica_on(t, s->metadata.brokers[b].node_id);
+    for (const struct kclient_errand *e = ask_holders(s, t, KP_API_DESCRIBE_CLIENTS, &q); e; e = e->next) {
         struct kp_describe_clients_response r;
-        if (!has_replica_on(t, s->metadata.brokers[b].node_id))
-            continue;
-        bool told =
-            ask(s, b, KP_API_DESCRIBE_CLIENTS, &q, &r) && r.error_code == KE_NONE && r.readers_count >= 0;
+        bool told = admin_answer(s->a, e, &r) == 0 && r.error_code == KE_NONE && r.readers_count >= 0;
         complete &= told && !r.readers_partial;
         for (int32_t i = 0; told && i < r.readers_count; i++)
             strbuf_add(&ids, &r.readers[i].client_id, sizeof(struct slice));
@@ -253,9 +265,8 @@ static bool needs_broker_keys(const struct config_edits *edits)
     return edits->layer != CONFIG_SOURCE_TOPIC;
 }
 
-// Adds what the edits change on one broker. False if it does not tell.
-static bool compare_on(struct survey *s, int32_t broker, const listed_topic *t,
-                       const struct config_edits *edits, struct cleanup_change *change)
+static void ask_for_configs(struct survey *s, struct kclient_errands *errands, int32_t broker,
+                            const listed_topic *t, const struct config_edits *edits)
 {
     // These are not among the synonyms of a topic's keys; the last two only on Apache Kafka.
     struct slice broker_keys[] = {SLICE_LIT(CLEANUP_PAUSED_KEY), SLICE_LIT("log.retention.minutes"),
@@ -264,13 +275,21 @@ static bool compare_on(struct survey *s, int32_t broker, const listed_topic *t,
         {.resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = t->name, .configuration_keys_count = -1},
         {.resource_type = CONFIG_RESOURCE_BROKER,
          .resource_name = slice_str(arena_printf(&s->a->arena, "%d", s->metadata.brokers[broker].node_id)),
-         .configuration_keys = broker_keys,
+         .configuration_keys = arena_dup(errands->arena, broker_keys, sizeof broker_keys),
          .configuration_keys_count = sizeof broker_keys / sizeof *broker_keys}};
-    const struct kp_describe_configs_request q = {.resources = resources,
+    const struct kp_describe_configs_request q = {.resources =
+                                                      arena_dup(errands->arena, resources, sizeof resources),
                                                   .resources_count = needs_broker_keys(edits) ? 2 : 1,
                                                   .include_synonyms = true};
+    add_errand(s, errands, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(errands->arena, &q, sizeof q));
+}
+
+// Adds what the edits change on one broker. False if it does not tell.
+static bool compare_on(struct survey *s, const struct kclient_errand *e, const struct config_edits *edits,
+                       struct cleanup_change *change)
+{
     struct kp_describe_configs_response r;
-    if (!ask(s, broker, KP_API_DESCRIBE_CONFIGS, &q, &r))
+    if (admin_answer(s->a, e, &r) != 0)
         return false;
     struct strbuf settings = {0};
     bool told = false;
@@ -308,12 +327,15 @@ static void report_configs(struct survey *s, const listed_topic *t, const struct
                            int64_t only)
 {
     struct impact_change c = {.kind = IMPACT_CONFIGS};
+    struct kclient_errands errands = {.arena = &s->a->arena};
     bool told = false;
     for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
         broker_id id = s->metadata.brokers[b].node_id;
         if ((only < 0 || id == only) && has_replica_on(t, id))
-            told |= compare_on(s, b, t, edits, &c.cleanup);
+            ask_for_configs(s, &errands, b, t, edits);
     }
+    for (const struct kclient_errand *e = run_errands(s, &errands); e; e = e->next)
+        told |= compare_on(s, e, edits, &c.cleanup);
     c.cleanup.unknown = !told;
     c.cleanup.min_isr.alone = cleanup_change_is_only_min_isr(edits);
     list_partitions(s, t, &c);
@@ -348,29 +370,41 @@ static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_respons
     return c;
 }
 
-// False if the broker does not tell. Apache Kafka does not know the key, and has no such files.
-static bool report_cutoffs_on(struct survey *s, int32_t broker, const struct config_edits *edits)
+static void ask_for_cutoffs(struct survey *s, struct kclient_errands *errands, int32_t broker)
 {
+    static const struct kp_manage_set_aside_request all = {0};
+    static const struct kp_describe_log_dirs_request no_topics = {0};
     struct arena *arena = &s->a->arena;
     const char *id = arena_printf(arena, "%d", s->metadata.brokers[broker].node_id);
     struct slice key = SLICE_LIT(CUTOFF_LIMIT_KEY);
-    struct kp_describe_configs_request_describe_configs_resource resource = {.resource_type =
-                                                                                 CONFIG_RESOURCE_BROKER,
-                                                                             .resource_name = slice_str(id),
-                                                                             .configuration_keys = &key,
-                                                                             .configuration_keys_count = 1};
-    const struct kp_describe_configs_request q = {
-        .resources = &resource, .resources_count = 1, .include_synonyms = true};
+    struct kp_describe_configs_request_describe_configs_resource resource = {
+        .resource_type = CONFIG_RESOURCE_BROKER,
+        .resource_name = slice_str(id),
+        .configuration_keys = arena_dup(arena, &key, sizeof key),
+        .configuration_keys_count = 1};
+    const struct kp_describe_configs_request q = {.resources = arena_dup(arena, &resource, sizeof resource),
+                                                  .resources_count = 1,
+                                                  .include_synonyms = true};
+    add_errand(s, errands, broker, KP_API_MANAGE_SET_ASIDE, &all);
+    add_errand(s, errands, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(arena, &q, sizeof q));
+    add_errand(s, errands, broker, KP_API_DESCRIBE_LOG_DIRS, &no_topics);
+}
+
+// Takes those three errands. False if the broker does not tell. Apache Kafka does not know the key, and has
+// no such files.
+static bool report_cutoffs_on(struct survey *s, const struct kclient_errand *e,
+                              const struct config_edits *edits)
+{
+    struct arena *arena = &s->a->arena;
     struct kp_describe_configs_response configs;
     struct kp_manage_set_aside_response aside;
     struct kp_describe_log_dirs_response disks;
-    int rc = admin_call_node(s->a, s->metadata.brokers[broker].node_id, KP_API_MANAGE_SET_ASIDE, -1,
-                             &(struct kp_manage_set_aside_request){0}, &aside);
+    int rc = admin_answer(s->a, e, &aside);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED;
-    if (aside.error_code != KE_NONE || !ask(s, broker, KP_API_DESCRIBE_CONFIGS, &q, &configs) ||
+    if (aside.error_code != KE_NONE || admin_answer(s->a, e->next, &configs) != 0 ||
         configs.results_count != 1 || configs.results[0].error_code != KE_NONE ||
-        !ask(s, broker, KP_API_DESCRIBE_LOG_DIRS, &(struct kp_describe_log_dirs_request){0}, &disks))
+        admin_answer(s->a, e->next->next, &disks) != 0)
         return false;
     struct strbuf settings = {0};
     add_synonyms(&settings, configs.results);
@@ -378,7 +412,8 @@ static bool report_cutoffs_on(struct survey *s, int32_t broker, const struct con
                                                 settings.len / sizeof(struct config_synonym));
     strbuf_fini(&settings);
     for (int32_t i = 0; i < aside.dirs_count; i++) {
-        const char *name = arena_printf(arena, SLICE_FMT " of broker %s", SLICE_ARG(aside.dirs[i].path), id);
+        const char *name =
+            arena_printf(arena, SLICE_FMT " of broker %d", SLICE_ARG(aside.dirs[i].path), e->node);
         impact_report_add(s->a,
                           &(struct impact_change){IMPACT_CUTOFF_LIMIT, slice_str(name), .amount = limit,
                                                   .cutoffs = cutoffs_of(&aside.dirs[i], &disks)},
@@ -404,9 +439,13 @@ static void report_unknown_cutoffs(struct admin *a, json_t *told, broker_id brok
 static void report_cutoffs(struct survey *s, const struct config_edits *edits, int64_t only)
 {
     json_t *told = json_object();
-    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
-        broker_id id = s->metadata.brokers[b].node_id;
-        if ((only < 0 || id == only) && report_cutoffs_on(s, b, edits))
+    struct kclient_errands errands = {.arena = &s->a->arena};
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++)
+        if (only < 0 || s->metadata.brokers[b].node_id == only)
+            ask_for_cutoffs(s, &errands, b);
+    for (const struct kclient_errand *e = run_errands(s, &errands); e; e = e->next->next->next) {
+        broker_id id = e->node;
+        if (report_cutoffs_on(s, e, edits))
             json_object_set_new(told, arena_printf(&s->a->arena, "%d", id), json_true());
         report_unknown_cutoffs(s->a, told, id, only);
     }
@@ -593,12 +632,10 @@ static bool lists_broker(const json_t *move, const char *key, broker_id id)
     return false;
 }
 
-static bool report_cutoffs_of_moves(struct survey *s, int32_t broker, const json_t *moves,
-                                    enum aside_reason reason)
+// An object whose keys are the folders of the replicas that leave the broker.
+static json_t *list_leaving(struct arena *arena, broker_id id, const json_t *moves)
 {
-    struct arena *arena = &s->a->arena;
-    broker_id id = s->metadata.brokers[broker].node_id;
-    json_t *leaving = json_object(); // the folders of the replicas
+    json_t *leaving = json_object();
     for (size_t i = 0; i < json_array_size(moves); i++) {
         const json_t *move = json_array_get(moves, i);
         if (lists_broker(move, "from", id) && !lists_broker(move, "to", id))
@@ -608,10 +645,17 @@ static bool report_cutoffs_of_moves(struct survey *s, int32_t broker, const json
                              (long long)json_integer_value(json_object_get(move, "partition"))),
                 json_true());
     }
-    const struct kp_manage_set_aside_request q = {.reason = slice_str(aside_reason_name(reason))};
+    return leaving;
+}
+
+static bool report_cutoffs_of_moves(struct survey *s, const struct kclient_errand *e, const json_t *moves)
+{
+    struct arena *arena = &s->a->arena;
+    broker_id id = e->node;
     struct kp_manage_set_aside_response r;
-    if (json_object_size(leaving) == 0 || !ask(s, broker, KP_API_MANAGE_SET_ASIDE, &q, &r))
-        r.dirs_count = 0;
+    if (admin_answer(s->a, e, &r) != 0)
+        return false;
+    json_t *leaving = list_leaving(arena, id, moves);
     bool found = false;
     for (int32_t d = 0; d < r.dirs_count; d++)
         for (int32_t i = 0; i < r.dirs[d].items_count; i++) {
@@ -636,10 +680,21 @@ bool impact_of_moves(struct admin *a, const json_t *moves)
     struct survey s;
     bool found = false;
     (void)survey_begin(&s, a, field_text(json_array_get(moves, 0), "topic"));
+    const struct kp_manage_set_aside_request committed = {.reason =
+                                                              slice_str(aside_reason_name(ASIDE_COMMITTED))};
+    const struct kp_manage_set_aside_request damaged = {.reason =
+                                                            slice_str(aside_reason_name(ASIDE_DAMAGED))};
+    struct kclient_errands errands = {.arena = &a->arena};
     for (int32_t b = 0; b < s.metadata.brokers_count; b++) {
-        found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_COMMITTED);
-        found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_DAMAGED);
+        json_t *leaving = list_leaving(&a->arena, s.metadata.brokers[b].node_id, moves);
+        if (json_object_size(leaving) > 0) {
+            add_errand(&s, &errands, b, KP_API_MANAGE_SET_ASIDE, &committed);
+            add_errand(&s, &errands, b, KP_API_MANAGE_SET_ASIDE, &damaged);
+        }
+        json_decref(leaving);
     }
+    for (const struct kclient_errand *e = run_errands(&s, &errands); e; e = e->next)
+        found |= report_cutoffs_of_moves(&s, e, moves);
     survey_end(&s);
     return found;
 }

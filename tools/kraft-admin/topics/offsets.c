@@ -3,76 +3,44 @@
 #include <time.h>
 
 #include "core/base/time_text.h"
-#include "core/protocol/gen/list_offsets_request.h"
-#include "core/protocol/gen/list_offsets_response.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 
-// Asks one leader for its partitions among `rows`.
-static int ask_leader(struct admin *a, const topic_metadata *topic, int32_t leader, int64_t timestamp,
-                      bool read_committed, struct partition_offset *rows)
+static int list_offsets(struct admin *a, const topic_metadata *topic, struct kclient_offset_query query,
+                        enum kclient_patience patience, struct partition_offset **out)
 {
-    struct kp_list_offsets_request q;
-    struct kp_list_offsets_response r;
-    struct kp_list_offsets_request_list_offsets_topic t;
-    struct kp_list_offsets_request_list_offsets_partition *p =
-        arena_alloc(&a->arena, (size_t)topic->partitions_count * sizeof(*p));
-    kp_list_offsets_request_init(&q);
-    kp_list_offsets_request_list_offsets_topic_init(&t);
-    q.replica_id = -1; // a client
-    q.isolation_level = read_committed ? 1 : 0;
-    q.timeout_ms = a->client->opts.timeout_ms;
-    t.name = topic->name;
-    t.partitions = p;
-    for (int32_t i = 0; i < topic->partitions_count; i++)
-        if (rows[i].leader == leader) {
-            kp_list_offsets_request_list_offsets_partition_init(&p[t.partitions_count]);
-            p[t.partitions_count].partition_index = rows[i].partition;
-            p[t.partitions_count++].timestamp = timestamp;
-        }
-    q.topics = &t;
-    q.topics_count = 1;
-    int rc = admin_call_node(a, leader, KP_API_LIST_OFFSETS, -1, &q, &r);
-    if (rc)
-        return rc;
-    for (int32_t i = 0; r.topics_count == 1 && i < r.topics[0].partitions_count; i++)
-        for (int32_t k = 0; k < topic->partitions_count; k++)
-            if (rows[k].partition == r.topics[0].partitions[i].partition_index) {
-                rows[k].error = r.topics[0].partitions[i].error_code;
-                rows[k].offset = r.topics[0].partitions[i].offset;
-                rows[k].epoch = r.topics[0].partitions[i].leader_epoch;
-            }
-    return 0;
+    size_t count = (size_t)topic->partitions_count;
+    struct kclient_offset *rows = arena_zalloc(&a->arena, (count + 1) * sizeof *rows);
+    for (size_t i = 0; i < count; i++)
+        rows[i].item = (struct kclient_item){.name = topic->name,
+                                             .partition = topic->partitions[i].partition_index,
+                                             .node = topic->partitions[i].leader_id};
+    int rc = kclient_list_offsets(a->client, query, rows, count, admin_retries(a, patience), &a->err);
+    *out = arena_alloc(&a->arena, (count + 1) * sizeof **out);
+    for (size_t i = 0; i < count; i++) {
+        const struct kclient_item *item = &rows[i].item;
+        (*out)[i] = (struct partition_offset){item->partition, item->node < 0 ? -1 : item->node, item->error,
+                                              rows[i].offset, rows[i].epoch};
+        if (item->error == KE_NETWORK_EXCEPTION)
+            (*out)[i].error = KE_LEADER_NOT_AVAILABLE;
+    }
+    return rc == ERR_AGAIN ? 0 : rc;
 }
 
 int offsets_try(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
                 struct partition_offset **out)
 {
-    struct partition_offset *rows =
-        arena_alloc(&a->arena, (size_t)(topic->partitions_count + 1) * sizeof(*rows));
-    for (int32_t i = 0; i < topic->partitions_count; i++)
-        rows[i] = (struct partition_offset){.partition = topic->partitions[i].partition_index,
-                                            .leader = topic->partitions[i].leader_id,
-                                            .error = KE_LEADER_NOT_AVAILABLE,
-                                            .offset = -1,
-                                            .epoch = -1};
-    *out = rows;
-    int failure = 0;
-    for (int32_t i = 0; i < topic->partitions_count; i++) {
-        bool asked = rows[i].leader < 0;
-        for (int32_t k = 0; k < i; k++)
-            asked |= rows[k].leader == rows[i].leader;
-        int rc = asked ? 0 : ask_leader(a, topic, rows[i].leader, timestamp, read_committed, rows);
-        failure = rc ? rc : failure;
-    }
-    return failure;
+    return list_offsets(a, topic, (struct kclient_offset_query){timestamp, read_committed, false},
+                        KCLIENT_BRIEF, out);
 }
 
 int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
                struct partition_offset **out)
 {
-    int rc = offsets_try(a, topic, timestamp, read_committed, out);
+    int rc = list_offsets(a, topic, (struct kclient_offset_query){timestamp, read_committed, false},
+                          KCLIENT_FOLLOW, out);
     return rc ? admin_failed(a, rc) : ADMIN_OK;
 }
 

@@ -190,7 +190,6 @@ static int log_dirs(struct admin *a)
                                                  {"LARGEST TOPICS", "{largest_topics|-}"}}};
     int64_t only = -1;
     int status = ADMIN_OK, rc;
-    bool found = false;
     if (!args_number(&a->args, "broker", 0, INT32_MAX, -1, &only))
         return admin_usage(a, "%s", a->args.error);
     kp_describe_log_dirs_request_init(&q);
@@ -198,13 +197,18 @@ static int log_dirs(struct admin *a)
     if ((rc = kclient_refresh(a->client, &a->err)))
         return admin_failed(a, rc);
     json_t *rows = json_array();
+    struct kclient_errands errands = {.arena = &a->arena};
     for (size_t i = 0; i < a->client->brokers_count; i++) {
-        struct kp_describe_log_dirs_response r;
         node_id broker = a->client->brokers[i].id;
         if (only >= 0 && broker != only)
             continue;
-        found = true;
-        if ((rc = admin_call_node(a, broker, KP_API_DESCRIBE_LOG_DIRS, -1, &q, &r))) {
+        (void)kclient_errands_add(&errands, broker, KP_API_DESCRIBE_LOG_DIRS, &q);
+        (void)log_dirs_ask_aside(&errands, broker);
+    }
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next->next) {
+        struct kp_describe_log_dirs_response r;
+        node_id broker = e->node;
+        if ((rc = admin_answer(a, e, &r))) {
             status = admin_failed(a, rc);
             continue;
         }
@@ -215,9 +219,9 @@ static int log_dirs(struct admin *a)
         }
         for (int32_t k = 0; k < r.results_count; k++)
             add_dir(a, &r.results[k], broker, rows);
-        log_dirs_add_aside(a, broker, rows);
+        log_dirs_add_aside(a, e->next, rows);
     }
-    if (!found && only >= 0)
+    if (!errands.first && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);
     admin_sort(rows, "broker");
     (void)admin_print(a, json_incref(rows), &view);

@@ -41,7 +41,8 @@ struct partition_offset {
 int offsets_of(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                int64_t timestamp, bool read_committed, struct partition_offset **out);
 
-// The same without printing. Returns 0 or the last connection error; the rows of other leaders are filled.
+// The same without printing, and with only brief retries. Returns 0 or the last connection error; the rows of
+// other leaders are filled.
 int offsets_try(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                 int64_t timestamp, bool read_committed, struct partition_offset **out);
 // Prints what an election would do. `topic` NULL: all topics; `only` -1: all partitions.

@@ -22,36 +22,36 @@ static const struct {
 
 // ---- preview
 
-// Adds the group to the rows of the topics that it has offsets in or is assigned. False if that is unknown.
-static bool add_reader(struct group_client *g, json_t *rows)
+// Adds the group to the rows of the topics that it has offsets in or is assigned.
+static void add_reader(struct group_client *g, const struct group_entry *e, json_t *rows)
 {
-    json_t *group = NULL;
-    json_t *table = NULL;
-    if (group_lookup(g, &group) != ADMIN_OK ||
-        (g->share ? share_group_offsets(g, &table) : group_committed(g, &table)) != ADMIN_OK)
-        return false;
-    groups_add_owners(table, group);
-    json_t *topics = group_topics(g, table);
+    groups_add_owners(e->offsets, e->described);
+    json_t *topics = group_topics(g, e->offsets);
     for (size_t i = 0; i < json_array_size(topics); i++)
         for (size_t k = 0; k < json_array_size(rows); k++)
             if (strcmp(field_text(json_array_get(topics, i), "name"),
                        field_text(json_array_get(rows, k), "topic")) == 0)
-                json_array_append_new(json_object_get(json_array_get(rows, k), "groups"), json_string(g->id));
-    return true;
+                json_array_append_new(json_object_get(json_array_get(rows, k), "groups"), json_string(e->id));
 }
 
 static bool add_readers(struct admin *a, json_t *rows)
 {
     struct group_client g;
-    json_t *names = json_array();
-    int64_t deadline = kclient_now_ms() + PREVIEW_MS;
-    bool complete = group_open(&g, a) == ADMIN_OK && groups_list_names(a, names) == ADMIN_OK;
-    for (size_t i = 0; (g.id = names_at(names, i)); i++) {
-        g.coordinator = -1;
-        complete &= kclient_now_ms() < deadline && add_reader(&g, rows);
-        group_release(&g);
+    json_t *found = NULL;
+    bool complete = group_open(&g, a) == ADMIN_OK && group_list_all(&g, &found) == ADMIN_OK;
+    json_t *groups = json_incref(group_sorted(&g, found, "group"));
+    a->client->deadline_ms = kclient_now_ms() + PREVIEW_MS;
+    for (size_t next = 0; next < json_array_size(groups); group_release(&g)) {
+        struct group_batch batch = group_batch_next(&g, groups, &next);
+        groups_lookup_members(&g, batch);
+        groups_read_offsets(&g, batch, COMMITS_PLAIN);
+        complete &= group_batch_status(batch, ADMIN_OK) == ADMIN_OK;
+        batch = group_batch_where(&g, batch, NULL);
+        for (size_t i = 0; i < batch.count; i++)
+            add_reader(&g, batch.at[i], rows);
     }
-    json_decref(names);
+    a->client->deadline_ms = 0;
+    json_decref(groups);
     group_close(&g);
     return complete;
 }

@@ -2,6 +2,7 @@
 // kraft-admin topics describe.
 #include <stdlib.h>
 
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topics.h"
@@ -32,31 +33,57 @@ static json_t *partition_json(const partition_metadata *p)
                      admin_numbers_json(p->offline_replicas, p->offline_replicas_count), "state", state);
 }
 
-static int describe_one(struct admin *a, const topic_metadata *topic, bool unhealthy_only, json_t *out)
+static bool is_shown(const topic_metadata *topic, bool unhealthy_only)
+{
+    for (int32_t i = 0; unhealthy_only && i < topic->partitions_count; i++)
+        if (is_unhealthy(&topic->partitions[i]))
+            return true;
+    return !unhealthy_only;
+}
+
+static int describe_one(struct admin *a, const topic_metadata *topic, const json_t *read_ahead,
+                        bool unhealthy_only, json_t *out)
 {
     char id[UUID_TEXT_BYTES];
-    bool shown = !unhealthy_only;
     json_t *partitions = json_array(), *configs = json_object();
     qsort(topic->partitions, (size_t)topic->partitions_count, sizeof(*topic->partitions), by_index);
     for (int32_t i = 0; i < topic->partitions_count; i++)
-        if (!unhealthy_only || is_unhealthy(&topic->partitions[i])) {
+        if (!unhealthy_only || is_unhealthy(&topic->partitions[i]))
             json_array_append_new(partitions, partition_json(&topic->partitions[i]));
-            shown = true;
-        }
-    int status = shown ? configs_of_topic(a, topic->name, configs) : ADMIN_OK;
+    int status = configs_of_topic(a, read_ahead, topic->name, configs);
     for (void *it = json_object_iter(configs); it; it = json_object_iter_next(configs, it))
         json_object_iter_set_new(
             configs, it,
             configs_value_json(a, slice_str(json_object_iter_key(it)),
                                slice_str(json_string_value(json_object_iter_value(it)))));
     uuid_format(topic->topic_id, id);
-    if (shown)
-        json_array_append_new(out, json_pack("{s:o, s:s, s:b, s:O, s:i, s:O}", "topic",
-                                             admin_text(topic->name), "topic_id", id, "internal",
-                                             topic->is_internal, "configs", configs, "partition_count",
-                                             topic->partitions_count, "partitions", partitions));
+    json_array_append_new(out,
+                          json_pack("{s:o, s:s, s:b, s:O, s:i, s:O}", "topic", admin_text(topic->name),
+                                    "topic_id", id, "internal", topic->is_internal, "configs", configs,
+                                    "partition_count", topic->partitions_count, "partitions", partitions));
     json_decref(partitions);
     json_decref(configs);
+    return status;
+}
+
+// No names stand for all topics. Those that fail are reported and left out.
+static int find_topics(struct admin *a, const json_t *names, struct kp_metadata_response *out)
+{
+    const named_topic **found;
+    if (json_array_size(names) == 0)
+        return admin_metadata(a, NULL, out);
+    int rc = admin_find_topics(a, names, &found), status = ADMIN_OK;
+    if (rc != 0)
+        return admin_failed(a, rc);
+    out->topics = arena_alloc(&a->arena, json_array_size(names) * sizeof *out->topics);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        if (!found[i])
+            status = admin_refused(a, "%s: missing from the response", names_at(names, i));
+        else if (found[i]->error_code != KE_NONE)
+            status = admin_refusal(a, found[i]->name, found[i]->error_code, SLICE_NULL);
+        else
+            out->topics[out->topics_count++] = *found[i];
+    }
     return status;
 }
 
@@ -72,27 +99,32 @@ int topics_describe(struct admin *a)
                     {"REPLICAS", "{replicas}"},
                     {"IN SYNC", "{isr}"},
                     {"STATE", "{state}"}}};
-    bool unhealthy_only = args_flag(&a->args, "unhealthy"), answered = false;
+    bool unhealthy_only = args_flag(&a->args, "unhealthy");
     json_t *names;
     int status = names_select(a, NAMES_TOPIC, true, &names);
     if (status)
         return status;
-    json_t *out = json_array();
-    size_t next = 0;
-    const char *name = names_at(names, next); // NULL asks for all
-    do {
-        struct kp_metadata_response m;
-        int one = admin_metadata(a, name, &m);
-        answered |= one == ADMIN_OK;
-        for (int32_t i = 0; one == ADMIN_OK && i < m.topics_count; i++)
-            one = describe_one(a, &m.topics[i], unhealthy_only, out);
+    struct kp_metadata_response m = {0};
+    status = find_topics(a, names, &m);
+    bool all = json_array_size(names) == 0;
+    if (status != ADMIN_OK && (all || m.topics_count == 0))
+        return status;
+    json_t *out = json_array(), *configs = json_object();
+    int32_t shown = 0;
+    for (int32_t i = 0; i < m.topics_count; i++) {
+        if (!is_shown(&m.topics[i], unhealthy_only))
+            continue;
+        json_object_setn_new(configs, (const char *)m.topics[i].name.data, m.topics[i].name.len, json_null());
+        m.topics[shown++] = m.topics[i];
+    }
+    configs_read_ahead(a, configs);
+    for (int32_t i = 0; status != ADMIN_UNREACHABLE && i < shown; i++) {
+        int one = describe_one(a, &m.topics[i], configs, unhealthy_only, out);
         status = one == ADMIN_OK ? status : one;
-    } while (status != ADMIN_UNREACHABLE && (name = names_at(names, ++next)));
-    if (json_array_size(names) == 0)
+    }
+    json_decref(configs);
+    if (all)
         admin_sort(out, "topic");
-    if (answered)
-        (void)admin_print(a, out, &view);
-    else
-        json_decref(out);
+    (void)admin_print(a, out, &view);
     return status;
 }

@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topics.h"
 
@@ -62,14 +63,14 @@ static struct sizes measure(struct admin *a, const struct kp_metadata_response *
         kclient_set_timeout(a->client, SIZES_MS < a->timeout_ms ? SIZES_MS : a->timeout_ms);
         a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
     }
-    int64_t deadline = patient ? INT64_MAX : kclient_now_ms() + SIZES_MS;
-    for (int32_t i = 0; sizes.count > 0 && i < m->brokers_count && kclient_now_ms() < deadline; i++) {
-        const struct kp_describe_log_dirs_request all = {.topics_count = -1};
+    if (sizes.count == 0)
+        return sizes;
+    const struct kp_describe_log_dirs_request all = {.topics_count = -1};
+    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_DESCRIBE_LOG_DIRS, &all); e;
+         e = e->next) {
         struct kp_describe_log_dirs_response r;
-        if (admin_call_node(a, m->brokers[i].node_id, KP_API_DESCRIBE_LOG_DIRS, -1, &all, &r) != 0)
+        if (admin_answer(a, e, &r) != 0)
             continue;
-        if (r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED)
-            break;
         for (int32_t k = 0; k < r.results_count; k++)
             add_directory(&sizes, &r.results[k]);
     }

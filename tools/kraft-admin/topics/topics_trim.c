@@ -16,7 +16,7 @@ struct trim {
     int64_t offset, time_ms;                                   // --before; time_ms is -1 for an offset
     bool dry_run;                                              // only shows the offsets
     struct partition_offset *rows; // for each partition: the offset to trim to, and then its new start
-    struct slice refusal;          // a broker's reason for POLICY_VIOLATION; empty if none has given one
+    struct slice *refusal;         // a broker's reason for POLICY_VIOLATION; empty if none has given one
 };
 
 static int read_before(struct trim *t)
@@ -53,15 +53,24 @@ static int choose_partitions(struct trim *t, int32_t only)
                     : admin_refused(t->a, "%s has no partition %d, or it has no leader", t->name, only);
 }
 
+static bool read_offsets(const struct trim *t, bool waits, int64_t timestamp, struct partition_offset **out)
+{
+    if (waits)
+        return offsets_of(t->a, &t->topic, timestamp, false, out) == ADMIN_OK;
+    (void)offsets_try(t->a, &t->topic, timestamp, false, out);
+    return false;
+}
+
 // A partition without a record from that time on is trimmed to the end that it had before the search. Asking
 // for "the end" instead would also delete what has arrived since.
 static void resolve_offsets(struct trim *t)
 {
     struct partition_offset *start, *found = NULL;
-    (void)offsets_try(t->a, &t->topic, OFFSET_EARLIEST, false, &start);
-    (void)offsets_try(t->a, &t->topic, OFFSET_LATEST, false, &t->rows);
+    bool waits = !t->dry_run; // for a new leader, until that has failed once
+    waits = read_offsets(t, waits, OFFSET_EARLIEST, &start);
+    waits = read_offsets(t, waits, OFFSET_LATEST, &t->rows);
     if (t->time_ms >= 0)
-        (void)offsets_try(t->a, &t->topic, t->time_ms, false, &found);
+        (void)read_offsets(t, waits, t->time_ms, &found);
     for (int32_t i = 0; i < t->topic.partitions_count; i++) {
         struct partition_offset *row = &t->rows[i];
         int64_t wanted = found ? found[i].offset : t->offset;
@@ -88,51 +97,62 @@ static void plan_offsets(struct trim *t)
     }
 }
 
-// Sends one request for the partitions of a leader, and leaves the outcome in their rows.
-static int trim_at(struct trim *t, node_id leader)
+static const void *build_trim(const struct kclient_part *part)
 {
-    struct admin *a = t->a;
-    struct partition_offset *end = t->rows + t->topic.partitions_count;
+    const struct trim *t = part->context;
     struct kp_delete_records_request_delete_records_topic topic = {
         .name = t->topic.name,
-        .partitions = arena_zalloc(&a->arena, (size_t)t->topic.partitions_count * sizeof *topic.partitions)};
-    struct kp_delete_records_request q = {.topics = &topic, .topics_count = 1, .timeout_ms = a->timeout_ms};
-    struct kp_delete_records_response r;
-    for (struct partition_offset *row = t->rows; row < end; row++) {
-        if (row->leader != leader || row->error)
-            continue;
-        topic.partitions[topic.partitions_count].partition_index = row->partition;
-        topic.partitions[topic.partitions_count++].offset = row->offset;
-        row->error = KE_NETWORK_EXCEPTION; // until the response says otherwise
+        .partitions = arena_zalloc(part->arena, (size_t)part->count * sizeof *topic.partitions),
+        .partitions_count = part->count};
+    for (int32_t i = 0; i < part->count; i++) {
+        const struct partition_offset *row = part->items[i]->data;
+        topic.partitions[i].partition_index = row->partition;
+        topic.partitions[i].offset = row->offset;
     }
-    int rc = admin_call_node(a, leader, KP_API_DELETE_RECORDS, -1, &q, &r);
-    for (int32_t i = 0; rc == 0 && r.topics_count == 1 && i < r.topics[0].partitions_count; i++) {
-        if (kp_tag_has(&r.topics[0].partitions[i].unknown_tags, KP_TAG_REFUSAL))
-            t->refusal = kp_tag_get(&r.topics[0].partitions[i].unknown_tags, KP_TAG_REFUSAL);
-        for (struct partition_offset *row = t->rows; row < end; row++) {
-            if (row->partition == r.topics[0].partitions[i].partition_index) {
-                row->error = r.topics[0].partitions[i].error_code;
-                row->offset = r.topics[0].partitions[i].low_watermark;
-            }
-        }
-    }
-    return rc ? admin_failed(a, rc) : ADMIN_OK;
+    const struct kp_delete_records_request q = {.topics = arena_dup(part->arena, &topic, sizeof topic),
+                                                .topics_count = 1,
+                                                .timeout_ms = t->a->timeout_ms};
+    return arena_dup(part->arena, &q, sizeof q);
 }
 
+static void take_starts(const struct kclient_part *part, const void *response)
+{
+    const struct trim *t = part->context;
+    const struct kp_delete_records_response *r = response;
+    for (int32_t i = 0; r->topics_count == 1 && i < r->topics->partitions_count; i++) {
+        const struct kp_delete_records_response_delete_records_partition_result *p =
+            &r->topics->partitions[i];
+        const struct kclient_item *item =
+            kclient_answered(part, t->topic.name, p->partition_index, p->error_code);
+        if (kp_tag_has(&p->unknown_tags, KP_TAG_REFUSAL))
+            *t->refusal = arena_dup_slice(&t->a->arena, kp_tag_get(&p->unknown_tags, KP_TAG_REFUSAL));
+        if (item && p->error_code == KE_NONE)
+            ((struct partition_offset *)item->data)->offset = p->low_watermark;
+    }
+}
+
+// Leaves the outcome in the rows.
 static int trim_all(struct trim *t)
 {
-    int status = ADMIN_OK;
-    json_t *asked = json_object();
-    for (const struct partition_offset *row = t->rows; row < t->rows + t->topic.partitions_count; row++) {
-        const char *leader = arena_printf(&t->a->arena, "%d", row->leader);
-        if (row->error || json_object_get(asked, leader))
-            continue;
-        json_object_set_new(asked, leader, json_true());
-        int one = trim_at(t, row->leader);
-        status = one == ADMIN_OK ? status : one;
-    }
-    json_decref(asked);
-    return status;
+    struct admin *a = t->a;
+    const struct kclient_question question = {.route = KCLIENT_TO_LEADER,
+                                              .api_key = KP_API_DELETE_RECORDS,
+                                              .version = -1,
+                                              .items_max = INT32_MAX,
+                                              .build = build_trim,
+                                              .take = take_starts,
+                                              .context = t};
+    struct kclient_item *items =
+        arena_alloc(&a->arena, ((size_t)t->topic.partitions_count + 1) * sizeof *items);
+    size_t count = 0;
+    for (struct partition_offset *row = t->rows; row < t->rows + t->topic.partitions_count; row++)
+        if (row->error == KE_NONE)
+            items[count++] = (struct kclient_item){
+                .name = t->topic.name, .partition = row->partition, .node = row->leader, .data = row};
+    int rc = kclient_ask(a->client, &question, items, count, admin_retries(a, KCLIENT_FOLLOW), &a->err);
+    for (size_t i = 0; i < count; i++)
+        ((struct partition_offset *)items[i].data)->error = items[i].error;
+    return rc != 0 && rc != ERR_AGAIN ? admin_failed(a, rc) : ADMIN_OK;
 }
 
 // With --partition the answer is one object, and with --all-partitions an array of them.
@@ -141,8 +161,8 @@ static int report(struct trim *t, bool single)
     const struct view view = {.line = t->dry_run ? "{topic}-{partition} would start at offset {start_offset}"
                                                  : "{topic}-{partition} starts at offset {start_offset} now"};
     struct slice policy =
-        t->refusal.len > 0 ? t->refusal
-                           : SLICE_LIT("a topic can be trimmed only if its cleanup.policy includes delete");
+        t->refusal->len > 0 ? *t->refusal
+                            : SLICE_LIT("a topic can be trimmed only if its cleanup.policy includes delete");
     int status = ADMIN_OK;
     json_t *rows = json_array();
     for (const struct partition_offset *row = t->rows; row < t->rows + t->topic.partitions_count; row++) {
@@ -164,7 +184,11 @@ static int report(struct trim *t, bool single)
 
 int topics_trim(struct admin *a)
 {
-    struct trim t = {.a = a, .name = admin_need(a, "topic"), .dry_run = args_flag(&a->args, "dry-run")};
+    struct slice refusal = SLICE_NULL;
+    struct trim t = {.a = a,
+                     .refusal = &refusal,
+                     .name = admin_need(a, "topic"),
+                     .dry_run = args_flag(&a->args, "dry-run")};
     int64_t only;
     if (!t.name || read_before(&t) != ADMIN_OK)
         return ADMIN_USAGE;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks the controller and the brokers for the facts of the history, and shows an entry.
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/undo/history.h"
 
 #include <time.h>
@@ -68,14 +69,18 @@ static int read_brokers(struct admin *a, struct entry_facts *facts, bool with_fi
     if (cluster.error_code != KE_NONE)
         return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
     facts->brokers = arena_zalloc(&a->arena, ((size_t)cluster.brokers_count + 1) * sizeof *facts->brokers);
+    struct kclient_errands errands = {.arena = &a->arena};
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
         struct broker_listing *l = &facts->brokers[facts->brokers_count++];
-        struct kp_manage_set_aside_response r;
         l->broker = cluster.brokers[i].broker_id;
         l->is_missing = cluster.brokers[i].is_fenced;
-        if (l->is_missing || !(with_files || with_sizes))
-            continue;
-        rc = admin_call_node(a, l->broker, KP_API_MANAGE_SET_ASIDE, -1, &all, &r);
+        if (!l->is_missing && (with_files || with_sizes))
+            kclient_errands_add(&errands, l->broker, KP_API_MANAGE_SET_ASIDE, &all)->data = l;
+    }
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        struct broker_listing *l = e->data;
+        struct kp_manage_set_aside_response r;
+        rc = admin_answer(a, e, &r);
         if (rc == 0 && r.error_code == KE_NONE)
             l->aside = r;
         else

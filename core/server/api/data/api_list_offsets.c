@@ -8,6 +8,7 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/protocol/repeats.h"
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/partition_lookup.h"
@@ -201,9 +202,21 @@ static int by_partition(const void *a, const void *b)
     return slice_compare(x->topic, y->topic);
 }
 
-// A partition that is named twice gets INVALID_REQUEST each time.
+// The time lag of many groups needs a search from each one's offset.
+static bool may_repeat(const struct named *all, size_t count)
+{
+    bool may = count <= KP_REPEATED_SEARCHES_MAX;
+    for (size_t i = 0; may && i < count; i++) {
+        may = all[i].asked->timestamp == 0 &&
+              kp_tag_has(&all[i].asked->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET);
+    }
+    return may;
+}
+
+// Otherwise a partition that is named twice gets INVALID_REQUEST each time.
 static void take_all(struct list_op *op, struct named *all, size_t count)
 {
+    bool must_differ = !may_repeat(all, count);
     if (count > 1) {
         qsort(all, count, sizeof *all, by_partition);
     }
@@ -211,7 +224,8 @@ static void take_all(struct list_op *op, struct named *all, size_t count)
         struct named *n = &all[i];
         kp_list_offsets_response_list_offsets_partition_response_init(n->answer);
         n->answer->partition_index = n->asked->partition_index;
-        if ((i > 0 && by_partition(n, n - 1) == 0) || (i + 1 < count && by_partition(n, n + 1) == 0)) {
+        if (must_differ &&
+            ((i > 0 && by_partition(n, n - 1) == 0) || (i + 1 < count && by_partition(n, n + 1) == 0))) {
             n->answer->error_code = KE_INVALID_REQUEST;
         } else {
             take(op, n->topic, n->asked, n->answer);

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// Requests to named brokers, sent to all of them at once: together they take as long as the slowest.
+#ifndef KRAFT_TOOLS_CLIENT_ERRANDS_H
+#define KRAFT_TOOLS_CLIENT_ERRANDS_H
+
+#include "tools/client/kclient.h"
+
+struct kclient_errand {
+    struct kclient_errand *next; // in the order in which they were added
+    node_id node;
+    int api_key;
+    int version;         // -1 at first: the highest of both sides
+    const void *request; // NULL: only connect
+    void *data;          // the caller's
+    int err;             // 0, or as of kclient_node and kclient_call
+    const char *failure; // the message of `err`
+    void *response;      // NULL with an error
+};
+
+// Start with only `arena` set, which holds the errands and their responses.
+struct kclient_errands {
+    struct arena *arena;
+    struct kclient_errand *first, *last;
+};
+
+// The request is borrowed until the errands have run. Several may share one.
+struct kclient_errand *kclient_errands_add(struct kclient_errands *list, node_id node, int api_key,
+                                           const void *request);
+// Sends each request once, and returns the first errand. Those of one broker go in order, and a lost
+// connection fails the rest of them.
+struct kclient_errand *kclient_errands_run(struct kclient *c, const struct kclient_errands *list);
+
+#endif

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// Errands and retries of a command.
+#include "tools/kraft-admin/session/asking.h"
+
+#include "core/base/hmap.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/session/no_quorum.h"
+
+struct kclient_errand *admin_ask_all(struct admin *a, int api_key, const void *request)
+{
+    struct kclient_errands list = {.arena = &a->arena};
+    for (size_t i = 0; i < a->client->brokers_count; i++)
+        (void)kclient_errands_add(&list, a->client->brokers[i].id, api_key, request);
+    return kclient_errands_run(a->client, &list);
+}
+
+struct kclient_errand *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
+                                        const void *request)
+{
+    struct kclient_errands list = {.arena = &a->arena};
+    for (int32_t i = 0; i < m->brokers_count; i++)
+        (void)kclient_errands_add(&list, m->brokers[i].node_id, api_key, request);
+    return kclient_errands_run(a->client, &list);
+}
+
+int admin_answer(struct admin *a, const struct kclient_errand *e, void *response)
+{
+    if (e->err != 0)
+        return err_set(&a->err, e->err, "%s", e->failure);
+    memcpy(response, e->response, kp_message_of_api(e->api_key, KP_RESPONSE)->size);
+    return 0;
+}
+
+int admin_find_topics(struct admin *a, const json_t *names, const named_topic ***out)
+{
+    size_t count = json_array_size(names);
+    struct kp_metadata_request q = {.topics = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topics),
+                                    .topics_count = (int32_t)count};
+    struct kp_metadata_response r;
+    for (size_t i = 0; i < count; i++)
+        q.topics[i].name = slice_str(json_string_value(json_array_get(names, i)));
+    int rc = admin_call(a, KP_API_METADATA, &q, &r);
+    struct hmap found;
+    hmap_init(&found, HMAP_SLICE);
+    for (int32_t i = 0; rc == 0 && i < r.topics_count; i++)
+        (void)hmap_put(&found, r.topics[i].name, &r.topics[i]);
+    *out = (const named_topic **)arena_alloc(&a->arena, (count + 1) * sizeof(named_topic *));
+    for (size_t i = 0; i < count; i++)
+        (*out)[i] = hmap_get(&found, q.topics[i].name);
+    hmap_fini(&found);
+    return rc;
+}
+
+static bool lacks_quorum(void *a, int64_t since_ms)
+{
+    return no_quorum_ends_retries(a, since_ms);
+}
+
+struct kclient_retries admin_retries(struct admin *a, enum kclient_patience patience)
+{
+    return (struct kclient_retries){patience, patience == KCLIENT_BRIEF ? NULL : lacks_quorum, a};
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// How a command asks many brokers at once. Nothing here prints; errands are in the command's arena.
+#ifndef KRAFT_TOOLS_ADMIN_ASKING_H
+#define KRAFT_TOOLS_ADMIN_ASKING_H
+
+#include "tools/client/ask.h"
+#include "tools/client/errands.h"
+#include "tools/kraft-admin/session/admin.h"
+
+// Both send one request to several brokers, and return the first errand. They keep the order of the brokers.
+struct kclient_errand *admin_ask_all(struct admin *a, int api_key,
+                                     const void *request); // of the last refresh
+struct kclient_errand *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
+                                        const void *request);
+// Copies the errand's response, or returns its error with a->err.
+int admin_answer(struct admin *a, const struct kclient_errand *e, void *response);
+// The metadata of an array of topic names, in one request: an array in that order, with NULL for what the
+// response lacks. Returns 0 or an ERR_ code.
+typedef struct kp_metadata_response_metadata_response_topic named_topic;
+int admin_find_topics(struct admin *a, const json_t *names, const named_topic ***out);
+// Long retries end early when the quorum is lost, because then no leader changes.
+struct kclient_retries admin_retries(struct admin *a, enum kclient_patience patience);
+
+#endif
