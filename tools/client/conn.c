@@ -19,6 +19,8 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/header.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/protocol/repeats.h"
 #include "net/tls/context.h"
 #include "net/tls/stream.h"
 #include "tools/client/kclient.h"
@@ -318,6 +320,7 @@ int kclient_decode(struct kclient_conn *c, int api_key, int version, struct slic
             rc = err_set(err, ERR_MALFORMED, "%s: a response has correlation id %d, but %d was expected",
                          api->name, h.correlation_id, c->awaited);
         c->awaited = h.correlation_id + 1;
+        c->was_repeated = kp_tag_has(&h.unknown_tags, KP_TAG_REPEATED);
     }
     if (rc == 0)
         rc = kp_message_decode(kp_message_of_api(api_key, KP_RESPONSE), response, &r, version);
@@ -387,7 +390,7 @@ static int ask_versions(struct kclient_conn *c, struct slice cluster_id, node_id
     int version = slice_is_null(cluster_id) ? 4 : 5, rc; // version 5 names the node that is meant
     arena_init(&arena);
     kp_api_versions_request_init(&q);
-    q.client_software_name = SLICE_LIT("kraft-tools");
+    q.client_software_name = SLICE_LIT(KP_TOOLS_SOFTWARE);
     q.client_software_version = SLICE_LIT(KRAFT_VERSION);
     do {
         q.cluster_id = version < 5 ? SLICE_NULL : cluster_id;

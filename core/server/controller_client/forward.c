@@ -14,12 +14,15 @@
 #include "core/protocol/gen/envelope_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/base/address.h"
+#include "core/protocol/header.h"
+#include "core/protocol/repeats.h"
 #include "core/security/principal.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/image_applier.h"
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/link/outbound.h"
 #include "core/server/request/limits.h"
+#include "core/server/request/request_conn.h"
 
 struct forwarder {
     struct node_loop *loop;        // of the channel
@@ -39,6 +42,7 @@ struct forwarded {
     struct slice envelope;          // encoded body of the Envelope
     const struct own_request *own;  // if set, `envelope` is the body of this request instead
     int16_t api, version;           // of the request inside; -1 if it has no header
+    uint32_t sends;                 // to a controller
     int16_t error;                  // outcome
     uint8_t *answer;                // header and body; may be NULL
     size_t answer_len;              // bytes of it
@@ -89,9 +93,38 @@ static void merge_throttle_time(struct forwarded *f, struct slice answer)
     bytes_store_be32(f->answer + (body.data - answer.data), (uint32_t)f->rq->throttle_ms);
 }
 
+// Other clients may not expect a tag in a header.
+static bool is_for_tool(const struct forwarded *f)
+{
+    const char *software = !f->own && f->rq->conn ? f->rq->conn->usage.software : NULL;
+    return software && f->api == f->rq->api_key &&
+           strncmp(software, KP_TOOLS_SOFTWARE " ", sizeof KP_TOOLS_SOFTWARE) == 0;
+}
+
+// A controller that has died or stepped down may have carried the request out.
+static void mark_repeated(struct forwarded *f)
+{
+    struct slice body;
+    if (outbound_response_body(slice_of(f->answer, f->answer_len), f->api, f->version, &body) != 0)
+        return;
+    const struct kp_unknown_tag tag = {.tag = KP_TAG_REPEATED, .bytes = SLICE_LIT("")};
+    const struct kp_response_header h = {.correlation_id = (int32_t)bytes_load_be32(f->answer),
+                                         .unknown_tags = {&tag}};
+    int version = kp_api_response_header_version(kp_api_find(f->api), f->version);
+    size_t size = kp_message_size(&kp_response_header_type, &h, version);
+    uint8_t *marked = mem_alloc(size + body.len);
+    (void)kp_message_encode_into(&kp_response_header_type, &h, marked, version);
+    memcpy(marked + size, body.data, body.len);
+    mem_free(f->answer);
+    f->answer = marked;
+    f->answer_len = size + body.len;
+}
+
 static void come_back(struct node_task *t)
 {
     struct forwarded *f = (struct forwarded *)(void *)((char *)t - offsetof(struct forwarded, hop));
+    if (f->sends > 1 && f->answer && is_for_tool(f))
+        mark_repeated(f);
     struct slice answer = f->answer ? slice_of(f->answer, f->answer_len) : SLICE_NULL;
     merge_throttle_time(f, answer);
     f->done(f->rq, f->error, answer, f->data);
@@ -105,6 +138,7 @@ static int encode(struct channel_request *r, int16_t version, struct arena *aren
     struct forwarded *f = (struct forwarded *)r;
     if (f->api >= KP_API_EXTENSION_BASE && controller_channel_is_kafka(f->fw->ch))
         return ERR_UNSUPPORTED; // Kafka would log an error for it
+    f->sends++;
     rope_write(out, f->envelope.data, f->envelope.len);
     return 0;
 }

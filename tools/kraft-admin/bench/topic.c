@@ -54,7 +54,8 @@ int bench_topic_create(struct bench *b)
     if (rc)
         return creation_unknown(b, rc);
     int error = r.topics_count == 1 ? r.topics[0].error_code : KE_UNKNOWN_SERVER_ERROR;
-    if (error == KE_REQUEST_TIMED_OUT || error == KE_NOT_CONTROLLER || error == KE_UNKNOWN_SERVER_ERROR)
+    if (error == KE_REQUEST_TIMED_OUT || error == KE_NOT_CONTROLLER || error == KE_UNKNOWN_SERVER_ERROR ||
+        (error == KE_TOPIC_ALREADY_EXISTS && a->was_repeated))
         return creation_unknown(b, err_set(&a->err, ERR_AGAIN, "%s: %s: %s", b->topic,
                                            kafka_error_name(error), kafka_error_text(error)));
     if (error == KE_TOPIC_ALREADY_EXISTS)

@@ -4,6 +4,7 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/controllers/quorum.h"
@@ -77,6 +78,7 @@ static int unregister(struct admin *a)
     int rc = admin_call(a, KP_API_UNREGISTER_BROKER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
+    admin_settle_repeated(a, &r.error_code, KE_BROKER_ID_NOT_REGISTERED);
     if (r.error_code)
         return admin_refusal(a, slice_str(text), r.error_code, r.error_message);
     static const struct view view = {.line = "broker {broker} is no longer registered"};

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/unregister_controller_request.h"
 #include "core/protocol/gen/unregister_controller_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 #include "tools/kraft-admin/controllers/quorum.h"
@@ -130,6 +131,17 @@ static bool parse_listener(struct admin *a, const char *text, struct kp_add_raft
     return true;
 }
 
+// Whether the last request was repeated, and the node now votes with this directory, or for NULL not at all.
+static bool first_attempt_left(struct admin *a, node_id id, const struct uuid *directory_id)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    if (!a->was_repeated || quorum_ask(a, &r, &s) != ADMIN_OK)
+        return false;
+    const replica_state *voter = quorum_find_voter(s, id);
+    return directory_id ? voter && uuid_equal(voter->replica_directory_id, *directory_id) : !voter;
+}
+
 int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener)
 {
     struct kp_add_raft_voter_request q;
@@ -151,6 +163,8 @@ int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, c
     int rc = admin_call(a, KP_API_ADD_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
+    if (r.error_code == KE_DUPLICATE_VOTER && first_attempt_left(a, id, &directory_id))
+        return ADMIN_OK;
     return r.error_code
                ? admin_refusal(a, slice_str(arena_printf(&a->arena, "%d", id)), r.error_code, r.error_message)
                : ADMIN_OK;
@@ -214,6 +228,9 @@ int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id
     int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
+    if (r.error_code == KE_VOTER_NOT_FOUND && !uuid_equal(directory_id, UUID_DIR_LOST) &&
+        first_attempt_left(a, id, NULL))
+        return ADMIN_OK;
     if (r.error_code == KE_VOTER_NOT_FOUND && uuid_equal(directory_id, UUID_DIR_LOST))
         return admin_refused(a, "node %d is not a voter; kraft-admin quorum describe lists the voters", id);
     return r.error_code
@@ -246,6 +263,7 @@ static int quorum_unregister(struct admin *a)
     int rc = admin_call(a, KP_API_UNREGISTER_CONTROLLER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
+    admin_settle_repeated(a, &r.error_code, KE_CONTROLLER_ID_NOT_REGISTERED);
     if (r.error_code)
         return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
     static const struct view view = {.line = "controller {node} is unregistered"};

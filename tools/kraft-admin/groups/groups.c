@@ -198,6 +198,9 @@ static int groups_remove_members(struct group_client *g)
     }
     if (status)
         return status;
+    for (size_t i = 0; a->was_repeated && (m = field_at(r, "members", i)); i++)
+        if (group_error(m) == KE_UNKNOWN_MEMBER_ID)
+            json_object_set_new(m, "errorCode", json_integer(KE_NONE));
     json_t *removed = json_array();
     for (size_t i = 0; (m = field_at(r, "members", i)); i++)
         if (group_error(m) == KE_NONE)

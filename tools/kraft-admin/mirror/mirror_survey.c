@@ -139,6 +139,10 @@ int mirror_send(struct admin *a, const struct kp_alter_mirror_request *q, int64_
     int status = admin_call_controller(a, KP_API_ALTER_MIRROR, q, &r);
     if (status != ADMIN_OK)
         return status;
+    if (known && q->action == MIRROR_CREATE && before.highest < 0)
+        admin_settle_repeated(a, &r.error_code, KE_DUPLICATE_RESOURCE);
+    if (known && q->action == MIRROR_DELETE && before.highest >= 0)
+        admin_settle_repeated(a, &r.error_code, KE_RESOURCE_NOT_FOUND);
     if (r.error_code)
         return admin_refusal(a,
                              r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ? SLICE_LIT("cluster") : q->name,

@@ -267,6 +267,9 @@ static int remove_matches(struct admin *a, const struct acl_list *filters)
     struct strbuf opened = {0};
     enum acl_default fallback = acls_fetch_default(a);
     int status = acls_delete(a, filters, &removed);
+    if (a->was_repeated && removed.count == 0)
+        (void)admin_refused(
+            a, "warning: the request had to be sent again; ACLs that the first one removed are not listed");
     const struct acl_removal removal = removal_of(a, &removed, fallback);
     acl_removal_describe(&removal, &opened);
     if (opened.len > 0)

@@ -18,6 +18,7 @@
 #include "core/security/scan.h"
 #include "tools/kraft-admin/security/users.h"
 #include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/asking.h"
 
 typedef struct kp_describe_delegation_token_response_described_delegation_token described_token;
 
@@ -229,6 +230,8 @@ static int tokens_expire(struct admin *a)
     if (status)
         return status;
     int rc = admin_call(a, KP_API_EXPIRE_DELEGATION_TOKEN, &q, &r);
+    if (rc == 0 && q.expiry_time_period_ms < 0)
+        admin_settle_repeated(a, &r.error_code, KE_DELEGATION_TOKEN_NOT_FOUND);
     return rc ? admin_failed(a, rc)
               : print_change(a, r.error_code, r.expiry_timestamp_ms, q.expiry_time_period_ms < 0);
 }

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "core/security/void_rules.h"
 #include "tools/cli/named_file.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/security/force.h"
 #include "tools/kraft-admin/security/tokens.h"
@@ -180,6 +181,7 @@ int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechani
         return admin_failed(a, rc);
     if (r.results_count != 1)
         return admin_refused(a, "the response has no result for the user");
+    admin_settle_repeated(a, &r.results[0].error_code, KE_RESOURCE_NOT_FOUND);
     if (r.results[0].error_code == KE_RESOURCE_NOT_FOUND)
         return ADMIN_OK;
     if (r.results[0].error_code != KE_NONE)

@@ -92,12 +92,25 @@ int admin_failed(struct admin *a, int err)
     }
 }
 
+// Whether a change that was made would make its own repetition fail so.
+static bool may_be_own_effect(int error)
+{
+    return error == KE_TOPIC_ALREADY_EXISTS || error == KE_UNKNOWN_TOPIC_OR_PARTITION ||
+           error == KE_INVALID_PARTITIONS || error == KE_DUPLICATE_RESOURCE ||
+           error == KE_RESOURCE_NOT_FOUND || error == KE_DUPLICATE_VOTER || error == KE_VOTER_NOT_FOUND ||
+           error == KE_INVALID_REQUEST;
+}
+
 int admin_refusal(struct admin *a, struct slice subject, int error_code, struct slice message)
 {
     struct slice text = message.len ? message : slice_str(kafka_error_text(error_code));
+    bool was_repeated = a->was_repeated; // the advice may take requests
     const char *advice = error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? names_suggest(a, NAMES_TOPIC, subject)
                          : error_code == KE_GROUP_ID_NOT_FOUND       ? names_suggest(a, NAMES_GROUP, subject)
                                                                      : admin_denial(a, subject, error_code);
+    a->was_repeated = was_repeated;
+    if (was_repeated && may_be_own_effect(error_code))
+        advice = "; the request had to be sent again, so check whether the first one has taken effect";
     text.len -= *advice && text.len > 0 && text.data[text.len - 1] == '.';
     return admin_refused(a, SLICE_FMT ": %s: " SLICE_FMT "%s", SLICE_ARG(subject),
                          kafka_error_name(error_code), SLICE_ARG(text), advice);
@@ -118,8 +131,11 @@ int admin_call(struct admin *a, int api_key, const void *request, void *response
     struct kclient_conn *conn;
     int rc = kclient_any(a->client, &conn, &a->err);
     if (rc == 0 && no_quorum_applies(conn, api_key))
-        return no_quorum_call(a, conn, api_key, request, response);
-    return rc ? rc : kclient_call(conn, api_key, -1, request, response, &a->arena, &a->err);
+        rc = no_quorum_call(a, conn, api_key, request, response);
+    else if (rc == 0)
+        rc = kclient_call(conn, api_key, -1, request, response, &a->arena, &a->err);
+    a->was_repeated = rc == 0 && conn->was_repeated;
+    return rc;
 }
 
 int admin_call_node(struct admin *a, node_id node, int api_key, int version, const void *request,

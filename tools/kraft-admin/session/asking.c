@@ -51,6 +51,14 @@ int admin_find_topics(struct admin *a, const json_t *names, const named_topic **
     return rc;
 }
 
+void admin_settle_repeated(struct admin *a, int16_t *error, int16_t done)
+{
+    if (!a->was_repeated || *error != done)
+        return;
+    (void)admin_refused(a, "warning: the request had to be sent again, and then found nothing left to do");
+    *error = KE_NONE;
+}
+
 static bool lacks_quorum(void *a, int64_t since_ms)
 {
     return no_quorum_ends_retries(a, since_ms);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a command asks many brokers at once. Nothing here prints; errands are in the command's arena.
+// How a command asks many brokers at once. Errands are in the command's arena.
 #ifndef KRAFT_TOOLS_ADMIN_ASKING_H
 #define KRAFT_TOOLS_ADMIN_ASKING_H
 
@@ -18,6 +18,9 @@ int admin_answer(struct admin *a, const struct kclient_errand *e, void *response
 // response lacks. Returns 0 or an ERR_ code.
 typedef struct kp_metadata_response_metadata_response_topic named_topic;
 int admin_find_topics(struct admin *a, const json_t *names, const named_topic ***out);
+// For the answer to a change, where `done` is the refusal which says that the cluster is as the change would
+// leave it. After a repeated request that becomes KE_NONE, with a warning.
+void admin_settle_repeated(struct admin *a, int16_t *error, int16_t done);
 // Long retries end early when the quorum is lost, because then no leader changes.
 struct kclient_retries admin_retries(struct admin *a, enum kclient_patience patience);
 

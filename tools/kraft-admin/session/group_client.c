@@ -178,6 +178,7 @@ static int call(struct group_client *g, int api_key, int version, json_t *reques
             break;
     }
     json_decref(request);
+    g->a->was_repeated = since != 0;
     return rc;
 }
 

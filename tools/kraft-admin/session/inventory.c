@@ -19,8 +19,10 @@ typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 int admin_call_controller(struct admin *a, int api_key, const void *request, void *response)
 {
     int rc = admin_call(a, api_key, request, response);
-    if (rc == ERR_RESET)
+    if (rc == ERR_RESET) {
         rc = admin_call(a, api_key, request, response);
+        a->was_repeated = true;
+    }
     if (rc == ERR_UNSUPPORTED)
         return admin_refused(a,
                              "%s:%u is Apache Kafka or an older Kraft, which lacks this command. Connect to "

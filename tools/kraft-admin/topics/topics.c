@@ -7,6 +7,7 @@
 #include "core/protocol/gen/create_partitions_response.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/session/names.h"
@@ -64,8 +65,51 @@ bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creat
     return true;
 }
 
+// Its error is UNKNOWN_SERVER_ERROR if the broker does not tell.
+static named_topic look_at(struct admin *a, struct slice name)
+{
+    json_t *names = json_pack("[o]", admin_text(name));
+    const named_topic **found;
+    (void)admin_find_topics(a, names, &found);
+    json_decref(names);
+    return found[0] ? *found[0] : (named_topic){.error_code = KE_UNKNOWN_SERVER_ERROR};
+}
+
+// For a repeated request that was refused because the topic has changed since `before`. The broker may learn
+// of that later than the controller.
+static named_topic await_change(struct admin *a, const named_topic *before)
+{
+    named_topic now;
+    int64_t since_ms = 0;
+    do
+        now = look_at(a, before->name);
+    while (now.error_code == before->error_code && now.partitions_count == before->partitions_count &&
+           admin_retry(a, &since_ms));
+    return now;
+}
+
+// A topic that has appeared meanwhile, in the shape that was asked for, counts as the first attempt's.
+static void settle_creation(struct admin *a, const named_topic *before,
+                            const struct kp_create_topics_request_creatable_topic *asked,
+                            struct kp_create_topics_response_creatable_topic_result *result)
+{
+    if (!a->was_repeated || result->error_code != KE_TOPIC_ALREADY_EXISTS ||
+        before->error_code != KE_UNKNOWN_TOPIC_OR_PARTITION)
+        return;
+    named_topic now = await_change(a, before);
+    if (now.partitions_count <= 0 ||
+        (asked->num_partitions > 0 && asked->num_partitions != now.partitions_count) ||
+        (asked->replication_factor > 0 && asked->replication_factor != now.partitions->replica_nodes_count))
+        return;
+    result->error_code = KE_NONE;
+    result->topic_id = now.topic_id;
+    result->num_partitions = now.partitions_count;
+    result->replication_factor = (int16_t)now.partitions->replica_nodes_count;
+}
+
 int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows)
 {
+    const named_topic before = q->validate_only ? (named_topic){0} : look_at(a, q->topics->name);
     struct kp_create_topics_response r;
     int rc;
     int64_t since_ms = 0;
@@ -77,6 +121,7 @@ int topics_create_one(struct admin *a, const struct kp_create_topics_request *q,
         return admin_failed(a, rc);
     if (r.topics_count != 1)
         return admin_refused(a, SLICE_FMT ": the response lacks the topic", SLICE_ARG(q->topics[0].name));
+    settle_creation(a, &before, q->topics, r.topics);
     const struct kp_create_topics_response_creatable_topic_result *t = &r.topics[0];
     if (t->error_code == KE_TOPIC_ALREADY_EXISTS && args_flag(&a->args, "if-not-exists"))
         return ADMIN_OK;
@@ -168,6 +213,7 @@ int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool
     q.topics_count = 1;
     q.timeout_ms = TOPICS_WAIT_MS;
     q.validate_only = validate_only;
+    const named_topic before = validate_only ? (named_topic){0} : look_at(a, t.name);
     int rc;
     int64_t since_ms = 0;
     do
@@ -176,6 +222,10 @@ int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool
            admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
     if (rc)
         return admin_failed(a, rc);
+    if (a->was_repeated && r.results_count == 1 && r.results->error_code == KE_INVALID_PARTITIONS &&
+        before.partitions_count > 0 && before.partitions_count < count &&
+        await_change(a, &before).partitions_count == count)
+        return ADMIN_OK;
     for (int32_t i = 0; i < r.results_count; i++)
         if (r.results[i].error_code)
             return admin_refusal(a, r.results[i].name, r.results[i].error_code, r.results[i].error_message);

@@ -120,7 +120,8 @@ static void warn_if_internal(struct admin *a, struct slice topic)
 }
 
 // Adds the deleted topics to `rows`. If the quota held some back and is worth waiting for, they stay in `q`.
-static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json_t *rows, int64_t *since_ms)
+static int delete_some(struct admin *a, struct kp_delete_topics_request *q, const json_t *existed,
+                       json_t *rows, int64_t *since_ms)
 {
     struct kp_delete_topics_response r;
     int rc = admin_call(a, KP_API_DELETE_TOPICS, q, &r), status = ADMIN_OK;
@@ -133,7 +134,10 @@ static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json
         throttled = throttled || r.responses[i].error_code == KE_THROTTLING_QUOTA_EXCEEDED;
     bool again = throttled && admin_wait_for_quota(a, r.throttle_time_ms, since_ms);
     for (int32_t i = 0; i < r.responses_count; i++) {
-        const struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
+        struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
+        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && a->was_repeated &&
+            json_object_getn(existed, (const char *)t->name.data, t->name.len))
+            t->error_code = KE_NONE; // the first attempt has deleted it
         if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists"))
             continue;
         if (t->error_code == KE_THROTTLING_QUOTA_EXCEEDED && again && q->topics_count < asked) {
@@ -148,26 +152,12 @@ static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json
     return status;
 }
 
-int topics_delete_one(struct admin *a, const char *name)
+static int delete_named(struct admin *a, const json_t *names, json_t *rows)
 {
-    struct kp_delete_topics_request_delete_topic_state topic = {.name = slice_str(name)};
-    struct kp_delete_topics_request q = {.topics = &topic,
-                                         .topics_count = 1,
-                                         .topic_names = &topic.name,
-                                         .topic_names_count = 1,
-                                         .timeout_ms = TOPICS_WAIT_MS};
-    json_t *rows = json_array();
-    int status = ADMIN_OK;
-    for (int64_t since_ms = 0; q.topics_count > 0;)
-        status = delete_some(a, &q, rows, &since_ms);
-    json_decref(rows);
-    return status;
-}
-
-static int delete_all(struct admin *a, const json_t *names)
-{
-    static const struct view view = {.line = "deleted topic {topic}"};
     size_t count = json_array_size(names);
+    const named_topic **before;
+    json_t *existed = json_object();
+    (void)admin_find_topics(a, names, &before);
     struct kp_delete_topics_request q;
     kp_delete_topics_request_init(&q);
     q.topics = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topics);
@@ -177,13 +167,32 @@ static int delete_all(struct admin *a, const json_t *names)
     for (size_t i = 0; i < count; i++) {
         kp_delete_topics_request_delete_topic_state_init(&q.topics[i]);
         q.topics[i].name = q.topic_names[i] = slice_str(names_at(names, i));
+        if (before[i] && before[i]->error_code == KE_NONE)
+            json_object_set_new(existed, names_at(names, i), json_true());
     }
-    json_t *rows = json_array();
     int status = ADMIN_OK;
     for (int64_t since_ms = 0; q.topics_count > 0;) {
-        int step = delete_some(a, &q, rows, &since_ms);
+        int step = delete_some(a, &q, existed, rows, &since_ms);
         status = step == ADMIN_OK ? status : step;
     }
+    json_decref(existed);
+    return status;
+}
+
+int topics_delete_one(struct admin *a, const char *name)
+{
+    json_t *names = json_pack("[o]", admin_text(slice_str(name))), *rows = json_array();
+    int status = delete_named(a, names, rows);
+    json_decref(names);
+    json_decref(rows);
+    return status;
+}
+
+static int delete_all(struct admin *a, const json_t *names)
+{
+    static const struct view view = {.line = "deleted topic {topic}"};
+    json_t *rows = json_array();
+    int status = delete_named(a, names, rows);
     if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
         json_decref(rows);
     else
