@@ -2,10 +2,11 @@
 // The actions that reset and delete a group.
 //
 // A reset finds the coordinator, reads the group's offsets, asks the leaders where the logs start and end and
-// for the offsets at a time, and commits. A dry run stops before the commit. As in kraft-admin, a new offset
-// outside the log becomes the nearest one inside.
+// for the offsets at a time, and commits. A dry run stops before the commit. group_reset_decide has the
+// rules.
 #include <stdlib.h>
 
+#include "core/impact/group_reset.h"
 #include "core/impact/undo/undo_outlook.h"
 #include "core/console/action.h"
 #include "core/console/reading.h"
@@ -14,8 +15,9 @@
 #include "core/security/authorize.h"
 
 #define PARTITIONS_MAX 10000 // of one reset
+#define REMARKS_MAX 20       // about its topics
 
-enum target { TO_EARLIEST, TO_LATEST, TO_TIME, TO_OFFSET, TO_SHIFT, TARGETS };
+#define TARGETS (RESET_SHIFT + 1) // that the console offers
 static const char *const target_names[TARGETS] = {"earliest", "latest", "time", "offset", "shift"};
 
 enum bound { AT_START, AT_END, AT_TIME, BOUNDS };
@@ -28,12 +30,14 @@ struct move {
 };
 
 struct reset {
-    enum target target;
+    enum reset_target target;
     json_int_t at;                   // the time, the offset or the shift
     const struct image_topic *topic; // NULL: all that the group has offsets for
     int share;
     const char **repartitions; // topics that the group writes itself, if it is a streams group
     size_t repartitions_count;
+    const char *remarks[REMARKS_MAX];
+    size_t remarks_count;
     broker_id coordinator;
     struct move *moves; // by topic and partition
     size_t count;
@@ -144,7 +148,10 @@ static void report_moves(struct action *a)
                             "partition", m->index, "committed", reply_number(m->committed), "new_offset",
                             (json_int_t)m->to, "start_offset", (json_int_t)m->bounds[AT_START], "end_offset",
                             (json_int_t)m->bounds[AT_END]));
-    json_t *result = json_pack("{s:o}", "rows", rows);
+    json_t *warnings = r->remarks_count > 0 ? json_array() : NULL;
+    for (size_t i = 0; i < r->remarks_count; i++)
+        json_array_append_new(warnings, json_sprintf("%s.", r->remarks[i]));
+    json_t *result = json_pack("{s:o, s:o*}", "rows", rows, "warnings", warnings);
     int64_t replaced = 0;
     for (const struct move *m = r->moves; m < r->moves + r->count; m++)
         replaced += m->committed >= 0 && m->committed != m->to;
@@ -154,21 +161,27 @@ static void report_moves(struct action *a)
     action_finish(a, result);
 }
 
-static log_offset new_offset(const struct reset *r, const struct move *m)
+static bool is_repartition(const struct reset *r, const struct image_topic *t)
 {
-    log_offset start = m->bounds[AT_START], end = m->bounds[AT_END], shifted = 0;
-    if (__builtin_add_overflow(m->committed, r->at, &shifted))
-        shifted = end;
-    const log_offset wanted[TARGETS] = {start, end, m->bounds[AT_TIME] < 0 ? end : m->bounds[AT_TIME], r->at,
-                                        shifted};
-    return wanted[r->target] < start ? start : wanted[r->target] > end ? end : wanted[r->target];
+    for (size_t i = 0; i < r->repartitions_count; i++)
+        if (slice_equal_str(topic_name(t), r->repartitions[i]))
+            return true;
+    return false;
 }
 
-// Consumers find a truncation by the epoch. A shift back may stay behind one that nobody has noticed yet.
-static json_int_t new_epoch(const struct reset *r, const struct move *m)
+static struct reset_decision decide(const struct action *a, const struct move *m)
 {
-    bool follows_old = r->target == TO_SHIFT && m->to <= m->committed && m->committed_epoch >= 0;
-    return follows_old && m->committed_epoch < m->end_epoch ? m->committed_epoch : m->end_epoch;
+    const struct reset *r = a->state;
+    const struct reset_order order = {a->subject, r->target, r->at, r->topic != NULL};
+    const struct reset_facts facts = {.topic = topic_name(m->topic),
+                                      .is_repartition = is_repartition(r, m->topic),
+                                      .committed = m->committed,
+                                      .start = m->bounds[AT_START],
+                                      .end = m->bounds[AT_END],
+                                      .at_time = m->bounds[AT_TIME],
+                                      .committed_epoch = m->committed_epoch,
+                                      .end_epoch = m->end_epoch};
+    return group_reset_decide(&order, &facts);
 }
 
 static void commit(struct action *a)
@@ -176,13 +189,14 @@ static void commit(struct action *a)
     struct reset *r = a->state;
     json_t *topics = json_array();
     for (struct move *m = r->moves; m < r->moves + r->count; m++) {
-        m->to = new_offset(r, m);
+        const struct reset_decision d = decide(a, m);
+        m->to = d.offset;
         if (r->share)
             add_partition(topics, "topicName", m, json_pack("{s:I}", "startOffset", (json_int_t)m->to));
         else
             add_partition(topics, "name", m,
                           json_pack("{s:I, s:I}", "committedOffset", (json_int_t)m->to,
-                                    "committedLeaderEpoch", new_epoch(r, m)));
+                                    "committedLeaderEpoch", (json_int_t)d.epoch));
     }
     if (!a->dry_run)
         action_send_json(a, r->coordinator,
@@ -215,7 +229,7 @@ static void take_bounds(struct action *a)
             action_refuse(a, 503, "unavailable", "A leader has not told its offsets. Nothing was changed.");
             return;
         }
-    if (++r->asked < (r->target == TO_TIME ? BOUNDS : AT_TIME))
+    if (++r->asked < (r->target == RESET_TIME ? BOUNDS : AT_TIME))
         ask_leaders(a);
     else
         commit(a);
@@ -242,12 +256,11 @@ static void ask_leaders(struct action *a)
 // the rights are checked here too, and the preview already tells. False: refused.
 static bool check_move(struct action *a, const struct move *m, bool first_of_topic)
 {
-    const struct reset *r = a->state;
     struct slice topic = topic_name(m->topic);
     if (first_of_topic && !authorize(&a->viewer, ACL_READ, ACL_TOPIC, topic))
         action_refuse(a, 403, "denied", "User:%s does not have the right Read on the topic " SLICE_FMT ".",
                       AUDIT_TEXT(a->viewer.principal_name), SLICE_ARG(topic));
-    else if (r->target == TO_SHIFT && m->committed < 0)
+    else if (decide(a, m).verdict == RESET_LACKS_COMMIT)
         action_refuse(a, 409, "no_offset",
                       "The group has no offset to shift in partition %d of " SLICE_FMT ".", m->index,
                       SLICE_ARG(topic));
@@ -270,12 +283,14 @@ static void take_commit(const struct reset *r, struct move *m, const json_t *par
     m->committed_epoch = r->share ? UNKNOWN : json_number_of(partition, "committedLeaderEpoch");
 }
 
-static bool is_repartition(const struct reset *r, const struct image_topic *t)
+// Also notes what the user must be told of the topic.
+static bool covers_topic(struct action *a, struct reset *r, const struct image_topic *t)
 {
-    for (size_t i = 0; i < r->repartitions_count; i++)
-        if (slice_equal_str(topic_name(t), r->repartitions[i]))
-            return true;
-    return false;
+    enum reset_verdict verdict = decide(a, &(struct move){.topic = t}).verdict;
+    const char *remark = group_reset_remark(verdict, topic_name(t), &a->arena);
+    if (remark && r->remarks_count < REMARKS_MAX)
+        r->remarks[r->remarks_count++] = remark;
+    return verdict != RESET_LEAVES_OUT;
 }
 
 static void list_moves(struct action *a, struct reset *r)
@@ -285,7 +300,7 @@ static void list_moves(struct action *a, struct reset *r)
         add_move(r, r->topic, i);
     for (size_t i = 0; (topic = json_item(group, "topics", i)); i++) {
         const struct image_topic *t = topic_of(a, topic, r->share ? "topicName" : "name");
-        if (t && is_repartition(r, t))
+        if (t && !covers_topic(a, r, t))
             continue;
         for (size_t k = 0; t && r->count <= PARTITIONS_MAX && (p = json_item(topic, "partitions", k)); k++) {
             json_int_t index = json_number_of(p, "partitionIndex");
@@ -327,8 +342,7 @@ static void ask_for_offsets(struct action *a)
     action_then(a, take_offsets);
 }
 
-// The application fills its repartition topics again from the sources, so a reset of both would process
-// records twice. Groups of other types are answered with an error and without a topology.
+// Groups of other types are answered with an error and without a topology.
 static void take_topology(struct action *a)
 {
     struct reset *r = a->state;
@@ -374,8 +388,8 @@ void action_reset_group(struct action *a)
     while (r->target < TARGETS && strcmp(target, target_names[r->target]) != 0)
         r->target++;
     bool has_number = json_object_get(a->input, "at") != NULL;
-    if (r->target == TARGETS || has_number != (r->target >= TO_TIME) ||
-        (r->at < 0 && r->target != TO_SHIFT)) {
+    if (r->target == TARGETS || has_number != (r->target >= RESET_TIME) ||
+        (r->at < 0 && r->target != RESET_SHIFT)) {
         action_refuse(
             a, 400, "malformed",
             "The field to must be earliest or latest, or time, offset or shift with a number in the field "

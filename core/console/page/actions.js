@@ -189,7 +189,7 @@ const number = value => value === null ? '–' : count(value);
 const PLACE_COLUMNS = [['Topic'], ['Partition', 'number']];
 const unshown = (total, shown) => total > shown ? [el('p', {}, `And ${plural(total - shown, 'more partition')}.`)] : [];
 
-function resetPreview({rows, undo}) {
+function resetPreview({rows, undo, warnings = []}) {
   const shift = row => row.committed === null ? null : row.new_offset - Math.min(Math.max(row.committed, row.start_offset), row.end_offset);
   const sum = sign => rows.reduce((total, row) => total + Math.max(0, sign * shift(row)), 0);
   const lag = rows.reduce((total, row) => total + row.end_offset - row.new_offset, 0);
@@ -199,6 +199,7 @@ function resetPreview({rows, undo}) {
     previewTable([...PLACE_COLUMNS, ['Now', 'number'], ['New', 'number'], ['Change', 'number']],
       rows.slice(0, PREVIEW_ROWS).map(row => [text(row.topic), String(row.partition), number(row.committed), count(row.new_offset), change(row)])),
     ...unshown(rows.length, PREVIEW_ROWS),
+    ...warnings.map(warning => notice('warning', visible(warning))),
     el('p', {class: 'effect'}, `${effects.length ? `The group ${effects.join(' and ')}. ` : ''}Its lag will be ${count(lag)}.`),
     ...undo ? [el('p', {class: 'soft'}, undo)] : []];
 }

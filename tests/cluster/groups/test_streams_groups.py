@@ -81,6 +81,8 @@ def test_a_reset_of_all_topics_leaves_the_repartition_topics(cluster):
 
     reset('old', '--topic', 'old-counts-repartition', '--to-latest')
     assert 'looks like a repartition topic' in reset('old', '--all-topics', '--to-earliest').stderr
+    assert 'looks like a repartition topic' in viewing.Viewer(node).do('reset_group', group='old', to='earliest')['warnings'][0]
+    assert 'warnings' not in viewing.Viewer(node).do('reset_group', group='old', to='latest')
 
 
 def test_internal_topics_are_created_with_the_rights_of_the_member(cluster):

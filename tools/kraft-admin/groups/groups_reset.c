@@ -7,6 +7,7 @@
 
 #include "core/base/quantity.h"
 #include "core/base/time_text.h"
+#include "core/impact/group_reset.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/text/lines.h"
@@ -181,30 +182,35 @@ static int select_from_file(struct reset *r)
     return ADMIN_OK;
 }
 
-// Kafka Streams names its topics so. With the classic protocol, nothing else tells that it owns the group.
-static bool looks_like_repartition(const char *group, const char *topic)
+static struct reset_decision decide(const struct reset *r, const json_t *row, bool is_repartition)
 {
-    static const char *const endings[] = {"-repartition", "-subscription-registration-topic",
-                                          "-subscription-response-topic"};
-    size_t len = strlen(topic), prefix = strlen(group);
-    if (strncmp(topic, group, prefix) != 0 || topic[prefix] != '-')
-        return false;
-    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++)
-        if (len >= prefix + strlen(endings[i]) && strcmp(topic + len - strlen(endings[i]), endings[i]) == 0)
-            return true;
-    return false;
+    static const enum reset_target targets[RESET_KINDS] = {
+        [TO_EARLIEST] = RESET_EARLIEST, [TO_LATEST] = RESET_LATEST, [TO_CURRENT] = RESET_CURRENT,
+        [TO_OFFSET] = RESET_OFFSET,     [SHIFT_BY] = RESET_SHIFT,   [TO_DATETIME] = RESET_TIME,
+        [BY_DURATION] = RESET_TIME,     [FROM_FILE] = RESET_OFFSET};
+    const json_t *current =
+        group_find_row(r->committed, field_text(row, "topic"), field_number(row, "partition"));
+    const struct reset_order order = {r->g->id, targets[r->kind],
+                                      r->kind == FROM_FILE ? field_number(row, "new_offset") : r->number,
+                                      !args_flag(&r->g->a->args, "all-topics")};
+    const struct reset_facts facts = {.topic = slice_str(field_text(row, "topic")),
+                                      .is_repartition = is_repartition,
+                                      .committed = field_number(current, "committed_offset"),
+                                      .start = field_number(row, "start_offset"),
+                                      .end = field_number(row, "end_offset"),
+                                      .at_time = field_number(row, "new_offset"),
+                                      .committed_epoch = field_number(current, "committed_epoch"),
+                                      .end_epoch = field_number(row, "new_epoch")};
+    return group_reset_decide(&order, &facts);
 }
 
-static void explain_topic(const struct reset *r, const char *topic, bool is_repartition)
+static void explain_topic(struct admin *a, const char *topic, enum reset_verdict verdict)
 {
-    if (is_repartition)
-        (void)admin_refused(
-            r->g->a, "%s is left out: the application fills this repartition topic from its sources", topic);
-    else if (r->kind != TO_CURRENT && r->kind != TO_LATEST && looks_like_repartition(r->g->id, topic))
-        (void)admin_refused(r->g->a,
-                            "warning: %s looks like a repartition topic of Kafka Streams, whose records "
-                            "would be processed twice; name the source topics with --topic",
-                            topic);
+    const char *remark = group_reset_remark(verdict, slice_str(topic), &a->arena);
+    if (verdict == RESET_MOVES_IN_DOUBT)
+        (void)admin_refused(a, "warning: %s; name the source topics with --topic", remark);
+    else if (remark)
+        (void)admin_refused(a, "%s", remark);
 }
 
 static int select_committed(struct reset *r)
@@ -218,13 +224,13 @@ static int select_committed(struct reset *r)
     const char *previous = "";
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
         const char *topic = field_text(row, "topic");
-        bool is_repartition = json_object_get(repartitions, topic) != NULL;
+        enum reset_verdict verdict = decide(r, row, json_object_get(repartitions, topic) != NULL).verdict;
         if (!group_find_row(existing, topic, field_number(row, "partition")))
             continue;
         if (strcmp(topic, previous) != 0)
-            explain_topic(r, topic, is_repartition);
+            explain_topic(g->a, topic, verdict);
         previous = topic;
-        if (!is_repartition)
+        if (verdict != RESET_LEAVES_OUT)
             group_put_row(r->plan, row);
     }
     if (json_object_size(r->plan) == 0)
@@ -234,52 +240,26 @@ static int select_committed(struct reset *r)
     return status;
 }
 
-// Before it is limited to the log's range.
-static int64_t wanted_offset(const struct reset *r, const json_t *row, int64_t committed)
-{
-    int64_t end = field_number(row, "end_offset"), given = field_number(row, "new_offset");
-    switch (r->kind) {
-    case TO_EARLIEST:
-        return field_number(row, "start_offset");
-    case TO_LATEST:
-        return end;
-    case TO_CURRENT:
-        return committed < 0 ? end : committed;
-    case TO_OFFSET:
-        return r->number;
-    case SHIFT_BY:
-        return r->number > INT64_MAX - committed ? INT64_MAX : committed + r->number;
-    default: // by the file or by time; no record may be that recent
-        return given < 0 ? end : given;
-    }
-}
-
 static int plan_row(const struct reset *r, json_t *row)
 {
     const char *topic = field_text(row, "topic");
-    json_int_t partition = field_number(row, "partition"), start = field_number(row, "start_offset"),
-               end = field_number(row, "end_offset");
+    json_int_t partition = field_number(row, "partition");
     const json_t *current = group_find_row(r->committed, topic, partition);
     json_int_t committed = field_number(current, "committed_offset");
     if ((r->kind == SHIFT_BY || r->kind == TO_CURRENT) && *field_text(current, "error"))
         return admin_refused(r->g->a, "%s-%lld: the start offset cannot be read (%s); nothing was changed",
                              topic, partition, field_text(current, "error"));
-    if (r->kind == SHIFT_BY && committed < 0)
+    const struct reset_decision d = decide(r, row, false);
+    if (d.verdict == RESET_LACKS_COMMIT)
         return admin_refused(r->g->a, "%s-%lld has no committed offset to shift; nothing was changed", topic,
                              partition);
-    json_int_t wanted = wanted_offset(r, row, committed), offset = wanted > end ? end : wanted;
-    offset = offset < start ? start : offset;
+    json_int_t wanted = d.wanted, offset = d.offset;
     if (offset != wanted)
         (void)admin_refused(r->g->a, "%s-%lld: offset %lld is outside the log, using %lld", topic, partition,
                             wanted, offset);
     json_object_set_new(row, "committed_offset", committed < 0 ? json_null() : json_integer(committed));
     json_object_set_new(row, "new_offset", json_integer(offset));
-    // Consumers find a truncation by the epoch. An offset that follows from the old one may lie behind a
-    // truncation that nobody has noticed yet; any other belongs to the log as it is now.
-    json_int_t old_epoch = field_number(current, "committed_epoch");
-    if ((r->kind == TO_CURRENT || r->kind == SHIFT_BY) && offset <= committed && old_epoch >= 0 &&
-        old_epoch < field_number(row, "new_epoch"))
-        json_object_set_new(row, "new_epoch", json_integer(old_epoch));
+    json_object_set_new(row, "new_epoch", json_integer(d.epoch));
     json_object_del(row, "committed_epoch");
     json_object_del(row, "lag");
     return ADMIN_OK;
