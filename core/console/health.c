@@ -2,7 +2,9 @@
 // The console's list of problems: those that the nodes report, and those that this node sees itself.
 #include <ctype.h>
 
+#include "core/base/strbuf.h"
 #include "core/health/image_problems.h"
+#include "core/health/lost_racks.h"
 #include "core/health/problems_wire.h"
 #include "core/console/view.h"
 #include "core/recovery/founding.h"
@@ -48,6 +50,21 @@ static void examine(struct problems *list, const struct view *v)
         problems_take_response(list, round->problems.answer);
 }
 
+static void fold_racks(struct problems *list, const struct view *v)
+{
+    struct strbuf all = {0};
+    for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
+        struct racked_broker one = {b->id, b->rack,
+                                    view_is_unreachable(v, b) ? PRESENCE_UNREACHABLE : PRESENCE_UP};
+        if (b->fenced)
+            one.presence = PRESENCE_DOWN;
+        strbuf_add(&all, &one, sizeof one);
+    }
+    problems_fold_racks(list, (struct racked_broker *)(void *)all.data,
+                        all.len / sizeof(struct racked_broker));
+    strbuf_fini(&all);
+}
+
 // `first` lends its subject to the next step of all `count` cases.
 static json_t *problem_json(const struct finding *first, int64_t count, struct arena *arena)
 {
@@ -69,6 +86,7 @@ json_t *health_problems(const struct view *v)
     arena_init(&arena);
     struct problems list = {.arena = &arena};
     examine(&list, v);
+    fold_racks(&list, v);
     json_t *out = json_array();
     for (const struct finding *first = list.first, *end; first; first = end) {
         int64_t count = 0;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "core/health/lost_racks.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/metadata_request.h"
@@ -104,6 +105,33 @@ static void print_hint(const struct admin *a, const json_t *broker)
         puts(hint);
 }
 
+// The brokers of a lost rack share one hint.
+static void print_hints(struct admin *a, const struct listing *l, const json_t *rows)
+{
+    static const struct view view = {.line = "The {message}. Next: {next}."};
+    struct problems found = {.arena = &a->arena};
+    struct racked_broker *all = arena_alloc(&a->arena, (json_array_size(rows) + 1) * sizeof *all);
+    size_t count = 0;
+    for (const struct inventory_broker *b = l->inv.brokers; b < l->inv.brokers + l->inv.brokers_count; b++)
+        if (!l->last_known && !(b->info.fenced && b->info.drained))
+            all[count++] = (struct racked_broker){b->info.broker_id, b->info.rack,
+                                                  b->info.fenced ? PRESENCE_DOWN : PRESENCE_UP};
+    problems_fold_racks(&found, all, count);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        broker_id id = l->inv.brokers[i].info.broker_id;
+        const struct finding *f = found.first;
+        while (f && !(finding_lost_rack(f) && broker_list_has(finding_lost_rack(f)->brokers, id)))
+            f = f->next;
+        if (!f)
+            print_hint(a, json_array_get(rows, i));
+        else if (f->subject.node == id && !a->json)
+            (void)admin_print(a,
+                              json_pack("{s:s, s:s}", "message", finding_message(f, &a->arena), "next",
+                                        finding_next_step(f, &a->arena)),
+                              &view);
+    }
+}
+
 static int list(struct admin *a)
 {
     static const struct view view = {.empty = "no broker is registered",
@@ -141,8 +169,7 @@ static int list(struct admin *a)
     if (l.last_known && !a->json)
         puts("This is the last known state: there is no active controller.");
     (void)admin_print(a, json_incref(rows), &view);
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        print_hint(a, json_array_get(rows, i));
+    print_hints(a, &l, rows);
     json_decref(rows);
     return status;
 }

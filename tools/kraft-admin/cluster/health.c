@@ -5,6 +5,7 @@
 // that there is for Apache Kafka and for Kraft before 0.4.0. What it cannot look at, for want of a right or
 // because a node is too old or another site is silent, it lists as not checked. That does not change the exit
 // status.
+#include "core/health/lost_racks.h"
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
 #include "core/protocol/gen/describe_broker_stats_request.h"
@@ -27,8 +28,9 @@
 #include "tools/kraft-admin/session/waiting.h"
 #include "tools/kraft-admin/text/units.h"
 
-#define ANSWER_MS 5000 // a node that takes longer is unhealthy, unless --timeout is given
-#define REPEATS_MAX 10 // of a check that is in doubt
+#define ANSWER_MS 5000  // a node that takes longer is unhealthy, unless --timeout is given
+#define REPEATS_MAX 10  // of a check that is in doubt
+#define ROWS_PRINTED 10 // of one kind, in text
 #define REPEAT_PAUSE_MS 100
 #define WAIT_SECONDS_MAX (7 * 86400)
 
@@ -222,25 +224,34 @@ static bool check_broker(struct health *h, const struct kclient_errand *e)
     return rc == 0;
 }
 
-static void check_brokers(struct health *h, const struct kp_describe_cluster_response *cluster)
+// Returns an array with each broker of the cluster.
+static struct racked_broker *check_brokers(struct health *h,
+                                           const struct kp_describe_cluster_response *cluster)
 {
     const struct kp_describe_problems_request q = {.cluster = false};
     struct admin *a = h->a;
     struct kclient_errands errands = {.arena = &a->arena};
+    struct racked_broker *all = arena_alloc(&a->arena, ((size_t)cluster->brokers_count + 1) * sizeof *all);
     int up = 0;
     for (int32_t i = 0; i < cluster->brokers_count; i++) {
+        all[i] =
+            (struct racked_broker){cluster->brokers[i].broker_id, cluster->brokers[i].rack, PRESENCE_DOWN};
         if (cluster->brokers[i].is_fenced)
-            problems_add(&h->found, PROBLEM_BROKER_DOWN, OF_NODE(cluster->brokers[i].broker_id), NULL);
+            problems_add(&h->found, PROBLEM_BROKER_DOWN, OF_NODE(all[i].id), NULL);
         else
-            (void)kclient_errands_add(&errands, cluster->brokers[i].broker_id, KP_API_DESCRIBE_PROBLEMS, &q);
+            kclient_errands_add(&errands, all[i].id, KP_API_DESCRIBE_PROBLEMS, &q)->data = &all[i];
     }
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
-        up += check_broker(h, e);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        struct racked_broker *b = e->data;
+        b->presence = check_broker(h, e) ? PRESENCE_UP : PRESENCE_UNREACHABLE;
+        up += b->presence == PRESENCE_UP;
+    }
     set_number(h, "brokers", cluster->brokers_count);
     set_number(h, "brokers_up", up);
     if (up < h->expected)
         problems_add(&h->found, PROBLEM_TOO_FEW_BROKERS, OF_CLUSTER, "%d of the %lld expected brokers %s up",
                      up, (long long)h->expected, up == 1 ? "is" : "are");
+    return all;
 }
 
 static void check_links(struct health *h, const struct kp_describe_cluster_response *cluster)
@@ -373,6 +384,11 @@ static void report_problems(struct health *h)
             "next", admin_text(slice_str(finding_next_step(f, arena))), "count", (json_int_t)f->count);
         if (f->subject.node >= 0)
             json_object_set_new(row, "node", json_integer(f->subject.node));
+        const struct lost_rack *rack = finding_lost_rack(f);
+        if (rack)
+            json_object_update_new(row,
+                                   json_pack("{s:o, s:o}", "rack", admin_text(rack->name), "nodes",
+                                             admin_numbers_json(rack->brokers.ids, rack->brokers.count)));
         if (f->subject.mirror.len > 0)
             json_object_set_new(row, "mirror", admin_text(f->subject.mirror));
         json_array_append_new(
@@ -416,13 +432,14 @@ static int survey(struct health *h)
     if (h->may_describe)
         check_mirrors(h);
     // What the nodes repeat of the findings above is left out.
-    check_brokers(h, &cluster);
+    struct racked_broker *brokers = check_brokers(h, &cluster);
     bool controller_has_told = (has_controller || !h->may_describe) && ask_controller(h);
     check_replication(h, &lagging, controller_has_told);
     if (!controller_has_told)
         check_single_replicas(h, &m);
     if (h->has_kraft && m.topics_count > 0)
         check_groups(h);
+    problems_fold_racks(&h->found, brokers, (size_t)cluster.brokers_count);
     report_problems(h);
     json_object_set_new(h->report, "complete", json_boolean(!field_at(h->report, "not_checked", 0)));
     return ADMIN_OK;
@@ -451,6 +468,22 @@ static enum waiting_outcome check(struct admin *a, void *data, int *status)
     "{brokers_up} of {brokers} broker{brokers#} up, {partitions} partition{partitions#}, active controller " \
     "{controller|unknown}"
 
+// What every broker of a large cluster reports must not bury the rest. Rows of one `kind` are adjacent.
+static void print_rows(const struct view *view, const json_t *rows, const char *kind)
+{
+    size_t alike = 0;
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
+        if (++alike <= ROWS_PRINTED)
+            view_print(view, row, stdout);
+        if (json_equal(json_object_get(row, kind), json_object_get(json_array_get(rows, i + 1), kind)))
+            continue;
+        if (alike > ROWS_PRINTED)
+            printf("  and %zu more of this kind, which --output json lists\n", alike - ROWS_PRINTED);
+        alike = 0;
+    }
+}
+
 static void print_report(struct admin *a, json_t *report)
 {
     static const struct view verdict = {.line = "{healthy?healthy:not healthy}: " TOTALS};
@@ -464,9 +497,9 @@ static void print_report(struct admin *a, json_t *report)
     (void)admin_print(a, json_incref(report), complete ? &verdict : &partial_verdict);
     if (!a->json) {
         view_print(&mirror, json_object_get(report, "mirrors"), stdout);
-        view_print(&problem, json_object_get(report, "problems"), stdout);
-        view_print(&problem, json_object_get(report, "warnings"), stdout);
-        view_print(&unchecked, json_object_get(report, "not_checked"), stdout);
+        print_rows(&problem, json_object_get(report, "problems"), "problem");
+        print_rows(&problem, json_object_get(report, "warnings"), "problem");
+        print_rows(&unchecked, json_object_get(report, "not_checked"), "check");
     }
 }
 
