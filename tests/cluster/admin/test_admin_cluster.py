@@ -308,3 +308,75 @@ def test_undrain_ends_the_moves_and_a_waiting_drain_says_so(cluster, background)
     admin(node.address, 'log-dirs', 'undrain', '1', source)
     assert drain.wait(30) == 1 and 'is not moving t-0' in drain.err.read_text() and os.path.isdir(f'{source}/t-0')
     assert '100%' not in drain.err.read_text()
+
+
+# ---- racks
+
+
+def start_racks(cluster, settings=None):
+    """Rack a has the brokers 11 and 12, b has 13 and 14, and c has 15."""
+    controllers, nodes = quorum.build(cluster, 1, 5, extra={**replicated.SETTINGS, 'min.insync.replicas': 2, **(settings or {})})
+    for node, rack in zip(nodes, 'aabbc'):
+        monitoring.enable(node, {'broker.rack': rack})
+    kraft.start_all(controllers + nodes)
+    brokers = replicated.Brokers(nodes, controllers)
+    admin(brokers.bootstrap, 'health', '--wait', '40s', '--brokers', '5')
+    return brokers
+
+
+@pytest.mark.slow
+def test_a_lost_rack_is_one_problem(cluster):
+    brokers = start_racks(cluster, {'kraft.failover.silence.ms': 0, 'broker.session.timeout.ms': 600000})
+    address = brokers[11].address
+
+    def found(code, *args):
+        return [p for p in admin_json(address, 'health', *args, status=1)['problems'] if p['problem'] == code]
+    with kraft.frozen(brokers[13], brokers[14]):
+        assert [(p['rack'], p['nodes']) for p in found('broker_unreachable', '--timeout', '2')] == [('b', [13, 14])]
+    for node_id in 12, 13, 14, 15:
+        brokers[node_id].stop()
+    kraft.wait_for('one broker', lambda: len(kraft.live_brokers(brokers[11].port)) == 1)
+    rack, *others = found('broker_down')
+    assert (rack['message'], rack['count']) == ('rack b is lost: brokers 13, 14 are down', 2)
+    assert [(p['node'], p['count']) for p in others] == [(12, 1), (15, 1)]
+    admin(address, *rack['next'].split("'kraft-admin ")[1].split("'")[0].split())
+    listed = admin(address, 'brokers', 'list').stdout
+    assert listed.count('rack b is lost') == 1 and 'Broker 12 is down' in listed and 'Broker 13' not in listed
+    kraft.wait_for('the console', lambda: 'Rack b is lost' in monitoring.request(brokers[11].http_port, '/api/v1/overview').text, step=0.2)
+
+
+@pytest.mark.slow
+def test_a_rack_restarts_together_where_every_partition_can_spare_it(cluster, background, tmp_path):
+    brokers = start_racks(cluster)
+    brokers.create_topic('t', [[11, 13, 15], [12, 14, 15], [13, 14, 15]])
+    check = [brokers.bootstrap, 'brokers', 'can-restart', '--rack']
+    assert admin_json(*check, 'a')['nodes'] == [11, 12]
+    assert [(r['risk'], r['partitions']) for r in admin_json(*check, 'b', status=1)['reasons']] == [('under_min_isr', ['t-2'])]
+    assert [r['risk'] for r in admin_json(*check, 'a', '1', '--strict', status=1)['reasons']] == ['no_spare_voter']
+    assert 'no broker is in rack d' in admin(*check, 'd', status=1).stderr
+    admin(*check, 'c', '--rack', 'a', status=1)
+    admin(*check, 'a', '15', '1', status=2)
+    command = [brokers.bootstrap, 'brokers', 'rolling-restart', '--by-rack', '--exec', 'test {id} = 11']
+    assert [(row['step'], row['node']) for row in admin_json(*command, '--dry-run')] == [(1, 1), (2, 11), (2, 12), (3, 13), (4, 14), (5, 15)]
+    assert 'left: 11 12 15' in admin(*command, '11', '15', '12', status=1).stderr
+
+    roll = Roll(background, brokers, tmp_path / 'asked', '--by-rack', '11', '13', '12')
+    roll.wait_asked(2)
+    brokers[11].stop()
+    brokers[12].stop()
+    brokers[11].start()
+    roll.wait_said('node 12 does not answer')
+    assert sorted(roll.asked()) == [11, 12]
+    admin(*check, 'c', status=1)
+    brokers[12].start()
+    assert roll.wait_asked(3) == 13
+    brokers[13].stop()
+    brokers[13].start()
+    assert roll.states(0) == [(i, 'restarted') for i in (11, 12, 13)]
+
+
+def test_a_rack_with_a_majority_of_the_voters_restarts_one_by_one(cluster):
+    brokers = monitoring.trio(cluster, settings={'broker.rack': 'a'})
+    assert '3 of its 3 voters would stop' in admin(brokers.bootstrap, 'brokers', 'can-restart', '--rack', 'a', status=1).stdout
+    plan = admin_json(brokers.bootstrap, 'brokers', 'rolling-restart', '--by-rack', '--exec', 'false', '--dry-run')
+    assert [row['step'] for row in plan] == [1, 2, 3]

@@ -12,7 +12,7 @@
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/session/releases.h"
 
-#define DRAIN_BROKERS_MAX 64 // in one command
+#define DRAIN_BROKERS_MAX 1000 // in one command
 
 // What the rows of all brokers need.
 struct listing {
@@ -344,7 +344,8 @@ static const struct args_option demote_options[] = {
     {0},
 };
 static const struct args_option can_restart_options[] = {
-    {"broker", "ID", "node id of a broker or a controller (required)"},
+    {"broker", "ID", "node id of a broker or a controller (required without --rack)"},
+    {"rack", "NAME", "check all brokers of this rack together, and the node if one is named; repeatable"},
     RESTART_OPTIONS,
     {0},
 };
@@ -383,8 +384,8 @@ const struct admin_verb brokers_verbs[] = {
       .example = "kraft-admin brokers demote 4"},
      brokers_demote},
     {{.name = "brokers can-restart",
-      .positional = "BROKER",
-      .purpose = "check whether a broker or controller can be stopped now",
+      .positional = "[BROKER]",
+      .purpose = "check whether a broker, a controller or a rack can be stopped now",
       .options = can_restart_options,
       .details = "Exits with 0 for yes. Treat every other status as no.",
       .example = "kraft-admin brokers can-restart 2"},

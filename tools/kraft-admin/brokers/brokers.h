@@ -17,9 +17,9 @@ int brokers_read_ids(struct admin *a, const char *option, struct broker_list *ou
 
 int brokers_demote(struct admin *a);
 int brokers_can_restart(struct admin *a);
-// The JSON answer of can-restart under RESTART_OPTIONS, which the caller frees. ADMIN_OK whatever the
-// verdict, or an exit code after printing the error; *out is then NULL.
-int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out);
+// The JSON answer of can-restart for stopping the nodes together, under RESTART_OPTIONS, which the caller
+// frees. ADMIN_OK whatever the verdict, or an exit code after printing the error; *out is then NULL.
+int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **out);
 // Warns if partitions still list the broker as a replica, and returns how many do; -1 if that is not known.
 int32_t brokers_warn_of_replicas(struct admin *a, broker_id id);
 

@@ -1,31 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin brokers can-restart: what stopping a node now would do to partitions and to the quorum.
+// kraft-admin brokers can-restart: what stopping nodes now would do to partitions and to the quorum.
 //
 // A risk blocks if waiting can remove it. One that exists even in a healthy cluster (a single replica, a
 // single controller) is only reported, unless --strict is given; otherwise such a cluster could never be
-// restarted.
+// restarted. A risk that comes from stopping several nodes together always blocks.
+#include "core/base/hmap.h"
 #include "core/controller/restart_risk.h"
 #include "core/health/problems_wire.h"
 #include "core/protocol/gen/describe_problems_request.h"
 #include "tools/kraft-admin/brokers/brokers.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 
+#define NO_HOLDER INT32_MAX  // for an inventory of the brokers alone
 #define PARTITIONS_PRINTED 8 // of each risk in text
 
 struct verdict {
-    broker_id node;  // to be stopped
-    int32_t margin;  // --margin
-    bool strict;     // --strict
-    bool blocked;    // some reason blocks
-    json_t *reasons; // found so far
+    struct broker_list nodes; // to be stopped together
+    struct hmap stops;        // has their ids
+    int32_t margin;           // --margin
+    bool strict;              // --strict
+    bool blocked;             // some reason blocks
+    json_t *reasons;          // found so far
 };
 
+static int32_t count_stopping(const struct verdict *v, struct broker_list ids)
+{
+    int32_t count = 0;
+    for (int32_t i = 0; i < ids.count; i++)
+        count += hmap_get_u64(&v->stops, (uint64_t)ids.ids[i]) != NULL;
+    return count;
+}
+
+// That of the last replica to stop, for which the others are out of sync.
 static enum restart_risk risk_of(const struct verdict *v, const struct inventory_partition *p)
 {
-    if (p->info->leader < 0 || !broker_list_has(BROKER_LIST(p->info, isr), v->node))
+    int32_t stopping = count_stopping(v, BROKER_LIST(p->info, isr));
+    if (p->info->leader < 0 || stopping == 0)
         return RISK_NONE;
-    return restart_risk_of(p->info->replicas_count, p->info->isr_count, inventory_min_isr(p), v->margin);
+    return restart_risk_of(p->info->replicas_count, p->info->isr_count - (stopping - 1), inventory_min_isr(p),
+                           v->margin);
 }
 
 static json_t *add_reason(struct verdict *v, const char *risk, bool avoidable, const char *message)
@@ -66,12 +81,18 @@ static void check_partitions(struct admin *a, struct verdict *v, const struct in
 
 static json_t *check_quorum(struct admin *a, struct verdict *v, const struct quorum_health *q)
 {
-    if (!broker_list_has(q->voters, v->node))
+    int32_t stopping = count_stopping(v, q->voters);
+    if (stopping == 0)
         return json_null();
-    int32_t needed = q->voters.count / 2 + 1,
-            left = q->caught_up.count - broker_list_has(q->caught_up, v->node);
+    int32_t needed = q->voters.count / 2 + 1, left = q->caught_up.count - count_stopping(v, q->caught_up);
     struct broker_list behind = broker_list_minus(&a->arena, q->voters, q->caught_up);
-    if (q->voters.count == needed)
+    if (stopping > 1 && q->voters.count - stopping < needed)
+        (void)add_reason(
+            v, "quorum", true,
+            arena_printf(&a->arena,
+                         "the quorum would lose its majority of %d: %d of its %d voters would stop", needed,
+                         stopping, q->voters.count));
+    else if (q->voters.count == needed)
         (void)add_reason(v, "no_spare_voter", false,
                          "there will be no active controller meanwhile: the quorum needs every voter");
     else if (left < needed)
@@ -95,48 +116,88 @@ static bool is_worse_after_restart(const struct problem_type *type)
 }
 
 // A node that is too old, or does not answer, has no such problem to tell.
-static void check_problems(struct admin *a, struct verdict *v, const struct inventory_broker *broker,
-                           bool is_voter)
+static void check_problems(struct admin *a, struct verdict *v, const struct inventory *inv, bool has_voter)
 {
     struct problems found = {.arena = &a->arena};
     struct kp_describe_problems_response r;
-    if (broker && !broker->info.fenced &&
-        admin_call_node(a, v->node, KP_API_DESCRIBE_PROBLEMS, -1,
-                        &(struct kp_describe_problems_request){.cluster = false}, &r) == 0)
-        problems_take_response(&found, &r);
-    if (is_voter && admin_call(a, KP_API_DESCRIBE_PROBLEMS,
-                               &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
+    const struct kp_describe_problems_request own = {.cluster = false};
+    struct kclient_errands errands = {.arena = &a->arena};
+    for (int32_t i = 0; i < v->nodes.count; i++) {
+        const struct inventory_broker *broker = inventory_broker(inv, v->nodes.ids[i]);
+        if (broker && !broker->info.fenced)
+            (void)kclient_errands_add(&errands, v->nodes.ids[i], KP_API_DESCRIBE_PROBLEMS, &own);
+    }
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
+        if (e->response)
+            problems_take_response(&found, e->response);
+    if (has_voter && admin_call(a, KP_API_DESCRIBE_PROBLEMS,
+                                &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
         problems_take_response(&found, &r);
     for (const struct finding *f = found.first; f; f = f->next)
-        if (f->subject.node == v->node && is_worse_after_restart(f->type))
+        if (broker_list_has(v->nodes, f->subject.node) && is_worse_after_restart(f->type))
             (void)add_reason(v, f->type->code, true, finding_message(f, &a->arena));
 }
 
-int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out)
+int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **out)
 {
-    struct verdict v = {.node = node, .strict = args_flag(&a->args, "strict")};
+    struct verdict v = {.nodes = nodes, .strict = args_flag(&a->args, "strict")};
     struct quorum_health quorum;
     struct inventory inv;
     int64_t margin;
     *out = NULL;
     if (!args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
         return admin_usage(a, "%s", a->args.error);
-    int status = quorum_check_health(a, v.node, &quorum);
+    int status = quorum_check_health(a, nodes.count == 1 ? nodes.ids[0] : -1, &quorum);
     if (status == ADMIN_OK)
-        status = inventory_read(a, NULL, v.node, &inv);
+        status = inventory_read(a, NULL, nodes.count == 1 ? nodes.ids[0] : INVENTORY_ALL, &inv);
     if (status != ADMIN_OK)
         return status;
-    if (!inventory_broker(&inv, v.node) && !broker_list_has(quorum.voters, v.node) &&
-        !broker_list_has(quorum.observers, v.node))
-        return admin_refused(a, "node %d is neither a broker nor a controller of this cluster", v.node);
+    for (const broker_id *id = nodes.ids; id < nodes.ids + nodes.count; id++)
+        if (!inventory_broker(&inv, *id) && !broker_list_has(quorum.voters, *id) &&
+            !broker_list_has(quorum.observers, *id))
+            return admin_refused(a, "node %d is neither a broker nor a controller of this cluster", *id);
+    hmap_init(&v.stops, HMAP_U64);
+    for (int32_t i = 0; i < nodes.count; i++)
+        (void)hmap_put_u64(&v.stops, (uint64_t)nodes.ids[i], &v);
     v.margin = (int32_t)margin;
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
-    check_problems(a, &v, inventory_broker(&inv, v.node), broker_list_has(quorum.voters, v.node));
+    check_problems(a, &v, &inv, count_stopping(&v, quorum.voters) > 0);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
-    *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", v.node, "can_restart", !v.blocked, "reasons",
+    hmap_fini(&v.stops);
+    *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", nodes.ids[0], "can_restart", !v.blocked, "reasons",
                      v.reasons, "quorum", voters);
+    return ADMIN_OK;
+}
+
+// Adds the brokers of each --rack, and joins the names. A broker's own list could lack one that has just
+// joined, so the active controller is asked.
+static int add_racks(struct admin *a, struct broker_list *nodes, const char **names)
+{
+    struct inventory inv;
+    int status = inventory_read(a, NULL, NO_HOLDER, &inv), next = 0;
+    if (status != ADMIN_OK)
+        return status;
+    struct broker_list all = broker_list_create(&a->arena, inv.brokers_count + 1);
+    if (nodes->count > 0)
+        all.ids[all.count++] = nodes->ids[0];
+    for (const char *rack; (rack = args_each(&a->args, "rack", &next));) {
+        bool exists = false;
+        for (const struct inventory_broker *b = inv.brokers; *rack && b < inv.brokers + inv.brokers_count;
+             b++) {
+            if (!slice_equal_str(b->info.rack, rack))
+                continue;
+            exists = true;
+            if (!broker_list_has(all, b->info.broker_id))
+                all.ids[all.count++] = b->info.broker_id;
+        }
+        if (!exists)
+            return admin_refused(a, "no broker is in rack %s; 'kraft-admin brokers list' shows the racks",
+                                 rack);
+        *names = *names ? arena_printf(&a->arena, "%s,%s", *names, rack) : rack;
+    }
+    *nodes = all;
     return ADMIN_OK;
 }
 
@@ -145,12 +206,24 @@ int brokers_can_restart(struct admin *a)
     static const struct view answer = {
         .line = "node {broker} {can_restart?can be restarted:must not be restarted} now"};
     static const struct view reason = {.line = "  {blocking?blocked:warning}: {message}"};
-    broker_id node;
+    static const struct view rack_answer = {
+        .line = "rack {rack} {can_restart?can be restarted:must not be restarted} now: nodes {nodes}"};
+    bool by_rack = args_flag(&a->args, "rack");
+    const char *rack = NULL;
+    broker_id node = -1;
+    struct broker_list nodes = {.ids = &node, .count = !by_rack || args_flag(&a->args, "broker")};
     json_t *verdict = NULL;
-    int status = admin_need_id(a, "broker", &node) ? brokers_restart_verdict(a, node, &verdict) : ADMIN_USAGE;
-    if (status != ADMIN_OK)
+    if (nodes.count > 0 && !admin_need_id(a, "broker", &node))
+        return ADMIN_USAGE;
+    int status = by_rack ? add_racks(a, &nodes, &rack) : ADMIN_OK;
+    if (status != ADMIN_OK || (status = brokers_restart_verdict(a, nodes, &verdict)) != ADMIN_OK)
         return status;
-    (void)admin_print(a, json_incref(verdict), &answer);
+    if (rack) {
+        json_object_del(verdict, "broker");
+        json_object_set_new(verdict, "rack", admin_text(slice_str(rack)));
+        json_object_set_new(verdict, "nodes", admin_numbers_json(nodes.ids, nodes.count));
+    }
+    (void)admin_print(a, json_incref(verdict), rack ? &rack_answer : &answer);
     if (!a->json)
         view_print(&reason, json_object_get(verdict, "reasons"), stdout);
     status = json_is_true(json_object_get(verdict, "can_restart")) ? ADMIN_OK : ADMIN_REFUSED;

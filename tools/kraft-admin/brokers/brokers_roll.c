@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin brokers rolling-restart: restarts nodes one at a time with the user's command.
+// kraft-admin brokers rolling-restart: restarts nodes in steps with the user's command.
 //
-// For each node:
-//   1. Wait until every node of the plan is up and can-restart allows this one.
-//   2. Open a connection to the node, and run the command.
+// A step has one node. With --by-rack, it has as many brokers of one rack as every partition can spare, but a
+// voter still goes alone. For the nodes of a step:
+//   1. Wait until every node of the plan is up and can-restart allows these together.
+//   2. Open a connection to each, and run their commands at once.
 //   3. Wait until that connection breaks. A command may return before the node has stopped, and the cluster
 //      looks healthy until then.
 //   4. Wait until the node answers again, has caught up as a voter, and is back in every ISR that it was in.
@@ -13,6 +14,7 @@
 // A command that fails, or a wait that exceeds --step-timeout, ends the restart at that node.
 #include <stdlib.h>
 
+#include "core/base/hmap.h"
 #include "core/health/problems.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
@@ -33,21 +35,25 @@
 enum endpoint_type { ENDPOINT_BROKER = 1, ENDPOINT_CONTROLLER = 2 }; // of DescribeCluster
 
 struct roll_node {
-    struct node_facts facts; // for the command
-    bool broker, voter;      // its roles
-    bool active;             // the active controller when the plan was made
-    const char *command;     // expanded
+    struct node_facts facts;      // for the command
+    bool broker, voter;           // its roles
+    bool active;                  // the active controller when the plan was made
+    const char *command;          // expanded
+    int32_t step;                 // from 1
+    pid_t pid;                    // of its command
+    struct kclient_conn *witness; // to its old process; NULL if that cannot be reached
+    broker_epoch epoch;           // of that process; -1 if it is no broker or the controller does not tell
+    json_t *behind;               // table of the partitions whose ISR it was not in before
 };
 
 struct roll {
-    struct roll_node *nodes;      // in order; in the arena
-    int32_t count;                // of them
-    int32_t done;                 // how many are restarted; the index of the current one
-    int64_t step_ms;              // --step-timeout
-    struct kclient_conn *witness; // to the current node's old process; NULL if it cannot be reached
-    broker_epoch epoch;           // of that process; -1 if it is no broker or the controller does not tell
-    json_t *behind;               // table of the partitions whose ISR it was not in before
-    json_t *verdict;              // the last one of can-restart
+    struct roll_node *nodes; // in order; in the arena
+    int32_t count;           // of them
+    int32_t done;            // how many are restarted; the index of the current one
+    int32_t step_end;        // the index after the current step
+    int32_t margin;          // --margin
+    int64_t step_ms;         // --step-timeout
+    json_t *verdict;         // the last one of can-restart
 };
 
 // ---- the plan
@@ -148,6 +154,57 @@ static int list_nodes(struct admin *a, struct roll *r)
     return ADMIN_OK;
 }
 
+// Takes those brokers out of `together` that a partition could not spare even with all its replicas in sync.
+// It keeps at least one.
+static void keep_spared(const struct roll *r, const struct inventory *inv, struct hmap *together)
+{
+    for (int32_t i = 0; i < inv->partitions_count && hmap_count(together) > 1; i++) {
+        const partition_info *p = inv->partitions[i].info;
+        int32_t spare =
+            p->replicas_count - p->adding_count - inventory_min_isr(&inv->partitions[i]) - r->margin;
+        for (int32_t k = 0, stopping = 0; k < p->replicas_count && hmap_count(together) > 1; k++)
+            if (hmap_get_u64(together, (uint64_t)p->replicas[k]) && ++stopping > 1 && stopping > spare)
+                (void)hmap_remove_u64(together, (uint64_t)p->replicas[k]);
+    }
+}
+
+// Moves the brokers of the next step, from the rack of the node at `first`, to that place. Returns the step's
+// end.
+static int32_t gather_rack(struct roll *r, const struct inventory *inv, int32_t first)
+{
+    struct hmap together;
+    hmap_init(&together, HMAP_U64);
+    for (int32_t i = first; i < r->count; i++)
+        if (!r->nodes[i].voter && strcmp(r->nodes[i].facts.rack, r->nodes[first].facts.rack) == 0)
+            (void)hmap_put_u64(&together, (uint64_t)r->nodes[i].facts.id, r);
+    keep_spared(r, inv, &together);
+    int32_t end = first;
+    for (int32_t i = first; i < r->count; i++) {
+        struct roll_node node = r->nodes[i];
+        if (!hmap_get_u64(&together, (uint64_t)node.facts.id))
+            continue;
+        memmove(&r->nodes[end + 1], &r->nodes[end], (size_t)(i - end) * sizeof node);
+        r->nodes[end++] = node;
+    }
+    hmap_fini(&together);
+    return end;
+}
+
+// An old release or a lack of rights fails here.
+static int plan_steps(struct admin *a, struct roll *r)
+{
+    bool by_rack = args_flag(&a->args, "by-rack");
+    struct inventory inv;
+    int status = inventory_read(a, NULL, by_rack ? INVENTORY_ALL : r->nodes[0].facts.id, &inv);
+    for (int32_t at = 0, step = 1; status == ADMIN_OK && at < r->count; step++) {
+        int32_t end =
+            by_rack && !r->nodes[at].voter && *r->nodes[at].facts.rack ? gather_rack(r, &inv, at) : at + 1;
+        while (at < end)
+            r->nodes[at++].step = step;
+    }
+    return status;
+}
+
 static int make_plan(struct admin *a, struct roll *r, const char *template)
 {
     struct broker_list named;
@@ -166,9 +223,7 @@ static int make_plan(struct admin *a, struct roll *r, const char *template)
     for (int32_t i = 0; i < r->count; i++)
         if (!(r->nodes[i].command = node_command_expand(a, template, &r->nodes[i].facts)))
             return ADMIN_REFUSED;
-    struct inventory inv;
-    return inventory_read(a, NULL, r->nodes[0].facts.id,
-                          &inv); // an old release or a lack of rights fails here
+    return plan_steps(a, r);
 }
 
 // ---- the checks of a step
@@ -197,17 +252,16 @@ static int dial(struct admin *a, const struct roll_node *node, const struct kcli
 }
 
 // A controller's listener may be closed to this client, so only a broker has to answer.
-static int open_witness(struct admin *a, struct roll *r)
+static int open_witness(struct admin *a, struct roll_node *node)
 {
-    const struct roll_node *node = &r->nodes[r->done];
     struct kclient_options options = a->client->opts;
-    if (dial(a, node, &options, &r->witness) == 0)
+    if (dial(a, node, &options, &node->witness) == 0)
         return ADMIN_OK;
     if (node->broker)
         return admin_refused(a, "node %d does not answer: %s", node->facts.id, a->err.text);
     options.security = NULL;
     if (a->client->opts.security->protocol != SECURITY_PLAINTEXT)
-        (void)dial(a, node, &options, &r->witness);
+        (void)dial(a, node, &options, &node->witness);
     return ADMIN_OK;
 }
 
@@ -222,15 +276,16 @@ static int check_up(struct admin *a, const struct roll_node *node, const struct 
     return ADMIN_OK;
 }
 
-// Reads the replicas of the current node, and checks that the nodes from `first` to `last` are up.
-static int survey(struct admin *a, const struct roll *r, int32_t first, int32_t last, struct inventory *inv)
+// Reads the replicas of `holder`, and checks that the nodes from `first` to `last` are up.
+static int survey(struct admin *a, const struct roll *r, int32_t first, int32_t last, broker_id holder,
+                  struct inventory *inv)
 {
     struct quorum_health quorum = {0};
     bool voters = false;
     for (int32_t i = first; i <= last; i++)
         voters |= r->nodes[i].voter;
     int status = voters ? quorum_check_health(a, -1, &quorum) : ADMIN_OK;
-    status = status ? status : inventory_read(a, NULL, r->nodes[r->done].facts.id, inv);
+    status = status ? status : inventory_read(a, NULL, holder, inv);
     for (int32_t i = first; status == ADMIN_OK && i <= last; i++)
         status = check_up(a, &r->nodes[i], inv, &quorum);
     return status;
@@ -248,47 +303,67 @@ static broker_epoch epoch_of(const struct inventory *inv, broker_id id)
     return b && b->registered ? b->info.broker_epoch : -1;
 }
 
+static void note_behind(struct admin *a, const struct roll *r, const struct inventory_partition *p)
+{
+    for (int32_t i = 0; i < p->info->replicas_count; i++) {
+        const struct roll_node *node =
+            is_behind(p, p->info->replicas[i]) ? find_node(r, p->info->replicas[i]) : NULL;
+        if (node && node->step == r->nodes[r->done].step)
+            (void)group_row(node->behind, text_of(a, p->topic->name), p->info->partition_index);
+    }
+}
+
 static int check_safe(struct admin *a, struct roll *r)
 {
-    broker_id id = r->nodes[r->done].facts.id;
+    const struct node_facts *first = &r->nodes[r->done].facts;
+    bool alone = r->step_end == r->done + 1;
+    struct broker_list ids = broker_list_create(&a->arena, r->step_end - r->done);
     struct inventory inv;
-    int status = survey(a, r, 0, r->count - 1, &inv);
-    if (status != ADMIN_OK || (status = open_witness(a, r)) != ADMIN_OK)
+    int status = survey(a, r, 0, r->count - 1, alone ? first->id : INVENTORY_ALL, &inv);
+    for (struct roll_node *node = &r->nodes[r->done]; status == ADMIN_OK && node < &r->nodes[r->step_end];
+         node++) {
+        status = open_witness(a, node);
+        node->epoch = epoch_of(&inv, node->facts.id);
+        json_decref(node->behind);
+        node->behind = json_object();
+        ids.ids[ids.count++] = node->facts.id;
+    }
+    if (status != ADMIN_OK)
         return status;
-    r->epoch = epoch_of(&inv, id);
-    json_object_clear(r->behind);
-    for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
-        if (is_behind(p, id))
-            (void)group_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
+    for (int32_t i = 0; i < inv.partitions_count; i++)
+        note_behind(a, r, &inv.partitions[i]);
     json_decref(r->verdict);
-    if ((status = brokers_restart_verdict(a, id, &r->verdict)) != ADMIN_OK)
+    const char *who = alone ? arena_printf(&a->arena, "node %d", first->id)
+                            : arena_printf(&a->arena, "%d brokers of rack %s", ids.count, first->rack);
+    if ((status = brokers_restart_verdict(a, ids, &r->verdict)) != ADMIN_OK)
         return status;
     const json_t *reason;
     for (size_t i = 0; (reason = field_at(r->verdict, "reasons", i)); i++)
         if (json_is_true(json_object_get(reason, "blocking")))
-            return admin_refused(a, "without node %d, %s", id, field_text(reason, "message"));
+            return admin_refused(a, "without %s, %s", who, field_text(reason, "message"));
     return ADMIN_OK;
 }
 
 static int check_stopped(struct admin *a, struct roll *r)
 {
     const struct roll_node *node = &r->nodes[r->done];
-    return ping(a, r->witness, node) != 0 ? ADMIN_OK
-                                          : admin_refused(a, "node %d has not stopped", node->facts.id);
+    return ping(a, node->witness, node) != 0 ? ADMIN_OK
+                                             : admin_refused(a, "node %d has not stopped", node->facts.id);
 }
 
 static int check_back(struct admin *a, struct roll *r)
 {
-    broker_id id = r->nodes[r->done].facts.id;
+    struct roll_node *node = &r->nodes[r->done];
+    broker_id id = node->facts.id;
     struct inventory inv;
-    int status = open_witness(a, r), missing = 0;
-    if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, &inv)) != ADMIN_OK)
+    int status = open_witness(a, node), missing = 0;
+    if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, id, &inv)) != ADMIN_OK)
         return status;
-    if (r->epoch >= 0 && epoch_of(&inv, id) == r->epoch)
+    if (node->epoch >= 0 && epoch_of(&inv, id) == node->epoch)
         return admin_refused(a, "broker %d has not restarted", id);
     for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
         missing += is_behind(p, id) &&
-                   !group_find_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
+                   !group_find_row(node->behind, text_of(a, p->topic->name), p->info->partition_index);
     return missing == 0 ? ADMIN_OK
                         : admin_refused(a, "%d replica%s of broker %d %s not in sync", missing,
                                         missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are");
@@ -316,24 +391,47 @@ static int await(struct admin *a, struct roll *r, int (*check)(struct admin *a, 
     return status;
 }
 
-static int restart_node(struct admin *a, struct roll *r)
+// Those that have started are awaited, whatever becomes of the others.
+static int run_commands(struct admin *a, struct roll *r)
 {
     static const struct view warning = {.line = "  warning: {message}"};
-    const struct roll_node *node = &r->nodes[r->done];
-    int status = await(a, r, check_safe);
-    if (status != ADMIN_OK)
-        return status;
-    (void)fprintf(stderr, "restarting node %d (%d of %d): %s\n", node->facts.id, r->done + 1, r->count,
-                  node->command);
+    for (int32_t i = r->done; i < r->step_end; i++)
+        (void)fprintf(stderr, "restarting node %d (%d of %d): %s\n", r->nodes[i].facts.id, i + 1, r->count,
+                      r->nodes[i].command);
     view_print(&warning, json_object_get(r->verdict, "reasons"), stderr);
-    if (!r->witness)
+    struct roll_node *node = &r->nodes[r->done];
+    if (!node->witness)
         (void)fputs("  warning: its listener cannot be reached from here, so the command must not return "
                     "before the node has stopped\n",
                     stderr);
-    status = node_command_run(a, node->command, &node->facts);
-    if (status == ADMIN_OK && r->witness)
-        status = await(a, r, check_stopped);
-    return status == ADMIN_OK ? await(a, r, check_back) : status;
+    int status = ADMIN_OK;
+    while (node < &r->nodes[r->step_end] &&
+           (status = node_command_start(a, node->command, &node->facts, &node->pid)) == ADMIN_OK)
+        node++;
+    for (const struct roll_node *started = &r->nodes[r->done]; started < node; started++)
+        if (node_command_wait(a, started->pid, &started->facts) != ADMIN_OK)
+            status = ADMIN_REFUSED;
+    return status;
+}
+
+static int restart_step(struct admin *a, struct roll *r)
+{
+    int32_t first = r->done;
+    while (r->step_end < r->count && r->nodes[r->step_end].step == r->nodes[first].step)
+        r->step_end++;
+    int status = await(a, r, check_safe);
+    if (status == ADMIN_OK)
+        status = run_commands(a, r);
+    while (status == ADMIN_OK && r->done < r->step_end) {
+        status = r->nodes[r->done].witness ? await(a, r, check_stopped) : ADMIN_OK;
+        if (status == ADMIN_OK && (status = await(a, r, check_back)) == ADMIN_OK)
+            r->done++;
+    }
+    for (int32_t i = first; i < r->step_end; i++) {
+        kclient_hangup(r->nodes[i].witness);
+        json_decref(r->nodes[i].behind);
+    }
+    return status;
 }
 
 // The ids of the nodes that are not done, separated by blanks.
@@ -347,16 +445,14 @@ static const char *remaining(struct admin *a, const struct roll *r)
 
 static int restart_all(struct admin *a, struct roll *r)
 {
-    if (!admin_confirm(a, "This restarts, in this order, the nodes %s.", remaining(a, r)))
+    if (!admin_confirm(a, "This restarts, in this order, the nodes %s%s.", remaining(a, r),
+                       args_flag(&a->args, "by-rack") ? ", up to a rack at a time" : ""))
         return admin_refused(a, "nothing was restarted");
     if (!args_flag(&a->args, "timeout"))
         kclient_set_timeout(a->client, ANSWER_MS);
     int status = ADMIN_OK;
-    r->behind = json_object();
-    while (r->done < r->count && (status = restart_node(a, r)) == ADMIN_OK)
-        r->done++;
-    kclient_hangup(r->witness);
-    json_decref(r->behind);
+    while (status == ADMIN_OK && r->done < r->count)
+        status = restart_step(a, r);
     json_decref(r->verdict);
     if (status != ADMIN_OK)
         (void)admin_refused(a, "to continue, repeat the command with the nodes that are left: %s",
@@ -368,6 +464,12 @@ static int rolling_restart(struct admin *a)
 {
     static const struct view view = {
         .columns = {{"NODE", "{node}"}, {"STATE", "{state}"}, {"COMMAND", "{command}"}}};
+    static const struct view rack_view = {.columns = {{"STEP", "{step}"},
+                                                      {"RACK", "{rack|-}"},
+                                                      {"NODE", "{node}"},
+                                                      {"STATE", "{state}"},
+                                                      {"COMMAND", "{command}"}}};
+    bool by_rack = args_flag(&a->args, "by-rack");
     struct roll r = {0};
     const char *template = admin_need(a, "exec");
     bool dry_run = args_flag(&a->args, "dry-run");
@@ -378,6 +480,7 @@ static int rolling_restart(struct admin *a)
         !args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
         return admin_usage(a, "%s", a->args.error);
     r.step_ms = 1000 * seconds;
+    r.margin = (int32_t)margin;
     int status = make_plan(a, &r, template);
     if (status != ADMIN_OK)
         return status;
@@ -389,13 +492,20 @@ static int rolling_restart(struct admin *a)
                                               : i < r.done ? "restarted"
                                                            : "left",
                                               "command", admin_text(slice_str(r.nodes[i].command))));
-    (void)admin_print(a, rows, &view);
+    for (int32_t i = 0; by_rack && i < r.count; i++) {
+        const char *rack = r.nodes[i].facts.rack;
+        json_object_update_new(json_array_get(rows, (size_t)i),
+                               json_pack("{s:i, s:o}", "step", r.nodes[i].step, "rack",
+                                         admin_text(slice_str(*rack ? rack : NULL))));
+    }
+    (void)admin_print(a, rows, by_rack ? &rack_view : &view);
     return status;
 }
 
 static const struct args_option options[] = {
     {"exec", "COMMAND", "the shell command that restarts one node (required)"},
     {"broker", "ID", "restart only these brokers or controllers, in this order; repeatable (default: all)"},
+    {"by-rack", NULL, "restart the brokers of a rack together, as far as every partition can spare them"},
     RESTART_OPTIONS,
     {"step-timeout", "SECONDS",
      "how long to wait for a node to be safe, to stop, or to be back (default: 30m)"},
@@ -407,7 +517,7 @@ static const struct args_option options[] = {
 const struct admin_verb roll_verbs[] = {
     {{.name = "brokers rolling-restart",
       .positional = "[BROKER]...",
-      .purpose = "restart the nodes one at a time, each when that is safe",
+      .purpose = "restart one node or rack at a time, each when that is safe",
       .options = options,
       .details = "{id}, {host} and {port} in the command are replaced. The command also gets $NODE_ID, "
                  "$NODE_HOST, $NODE_PORT and $NODE_RACK.",

@@ -66,23 +66,30 @@ static bool export_facts(struct admin *a, const struct node_facts *node)
            setenv("NODE_RACK", node->rack, 1) == 0;
 }
 
-int node_command_run(struct admin *a, const char *command, const struct node_facts *node)
+int node_command_start(struct admin *a, const char *command, const struct node_facts *node, pid_t *pid)
 {
     char shell[] = "/bin/sh", option[] = "-c";
     char *argv[] = {shell, option, arena_printf(&a->arena, "%s", command), NULL};
     posix_spawn_file_actions_t actions;
-    pid_t pid = -1;
-    int status = 0, error = export_facts(a, node) ? posix_spawn_file_actions_init(&actions) : errno;
+    int error = export_facts(a, node) ? posix_spawn_file_actions_init(&actions) : errno;
     if (error == 0) {
         (void)fflush(stdout);
         error = posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
-        error = error ? error : posix_spawn(&pid, shell, &actions, NULL, argv, environ);
+        error = error ? error : posix_spawn(pid, shell, &actions, NULL, argv, environ);
         (void)posix_spawn_file_actions_destroy(&actions);
     }
-    while (error == 0 && waitpid(pid, &status, 0) < 0)
-        error = errno == EINTR ? 0 : errno;
-    if (error != 0)
-        return admin_refused(a, "the command for node %d cannot be run: %s", node->id, strerror(error));
+    return error == 0
+               ? ADMIN_OK
+               : admin_refused(a, "the command for node %d cannot be run: %s", node->id, strerror(error));
+}
+
+int node_command_wait(struct admin *a, pid_t pid, const struct node_facts *node)
+{
+    int status = 0;
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return admin_refused(a, "the command for node %d cannot be awaited: %s", node->id,
+                                 strerror(errno));
     if (WIFSIGNALED(status))
         return admin_refused(a, "the command for node %d was ended by signal %d", node->id, WTERMSIG(status));
     return status == 0 ? ADMIN_OK

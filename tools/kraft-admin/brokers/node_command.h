@@ -3,6 +3,8 @@
 #ifndef KRAFT_TOOLS_ADMIN_NODE_COMMAND_H
 #define KRAFT_TOOLS_ADMIN_NODE_COMMAND_H
 
+#include <sys/types.h>
+
 #include "tools/kraft-admin/session/admin.h"
 
 struct node_facts {
@@ -14,8 +16,9 @@ struct node_facts {
 
 // Replaces {id}, {host} and {port}. The result is in the arena; NULL after printing an error.
 const char *node_command_expand(struct admin *a, const char *template, const struct node_facts *node);
-// Runs an expanded command with /bin/sh and waits for it. Its output goes to standard error. ADMIN_OK, or an
+// Start an expanded command with /bin/sh, and wait for it. Its output goes to standard error. ADMIN_OK, or an
 // exit code after printing the error.
-int node_command_run(struct admin *a, const char *command, const struct node_facts *node);
+int node_command_start(struct admin *a, const char *command, const struct node_facts *node, pid_t *pid);
+int node_command_wait(struct admin *a, pid_t pid, const struct node_facts *node);
 
 #endif
