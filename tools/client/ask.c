@@ -169,7 +169,10 @@ static int find_leaders(struct asking *s, const struct kclient_part *part, const
 static int find_coordinators(struct asking *s, const struct kclient_part *part, struct slice *names,
                              int32_t count)
 {
-    const struct kp_find_coordinator_request q = {.coordinator_keys = names, .coordinator_keys_count = count};
+    const struct kp_find_coordinator_request q = {
+        .key_type = s->question->route == KCLIENT_TO_TXN_COORDINATOR ? 1 : 0,
+        .coordinator_keys = names,
+        .coordinator_keys_count = count};
     struct kp_find_coordinator_response r;
     int rc = call_any(s, KP_API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION, &q, &r);
     for (int32_t i = 0; rc == 0 && i < r.coordinators_count; i++) {
@@ -247,7 +250,7 @@ static void take_outcome(struct asking *s, const struct kclient_errand *e)
         (void)err_set(&s->lost, e->err, "%s", e->failure);
     if (e->err == ERR_TIMEOUT && s->patience != KCLIENT_INSIST)
         (void)hmap_put_u64(&s->silent, (uint64_t)e->node, s);
-    bool may_split = s->question->route == KCLIENT_TO_COORDINATOR && part->count > 1;
+    bool may_split = s->question->route != KCLIENT_TO_LEADER && part->count > 1;
     for (int32_t i = 0; i < part->count; i++) {
         if (e->err != 0)
             fail_item(part->items[i], e->err);
@@ -286,7 +289,7 @@ static int explain(const struct asking *s, const struct kclient_item *items, siz
     if (worst->err != ERR_AGAIN)
         return err_set(err, worst->err, "%s", s->lost.text);
     const char *name = kafka_error_name(worst->error);
-    if (s->question->route == KCLIENT_TO_COORDINATOR)
+    if (s->question->route != KCLIENT_TO_LEADER)
         return err_set(err, ERR_AGAIN, "%s: %s", name,
                        worst->node < 0 && s->no_coordinator.text[0] ? s->no_coordinator.text
                                                                     : kafka_error_text(worst->error));

@@ -8,7 +8,7 @@
 
 #define KCLIENT_LOOK_UP (-2) // in place of a node that is not known yet
 
-// A partition or a group.
+// A partition, a group or a transactional id.
 struct kclient_item {
     struct slice name;      // of the topic or the group
     partition_id partition; // 0 for a group
@@ -35,7 +35,7 @@ struct kclient_part {
 };
 
 struct kclient_question {
-    enum kclient_route { KCLIENT_TO_LEADER, KCLIENT_TO_COORDINATOR } route;
+    enum kclient_route { KCLIENT_TO_LEADER, KCLIENT_TO_COORDINATOR, KCLIENT_TO_TXN_COORDINATOR } route;
     int api_key;
     int version;       // -1: the highest of both sides
     int32_t items_max; // in one request

@@ -35,6 +35,7 @@ static void preview_deletion(struct group_client *g, struct group_batch batch, j
         if (e->status == ADMIN_OK && field_at(e->described, "members", 0))
             e->status = refuse_with_members(g->a, e->id);
     }
+    const struct impact_undo *undo = NULL;
     groups_read_offsets(g, batch, COMMITS_WITH_AGES);
     batch = group_batch_where(g, batch, NULL);
     for (size_t i = 0; i < batch.count; i++) {
@@ -45,7 +46,7 @@ static void preview_deletion(struct group_client *g, struct group_batch batch, j
         impact_of_offsets(g->a,
                           (struct impact_change){IMPACT_DELETE_GROUP, slice_str(e->id), .amount = count,
                                                  .undo.share = e->share},
-                          row);
+                          &undo, row);
         json_array_append_new(rows, row);
     }
 }
@@ -151,11 +152,12 @@ static int groups_delete_offsets(struct group_client *g)
     for (size_t i = 0; (row = json_array_get(rows, i)); i++)
         if (group_find_row(committed, field_text(row, "topic"), field_number(row, "partition")))
             json_array_append(deleted, row);
+    const struct impact_undo *undo = NULL;
     if (dry_run)
         impact_of_offsets(g->a,
                           (struct impact_change){IMPACT_OFFSETS, slice_str(g->id), .undo.share = g->share,
                                                  .amount = (int64_t)json_array_size(deleted)},
-                          NULL);
+                          &undo, NULL);
     (void)admin_print(g->a, deleted, &view);
     return status;
 }

@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/describe_transactions_request.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/group_batch.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/text/units.h"
 
@@ -23,6 +24,46 @@ void txn_set_age(json_t *row, int64_t since)
     json_object_set_new(row, "open_for", since < 0 ? json_null() : json_string(units_duration(ms).text));
 }
 
+static json_t *document_of(struct group_client *g, const char *id, node_id coordinator, const json_t *t)
+{
+    const char *state = field_text(t, "transactionState");
+    json_t *txn = group_hold(g, json_pack("{s:s, s:s, s:I, s:I, s:i, s:I, s:O?}", "transactional_id", id,
+                                          "state", state, "producer_id", field_number(t, "producerId"),
+                                          "producer_epoch", field_number(t, "producerEpoch"), "coordinator",
+                                          coordinator, "timeout_ms", field_number(t, "transactionTimeoutMs"),
+                                          "topics", json_object_get(t, "topics")));
+    txn_set_age(txn, is_open(state) ? field_number(t, "transactionStartTimeMs") : -1);
+    return txn;
+}
+
+static const void *ask_states(struct slice *ids, int32_t count, struct arena *arena)
+{
+    const struct kp_describe_transactions_request q = {.transactional_ids = ids,
+                                                       .transactional_ids_count = count};
+    return arena_dup(arena, &q, sizeof q);
+}
+
+json_t *txn_lookup_all(struct group_client *g, const json_t *ids)
+{
+    static const struct group_api api = {KP_API_DESCRIBE_TRANSACTIONS, 0, "transactionStates", ask_states,
+                                         false};
+    json_t *found = group_hold(g, json_object());
+    for (size_t next = 0; next < json_array_size(ids);) {
+        struct group_batch batch = group_batch_next(g, ids, &next);
+        group_batch_call(g, batch, &api);
+        for (size_t i = 0; i < batch.count; i++) {
+            struct group_entry *e = batch.at[i];
+            if (e->status == ADMIN_OK && e->error != KE_NONE && e->error != KE_TRANSACTIONAL_ID_NOT_FOUND)
+                e->status = admin_refusal(g->a, slice_str(e->id), e->error, SLICE_NULL);
+            if (e->status != ADMIN_OK)
+                json_object_set_new(found, e->id, json_integer(e->status));
+            else if (e->error == KE_NONE)
+                json_object_set(found, e->id, document_of(g, e->id, e->coordinator, e->answer));
+        }
+    }
+    return found;
+}
+
 int txn_lookup(struct group_client *g, const char *id, json_t **txn)
 {
     json_t *r;
@@ -34,13 +75,7 @@ int txn_lookup(struct group_client *g, const char *id, json_t **txn)
     if (status || group_error(r) == KE_TRANSACTIONAL_ID_NOT_FOUND || (status = group_check(g, r)))
         return status;
     const json_t *t = field_at(r, "transactionStates", 0);
-    const char *state = field_text(t, "transactionState");
-    *txn = group_hold(g, json_pack("{s:s, s:s, s:I, s:I, s:i, s:I, s:O?}", "transactional_id", id, "state",
-                                   state, "producer_id", field_number(t, "producerId"), "producer_epoch",
-                                   field_number(t, "producerEpoch"), "coordinator", g->coordinator,
-                                   "timeout_ms", field_number(t, "transactionTimeoutMs"), "topics",
-                                   json_object_get(t, "topics")));
-    txn_set_age(*txn, is_open(state) ? field_number(t, "transactionStartTimeMs") : -1);
+    *txn = document_of(g, id, g->coordinator, t);
     return ADMIN_OK;
 }
 

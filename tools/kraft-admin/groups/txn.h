@@ -9,6 +9,8 @@
 int txn_find_all(struct group_client *g, json_t **found);
 // The document of `txn describe`; NULL if the id is unknown.
 int txn_lookup(struct group_client *g, const char *id, json_t **txn);
+// The same for an array of ids, in an object. One that fails has its exit status there, as a number.
+json_t *txn_lookup_all(struct group_client *g, const json_t *ids);
 void txn_set_age(json_t *row, int64_t since); // sets "open_ms" and "open_for"; to null if `since` is negative
 
 int txn_blockers(struct group_client *g);

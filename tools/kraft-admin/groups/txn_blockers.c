@@ -4,11 +4,14 @@
 // Leaders name the open transactions, and coordinators say which of them they will end. The leader is asked
 // again about the rest, because a transaction may simply have ended in between.
 #include "core/base/quantity.h"
+#include "core/protocol/gen/describe_producers_request.h"
+#include "core/protocol/json.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/groups/txn.h"
 
 #define WRITE_TXN_MARKERS_VERSION 1
+#define PARTITIONS_PER_REQUEST 1000
 #define HANGING "Hanging"
 
 static const char *partition_name(struct group_client *g, const json_t *row)
@@ -31,12 +34,9 @@ static int call_leader(struct group_client *g, const json_t *row, int api, int v
 }
 
 // Appends a row for each open transaction of the partition, oldest first.
-static int add_open(struct group_client *g, json_t *partition, json_t *rows)
+static void add_rows(json_t *partition, const json_t *answer, json_t *rows)
 {
-    json_t *r, *p;
-    int status = call_leader(g, partition, KP_API_DESCRIBE_PRODUCERS, 0,
-                             json_pack("{s:o}", "topics", as_topics(partition)), &r);
-    const json_t *answer = field_at(field_at(r, "topics", 0), "partitions", 0);
+    const json_t *p;
     size_t first_row = json_array_size(rows);
     for (size_t i = 0; (p = field_at(answer, "activeProducers", i)); i++) {
         json_int_t first = field_number(p, "currentTxnStartOffset");
@@ -52,7 +52,74 @@ static int add_open(struct group_client *g, json_t *partition, json_t *rows)
             at--;
         json_array_insert_new(rows, at, row);
     }
+}
+
+static const void *ask_producers(const struct kclient_part *part)
+{
+    int32_t *indexes = arena_alloc(part->arena, (size_t)part->count * sizeof *indexes);
+    struct kp_describe_producers_request q = {
+        .topics = arena_alloc(part->arena, (size_t)part->count * sizeof *q.topics)};
+    for (int32_t i = 0; i < part->count; i++) {
+        if (i == 0 || !slice_equal(part->items[i]->name, part->items[i - 1]->name))
+            q.topics[q.topics_count++] = (struct kp_describe_producers_request_topic_request){
+                .name = part->items[i]->name, .partition_indexes = &indexes[i]};
+        q.topics[q.topics_count - 1].partition_indexes_count++;
+        indexes[i] = part->items[i]->partition;
+    }
+    return arena_dup(part->arena, &q, sizeof q);
+}
+
+static void take_producers(const struct kclient_part *part, const void *response)
+{
+    json_t *r = kp_message_to_json(kp_message_of_api(KP_API_DESCRIBE_PRODUCERS, KP_RESPONSE), response, 0),
+           *topic, *p;
+    for (size_t i = 0; (topic = field_at(r, "topics", i)); i++)
+        for (size_t k = 0; (p = field_at(topic, "partitions", k)); k++) {
+            const struct kclient_item *item =
+                kclient_answered(part, slice_str(field_text(topic, "name")),
+                                 (partition_id)field_number(p, "partitionIndex"), (int16_t)group_error(p));
+            if (item)
+                json_object_update(item->data, p);
+        }
+    json_decref(r);
+}
+
+// For an array of partitions. Each gets the "leader" that has answered.
+static int add_open_of_all(struct group_client *g, const json_t *partitions, json_t *rows)
+{
+    static const struct kclient_question question = {.route = KCLIENT_TO_LEADER,
+                                                     .api_key = KP_API_DESCRIBE_PRODUCERS,
+                                                     .items_max = PARTITIONS_PER_REQUEST,
+                                                     .build = ask_producers,
+                                                     .take = take_producers};
+    size_t count = json_array_size(partitions);
+    struct kclient_item *items = arena_alloc(&g->a->arena, (count + 1) * sizeof *items);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *p = json_array_get(partitions, i);
+        node_id leader = (node_id)field_number(p, "leader");
+        items[i] = (struct kclient_item){.name = slice_str(field_text(p, "topic")),
+                                         .partition = (partition_id)field_number(p, "partition"),
+                                         .node = leader < 0 ? KCLIENT_LOOK_UP : leader,
+                                         .data = group_hold(g, json_object())};
+    }
+    int rc = kclient_ask(g->a->client, &question, items, count, group_retries(g, KCLIENT_BRIEF), &g->a->err);
+    int status = rc ? admin_failed(g->a, rc) : ADMIN_OK;
+    for (size_t i = 0; i < count; i++) {
+        json_t *p = json_array_get(partitions, i);
+        if (items[i].error == KE_NONE) {
+            json_object_set_new(p, "leader", json_integer(items[i].node));
+            add_rows(p, items[i].data, rows);
+        } else if (items[i].err == 0) {
+            status = admin_refusal(g->a, slice_str(partition_name(g, p)), items[i].error,
+                                   slice_str(field_text(items[i].data, "errorMessage")));
+        }
+    }
     return status;
+}
+
+static int add_open(struct group_client *g, json_t *partition, json_t *rows)
+{
+    return add_open_of_all(g, group_hold(g, json_pack("[O]", partition)), rows);
 }
 
 // A partition that does not answer is reported, and the others are still examined.
@@ -69,17 +136,16 @@ static int find_open(struct group_client *g, json_t *rows)
         .into = "last_stable_offset", .timestamp = OFFSET_LATEST, .committed = true};
     if ((status = group_list_offsets(g, table, &end)) || (status = group_list_offsets(g, table, &stable)))
         return status;
-    json_t *sorted = group_sorted(g, table, "topic");
+    json_t *sorted = group_sorted(g, table, "topic"), *unstable = group_hold(g, json_array());
     for (size_t i = 0; (p = json_array_get(sorted, i)); i++) {
-        int one = ADMIN_OK;
         if (field_number(p, end.into) < 0 || field_number(p, stable.into) < 0)
-            one =
+            status =
                 admin_refused(g->a, "%s was not examined: its leader does not answer", partition_name(g, p));
         else if (field_number(p, stable.into) < field_number(p, end.into))
-            one = add_open(g, p, rows);
-        status = one ? one : status;
+            json_array_append(unstable, p);
     }
-    return status;
+    int asked = add_open_of_all(g, unstable, rows);
+    return asked ? asked : status;
 }
 
 static bool includes(const json_t *txn, const json_t *row)
@@ -113,10 +179,10 @@ static int confirm_hanging(struct group_client *g, json_t *row)
 }
 
 // Adds the transactional id, the state and the age. A transaction that has ended meanwhile gets no state.
-static int explain(struct group_client *g, const char *id, json_t *row)
+static int explain(struct group_client *g, const char *id, const json_t *txns, json_t *row)
 {
-    json_t *txn = NULL;
-    int status = id ? txn_lookup(g, id, &txn) : ADMIN_OK;
+    const json_t *txn = id ? json_object_get(txns, id) : NULL;
+    int status = (int)json_integer_value(txn);
     json_object_set_new(row, "transactional_id", admin_text(slice_str(id)));
     if (status || !includes(txn, row))
         return status ? status : confirm_hanging(g, row);
@@ -141,10 +207,17 @@ static int find_blockers(struct group_client *g, json_t **blockers)
     for (void *it = json_object_iter(ids); it; it = json_object_iter_next(ids, it))
         json_object_set_new(by_producer, producer_key(g, json_object_iter_value(it)),
                             json_string(json_object_iter_key(it)));
+    json_t *wanted = group_hold(g, json_object());
+    for (size_t i = 0; (row = json_array_get(open, i)); i++) {
+        json_t *id = json_object_get(by_producer, producer_key(g, row));
+        if (id)
+            json_object_set(wanted, json_string_value(id), id);
+    }
+    const json_t *txns = txn_lookup_all(g, group_sorted(g, wanted, ""));
     *blockers = group_hold(g, json_array());
     for (size_t i = 0; (row = json_array_get(open, i)); i++) {
         const char *id = json_string_value(json_object_get(by_producer, producer_key(g, row)));
-        int one = id || listed == ADMIN_OK ? explain(g, id, row) : listed;
+        int one = id || listed == ADMIN_OK ? explain(g, id, txns, row) : listed;
         if (one) {
             status = one;
             json_object_update_new(row, json_pack("{s:s, s:s?}", "state", "Unknown", "transactional_id", id));

@@ -91,7 +91,7 @@ static int ask(struct group_client *g, struct group_batch all, struct kclient_qu
 {
     struct group_batch batch = group_batch_where(g, all, NULL);
     struct kclient_item *items = arena_zalloc(&g->a->arena, (batch.count + 1) * sizeof *items);
-    question.route = KCLIENT_TO_COORDINATOR;
+    question.route = g->transactional ? KCLIENT_TO_TXN_COORDINATOR : KCLIENT_TO_COORDINATOR;
     question.items_max = REQUEST_GROUPS_MAX;
     int rc;
     do {
@@ -124,7 +124,8 @@ static int ask(struct group_client *g, struct group_batch all, struct kclient_qu
 
 struct json_call {
     const struct group_api *api;
-    json_t *answers; // holds the last one for each group
+    const char *id_field; // of an answer
+    json_t *answers;      // holds the last one for each group
 };
 
 static const void *build_call(const struct kclient_part *part)
@@ -152,14 +153,16 @@ static void take_answers(const struct kclient_part *part, const void *response)
         kp_message_to_json(kp_message_of_api(call->api->key, KP_RESPONSE), response, call->api->version);
     json_t *answer;
     for (size_t i = 0; (answer = field_at(r, call->api->answers, i)); i++)
-        if (kclient_answered(part, slice_str(field_text(answer, "groupId")), 0, (int16_t)error_of(answer)))
-            json_object_set(call->answers, field_text(answer, "groupId"), answer);
+        if (kclient_answered(part, slice_str(field_text(answer, call->id_field)), 0,
+                             (int16_t)error_of(answer)))
+            json_object_set(call->answers, field_text(answer, call->id_field), answer);
     json_decref(r);
 }
 
 void group_batch_call(struct group_client *g, struct group_batch batch, const struct group_api *api)
 {
-    const struct json_call call = {api, group_hold(g, json_object())};
+    const struct json_call call = {api, g->transactional ? "transactionalId" : "groupId",
+                                   group_hold(g, json_object())};
     const struct kclient_question question = {.api_key = api->key,
                                               .version = api->version,
                                               .build = build_call,

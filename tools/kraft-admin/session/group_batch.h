@@ -41,7 +41,7 @@ struct group_batch group_batch_where(struct group_client *g, struct group_batch 
 int group_batch_status(struct group_batch batch, int otherwise);          // of the last that has failed
 void group_batch_check(struct group_client *g, struct group_batch batch); // fails those with an `error`
 
-// An API that takes a list of groups.
+// An API that takes a list of groups, or of transactional ids if the client is for those.
 struct group_api {
     int key, version;
     const char *answers; // the response's array

@@ -551,12 +551,15 @@ int impact_check_protection(struct admin *a, const char *topic, enum protected_f
                          slice_str(protection_refusal(&a->arena, slice_str(topic), change)));
 }
 
-void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row)
+void impact_of_offsets(struct admin *a, struct impact_change change, const struct impact_undo **known,
+                       json_t *row)
 {
     struct survey s;
     survey_mute(&s, a);
-    if (impact_wants_undo(&change))
-        change.undo = fetch_undo(a, SLICE_LIT(""));
+    if (impact_wants_undo(&change)) {
+        change.undo = *known ? **known : fetch_undo(a, SLICE_LIT(""));
+        *known = arena_dup(&a->arena, &change.undo, sizeof change.undo);
+    }
     survey_end(&s);
     impact_report_add(a, &change, row);
 }

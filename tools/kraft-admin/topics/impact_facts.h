@@ -22,8 +22,10 @@ void impact_of_resuming(struct admin *a, const char *topic);
 int impact_check_protection(struct admin *a, const char *topic, enum protected_from change);
 // `row` as for impact_report_add.
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
-// `change` is of the kind IMPACT_OFFSETS or IMPACT_DELETE_GROUP.
-void impact_of_offsets(struct admin *a, struct impact_change change, json_t *row);
+// `change` is of the kind IMPACT_OFFSETS or IMPACT_DELETE_GROUP. *known starts as NULL, and spares the next
+// groups a request while the arena lasts.
+void impact_of_offsets(struct admin *a, struct impact_change change, const struct impact_undo **known,
+                       json_t *row);
 // Returns undo_outlook_of_reset, and adds nothing to the report.
 json_t *impact_undo_of_reset(struct admin *a, bool share, int64_t replaced);
 // Of an unclean election in topic->partitions[index].

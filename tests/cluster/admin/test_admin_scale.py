@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kraft-admin on many groups and topics: the requests do not grow with them, and follow leaders that move."""
+import json
+import struct
+
+import group_wire
+import kraft
+import monitoring
+import pytest
+import releases
+import replicated
+import wire
+
+FIRST_TIME = 1700000000000
+ASKED = ['Metadata', 'FindCoordinator', 'ListGroups', 'DescribeGroups', 'ConsumerGroupDescribe', 'OffsetFetch', 'ListOffsets',
+         'DescribeConfigs', 'DeleteGroups', 'DescribeHistory']
+SETTINGS = {'kraft.http.console': 'off', 'offsets.topic.num.partitions': 3, 'log.retention.ms': -1}
+
+
+def ask(address, line):
+    return json.loads(kraft.admin(address, *line.split(), '-o', 'json').stdout)
+
+
+def fill(brokers, assignment, records):
+    """The record at offset N is N milliseconds younger than the first."""
+    brokers.create_topic('t', assignment)
+    for partition in range(len(assignment)):
+        brokers.produce('t', wire.batch(time=FIRST_TIME), partition)
+        with wire.Client(brokers.wait_leader('t', partition).port) as client:
+            for offset in range(1, records):
+                assert client.produce('t', wire.batch(time=FIRST_TIME + offset), partition) == (wire.NONE, offset)
+
+
+def commit(brokers, numbers, partitions):
+    """Group N is at offset N."""
+    for number in numbers:
+        name = f'g{number:03}'
+        with group_wire.Member(group_wire.coordinator(brokers.nodes, name).port, name) as member:
+            assert member.commit('t', number, partitions) == wire.NONE
+
+
+def requests(brokers, line, apis=ASKED):
+    def total():
+        metrics = monitoring.Metrics(*brokers.nodes)
+        return sum(sum(metrics.values('kafka_network_requestmetrics_requests_total', request=api)) for api in apis)
+    before = total()
+    kraft.admin(brokers.bootstrap, *line.split())
+    return total() - before
+
+
+def assert_own_times(address, count):
+    times = [{row['next_timestamp'] for row in group['partitions']} for group in ask(address, 'groups describe g*')]
+    assert times == [{FIRST_TIME + number} for number in range(count)]
+
+
+def test_ten_times_the_groups_and_topics_take_no_more_requests(cluster):
+    brokers = monitoring.trio(cluster, settings=SETTINGS)
+    fill(brokers, [[1], [2], [3]], 300)
+    lines = ['groups list --lag', 'groups list', 'groups describe g*', 'groups delete --regex g.* --dry-run', 'topics delete t --dry-run',
+             'topics describe', 'topics describe u*', 'export', 'health']
+    counts = []
+    for numbers in range(30), range(30, 300):
+        commit(brokers, numbers, 3)
+        for number in numbers[::10]:
+            brokers.create_topic(f'u{number}', [[1]])
+        kraft.admin(brokers.bootstrap, 'health', '--wait', '30s')
+        counts.append({line: requests(brokers, line) for line in lines})
+    assert counts[1] == counts[0] and min(counts[0].values()) > 0
+    assert [group['lag'] for group in ask(brokers.bootstrap, 'groups list')] == [3 * (300 - number) for number in range(300)]
+    assert_own_times(brokers.bootstrap, 300)
+    assert requests(brokers, 'groups delete --regex g.*') < 30
+    assert ask(brokers.bootstrap, 'groups list') == []
+
+
+@pytest.mark.slow
+def test_groups_that_do_not_fit_one_response_are_asked_in_parts(cluster):
+    """Each of the eight partitions of the offsets topic may add 16 MiB to a response, and one has 20 MB."""
+    node = monitoring.single(cluster, SETTINGS | {'offsets.topic.num.partitions': 8, 'kraft.memory.budget.bytes': 512 << 20})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[node.id]] * 50)
+    commit(brokers, range(8), 1)
+    few = requests(brokers, 'groups list --lag', ['OffsetFetch'])
+    entries = wire.array([struct.pack('>iq', p, 0) + wire.string('m' * 4000) for p in range(50)])
+    for number in range(100):
+        with group_wire.Member(node.port, f'{number:07b}'.replace('0', 'Aa').replace('1', 'BB')) as member:  # all have one hash
+            assert member.call(group_wire.OFFSET_COMMIT, 5, member.identity() + wire.array([wire.string('t') + entries])).take('19xh') == wire.NONE
+    assert [group['lag'] for group in ask(node.address, 'groups list --lag')[:100]] == [0] * 100
+    assert few < requests(brokers, 'groups list --lag', ['OffsetFetch']) < 10
+
+
+@pytest.mark.slow
+def test_the_time_lag_on_a_broker_that_takes_each_partition_once(cluster):
+    node = cluster.add(1, extra={'log.retention.ms': -1})
+    node.program = releases.release_tools('0.5.0') / 'kraft-server'
+    node.format(cluster.cluster_id, '--standalone')
+    brokers = replicated.Brokers([node.start()])
+    fill(brokers, [[1], [1]], 5)
+    commit(brokers, range(5), 2)
+    assert_own_times(node.address, 5)
+
+
+@pytest.mark.slow
+def test_commands_outlast_a_dead_leader_and_coordinator(cluster, background):
+    """The controller is frozen until all have begun, so the metadata still names the dead broker."""
+    brokers = replicated.start(cluster, extra={'offsets.topic.num.partitions': 3})
+    fill(brokers, [[11, 12], [12, 13], [13, 11]], 10)
+    commit(brokers, range(6), 3)
+    lines = ['topics offsets t', 'topics trim t --all-partitions --before 1', 'groups list --lag', 'groups describe g000 g001 g002',
+             'groups reset-offsets new --topic t --to-latest --dry-run', 'groups delete g003 g004 g005']
+    with kraft.frozen(*brokers.controllers):
+        brokers[13].kill()
+        running = [background(kraft.tool('kraft-admin'), *line.split(), '-b', brokers[11].address, '--timeout', '60', '-o', 'json')
+                   for line in lines]
+        assert kraft.admin(brokers[11].address, 'topics', 'offsets', 't', '--timeout', '1', check=False).returncode == 3
+    assert [process.wait(90) for process in running] == [0] * len(lines), [process.err.read_text() for process in running]
+    offsets, trimmed, listed, described, _, deleted = (json.loads(process.out.read_text()) for process in running)
+    assert [row['end_offset'] for row in offsets] == [10] * 3 and [row['start_offset'] for row in trimmed] == [1] * 3
+    assert [group['lag'] for group in listed[:3]] == [group['lag'] for group in described] == [30, 27, 24]
+    assert len(deleted) == 3
