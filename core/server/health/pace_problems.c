@@ -71,7 +71,9 @@ void problems_of_pace(struct problems *list, struct controller *c)
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         const struct pace *pace = &controller_session_of(c->sessions, b->id, b->epoch)->pace;
         named |= examine(list, c, b, pace);
-        if (b->fenced || !pace_is_fresh(pace, c->now))
+        // A hung broker may not have learned that it leads nothing any more.
+        if (b->fenced || !pace_is_fresh(pace, c->now) ||
+            image_set_count(c->image, IMAGE_SET_LEADER, b->id) == 0)
             continue;
         longest_ms = pace->report.commit_ms > longest_ms ? pace->report.commit_ms : longest_ms;
         if (pace->stuck_s >= STUCK_S)
