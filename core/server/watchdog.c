@@ -18,6 +18,8 @@
 #define SAMPLED_TICKS 10
 #define TICK_JITTER 14 // ticks are in turn longer and shorter by this part
 
+#define VERDICT_MS 1500 // the controller looks at the reports once a second
+
 // A task for another loop, of which at most one is on its way.
 struct errand {
     struct node_task task;     // its `run` clears `posted`
@@ -63,6 +65,7 @@ struct watchdog {
     _Atomic enum stall_level level; // of the node
     _Atomic enum stall_step step;
     _Atomic enum kp_demotion demotion;
+    uint64_t stalled_ms; // for which it has had a level
 
     struct node_timer sampler; // of the processor, between ticks
     mono_us tick_due, sample_due;
@@ -249,10 +252,12 @@ static void conclude(struct watchdog *w, const struct stall *found)
         [STALL_ASKS_FENCE] = "a disk or loop does not respond, asking to be fenced until it does"};
     struct server *s = w->server;
     bool stalled = found->level != STALL_NONE;
+    w->stalled_ms = stalled ? w->stalled_ms + w->limits.tick_ms : 0;
     enum stall_step taken = atomic_load(&w->step), step = STALL_WAITS;
     if (stalled) {
         step = stall_step_of(&(struct stall_facts){found->level, found->blocks_requests,
-                                                   atomic_load(&w->demotion), smallest_shared_isr(s)});
+                                                   atomic_load(&w->demotion), smallest_shared_isr(s),
+                                                   w->stalled_ms <= VERDICT_MS});
         step = step > taken ? step : taken;
     }
     enum stall_level before = atomic_exchange(&w->level, found->level);

@@ -62,10 +62,11 @@ uint32_t stall_longest_call_ms(const struct stall_limits *limits, const struct v
 
 // A controller that does not demote a stalled broker has found the others no better. A demoted replica stays
 // in an ISR of two, which only a fencing frees from it.
+// A client that is sent away before the leaders have moved comes back, and waits for the blocked loop again.
 enum stall_step stall_step_of(const struct stall_facts *f)
 {
     if (f->level == STALL_NONE || f->smallest_isr == 0 ||
-        (f->demotion == KP_DEMOTION_NO && !f->blocks_requests))
+        (f->demotion == KP_DEMOTION_NO && (!f->blocks_requests || f->awaits_verdict)))
         return STALL_WAITS;
     bool is_held = f->demotion == KP_DEMOTION_YES && f->smallest_isr == 2;
     return f->demotion == KP_DEMOTION_OFF || f->level == STALL_HUNG || is_held ? STALL_ASKS_FENCE

@@ -43,6 +43,7 @@ struct stall_facts {
     bool blocks_requests;      // a data loop or the broker loop is blocked
     enum kp_demotion demotion; // by the last heartbeat's response
     int32_t smallest_isr;      // of those that it shares with another broker; 0 none
+    bool awaits_verdict;       // the controller has had no time to demote it
 };
 enum stall_step stall_step_of(const struct stall_facts *f);
 
