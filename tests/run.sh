@@ -38,6 +38,7 @@ sim_modes=(
     'sim-mistakes     5  20 --mistakes --faults-ms 30000'
     'sim-synced      13  50 --synced --faults-ms 12000'
     'sim-pauses      91 182 --pauses'
+    'sim-slow        11  44 --slow'
     'sim-recover      5  20 --fault recover,crash,cut'
     'sim-copy         8  30 --fault copy,crash,power,cut --faults-ms 20000'
 )

@@ -171,6 +171,7 @@ enum sim_admin_kind {
     ADMIN_CONFIRM_RESTORES,
     ADMIN_RETRY_LOG_DIRS,
     ADMIN_ABORT_TRANSACTION,
+    ADMIN_DEMOTE,
 };
 // A transaction, as `kraft-admin txn blockers` shows it.
 struct sim_hanging {
@@ -192,7 +193,7 @@ struct sim_admin {
     log_offset offset;          // records: new start; in the answer the low watermark
     int32_t broker;             // unregister, config of a broker; -1
     char key[64], value[64];    // config; value "" with `remove`
-    bool remove;                // config: deleted
+    bool remove;                // config: deleted; demotion: ended
     struct uuid dir;            // voters: directory of the metadata that the node is known by
     int8_t action;              // enum autopilot_action, or enum mirror_action of the mirror in `topic`
     bool failback;              // mirror: created with that setting

@@ -347,6 +347,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with what it waits for",
             .row = "A fault has just ended",
         },
+    [EXCUSE_RELAPSE] =
+        {
+            .name = "relapse",
+            .cause = "a node's fault has ended, and comes back",
+            .scope = "the latency of writes, once in a run",
+            .ends = "after 10 seconds",
+            .row = "A demoted broker has returned",
+        },
     [EXCUSE_DISK_STOPS_NODE] =
         {
             .name = "disk-stops-node",

@@ -107,6 +107,8 @@ void cluster_write_properties(struct sim_node *n)
     strbuf_clear(b);
     format_properties(b, &l);
     add_quorum(b, n->sim);
+    if (p->lone_broker)
+        strbuf_printf(b, "broker.rack=%s\n", n->id == (node_id)p->lone_broker ? "b" : "a");
     add_number(b, "controller.quorum.election.timeout.ms", p->election_ms);
     add_number(b, "metadata.log.max.record.bytes.between.snapshots", p->snapshot_bytes);
     add_number(b, "metadata.log.max.snapshot.interval.ms", p->snapshot_ms);

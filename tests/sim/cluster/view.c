@@ -47,7 +47,9 @@ struct sim_node *sim_cluster_active(struct sim_cluster *c)
         struct sim_node *n = c->nodes[i];
         if (!sim_node_quorum(n) || !controller_node_is_serving(n->server->controller))
             continue;
-        if (!best || quorum_term(sim_node_quorum(n)) > quorum_term(sim_node_quorum(best)))
+        // A deposed one whose disk hangs has the new term, and has not stopped serving.
+        const struct quorum *q = sim_node_quorum(n);
+        if (!best || quorum_term(q) + (quorum_leader(q) == n->id) > quorum_term(sim_node_quorum(best)))
             best = n;
     }
     return best;

@@ -498,6 +498,7 @@ void operation_send(struct operation *op)
         [ADMIN_AUTOPILOT] = operation_send_autopilot,
         [ADMIN_CONFIRM_LOSSES] = operation_send_confirm_losses,
         [ADMIN_CONFIRM_RESTORES] = operation_send_confirm_restores,
+        [ADMIN_DEMOTE] = operation_send_demotion,
         [ADMIN_RETRY_LOG_DIRS] = operation_send_retry_log_dirs,
         [ADMIN_ABORT_TRANSACTION] = operation_send_abort_transaction,
     };

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The operations of mistakes, and of the next steps that undo them.
 #include "core/protocol/gen/alter_autopilot_request.h"
+#include "core/protocol/gen/alter_demotion_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
+#include "core/protocol/gen/alter_demotion_response.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
 #include "core/protocol/gen/confirm_restores_request.h"
@@ -113,6 +115,26 @@ void operation_send_retry_log_dirs(struct operation *op)
 {
     operation_ask(op, (unsigned)op->admin.broker - 1, KP_API_RETRY_LOG_DIRS, 0,
                   &(struct kp_retry_log_dirs_request){0}, retried);
+}
+
+void sim_load_demote(struct sim_load *l, int32_t broker, bool ends)
+{
+    struct operation *op = add_once(l, ADMIN_DEMOTE, NULL, ends ? "end" : "");
+    if (!op)
+        return;
+    op->admin.broker = broker;
+    op->admin.remove = ends;
+}
+
+static int demoted(struct operation *op, const void *answer)
+{
+    return ((const struct kp_alter_demotion_response *)answer)->error_code;
+}
+
+void operation_send_demotion(struct operation *op)
+{
+    struct kp_alter_demotion_request m = {.broker_id = op->admin.broker, .demoted = !op->admin.remove};
+    operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ALTER_DEMOTION, 0, &m, demoted);
 }
 
 void sim_load_abort_transaction(struct sim_load *l, const char *topic, int32_t partition,

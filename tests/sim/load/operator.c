@@ -331,6 +331,9 @@ void operator_event(struct client *c, const struct plan_event *e)
     case PLAN_DRAIN:
         operation_add(c, e->a ? ADMIN_UNDRAIN : ADMIN_DRAIN, NULL)->admin.broker = e->node + 1;
         break;
+    case PLAN_DEMOTE:
+        sim_load_demote(c->load, e->node + 1, e->a != 0);
+        break;
     case PLAN_REBALANCE:
         (void)operation_add(c, e->a ? ADMIN_PLAN_CANCEL : ADMIN_REBALANCE, NULL);
         break;

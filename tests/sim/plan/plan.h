@@ -129,7 +129,9 @@ enum plan_mode {
     X(REASSIGN, "reassign", "topic number a, partition b moves to drawn brokers, or its move is cancelled")  \
     X(DRAIN, "drain", "broker node is drained; a: undrained")                                                \
     X(REBALANCE, "rebalance", "replicas are rebalanced; a: the running plan is cancelled")                   \
-    X(LOG_DIR_MOVE, "log-dir-move", "broker node moves topic number a, partition b to a drawn log directory")
+    X(LOG_DIR_MOVE, "log-dir-move",                                                                          \
+      "broker node moves topic number a, partition b to a drawn log directory")                              \
+    X(DEMOTE, "demote", "broker node is demoted for maintenance; a: its demotion is ended")
 
 enum plan_kind {
 #define PLAN_KIND_ENUM(name, word, what) PLAN_##name,
@@ -298,6 +300,7 @@ struct plan {
     uint64_t settle_ms;        // then everything must be well within this
     uint64_t calm_ms;          // and clients go on for this long
     uint32_t latency_ms;       // of writes (runner/slow.c), and each disk call waits; 0: neither
+    uint32_t lone_broker;      // the id of the only one in a second rack; 0: there are no racks
     bool appends_block;        // see WORLD_APPENDS_BLOCK
                                // With pause_ms the faults come in rounds (runner/pauses.c).
     uint32_t pause_ms;         // no round may stall the producer for longer; 0: there are none

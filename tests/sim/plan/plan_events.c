@@ -313,7 +313,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_COPY:
         return !p->mirror && !p->tiered && !p->mistakes && p->clients_count < PLAN_CLIENTS_MAX;
     case PLAN_MISTAKE:
-    case PLAN_SITE_LINK: // plan_mistakes.c and plan_mirror.c draw these
+    case PLAN_DEMOTE:
+    case PLAN_SITE_LINK: // plan_mistakes.c, plan_slow.c and plan_mirror.c draw these
     case PLAN_MIRROR:
         return false;
     case PLAN_LEADER_MOVE:

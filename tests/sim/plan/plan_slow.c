@@ -2,7 +2,7 @@
 // The plans of --slow: default settings, a producer with a fixed rate, and a fault that lasts to the end.
 #include "tests/sim/plan/plan_priv.h"
 
-#define RUN_MS 150000    // beyond the first two probations of a demoted broker
+#define RUN_MS 120000    // beyond the first two probations of a demoted broker
 #define SETTLE_MS 600000 // a probation that has grown
 #define LATENCY_MS 50    // a healthy write takes up to 10
 #define PARTITIONS 6
@@ -117,6 +117,23 @@ static void (*const scenarios[])(struct plan_maker *m, struct plan_event e) = {
     narrow_disk,  hung_disk,   starved_processor, lossy_link,           lasting_failure,
 };
 
+static int draw_broker(struct plan_maker *m)
+{
+    return (int)draw(m, plan_nodes(m->p) - plan_brokers(m->p), plan_nodes(m->p) - 1);
+}
+
+// Commits rightly wait for a slow broker that is alone in its rack, so only another one may be.
+static void add_maintenance(struct plan_maker *m, int faulty)
+{
+    struct plan_event e = {.node = draw_broker(m), .other = -1};
+    if ((e.node == faulty) == plan_has_event(m->p, PLAN_LINK_DELAY) && plan_chance(&m->random, 50))
+        m->p->lone_broker = (uint32_t)e.node + 1;
+    e.at_ms = (uint64_t)draw(m, 5000, 30000);
+    add(m, e, PLAN_DEMOTE, 0, 0);
+    e.at_ms += (uint64_t)draw(m, 100, 60000);
+    add(m, e, PLAN_DEMOTE, 1, 0);
+}
+
 // Machines in one data centre.
 static void draw_cluster(struct plan *p, struct plan_random *r)
 {
@@ -174,7 +191,9 @@ void plan_make_slow(struct plan *p, const struct plan_filter *f)
         add(&m, e, PLAN_TOPIC_CREATE, PLAN_TXN_TOPIC, PLAN_TXN_PARTITIONS);
     }
     e.at_ms = (uint64_t)draw(&m, 8000, 15000);
-    e.node = (int)draw(&m, plan_nodes(p) - plan_brokers(p), plan_nodes(p) - 1);
+    e.node = draw_broker(&m);
     scenarios[p->seed % (sizeof scenarios / sizeof *scenarios)](&m, e);
+    if (plan_chance(&m.random, 35))
+        add_maintenance(&m, e.node);
     plan_put_in_order(p);
 }

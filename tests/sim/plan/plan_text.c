@@ -68,6 +68,7 @@ static const struct setting settings[] = {
     NUMBER("purge-ms", purge_ms, 0, 3600000),
     NUMBER("transaction-version", transaction_version, 0, 2),
     NUMBER("latency-ms", latency_ms, 0, 600000),
+    NUMBER("lone-broker", lone_broker, 0, PLAN_NODES_MAX),
     FLAG("appends-block", appends_block),
     NUMBER("pause-ms", pause_ms, 0, 600000),
     NUMBER("named-ms", named_ms, 0, 600000),

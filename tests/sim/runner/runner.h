@@ -128,7 +128,9 @@ struct run_service {
 
 struct run_slow {
     uint64_t struck;      // nodes that have had a fault, as bits by index
-    mono_us struck_us;    // when the last one was added
+    mono_us struck_us;    // when the last one was added, or the operator last changed a demotion
+    bool has_paused;      // a fault was over for a while
+    uint64_t relapse_ms;  // when the first late write after that was made; 0: none was
     uint64_t due, prompt; // writes that were made while service was due, and those of them that got it
 };
 

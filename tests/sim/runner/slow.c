@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a plan with `latency-ms` demands while a minority of its nodes stays faulty, and no operator acts.
+// What a plan with `latency-ms` demands while a minority of its nodes stays faulty, and nobody repairs it.
 //
 // The cluster has GRACE_US after a node's first fault, and after a partition has become able to serve. Then:
 //
 //     latency-is-bounded       99 in 100 writes of the steady producer are acknowledged within `latency-ms`
 //     roles-are-steady         no partition's leader or ISR changes more than CHANGES_MAX times
+//     isr-keeps-its-promise    each ISR has two members, and the broker that is alone in its rack
 //     health-names-the-fault   `health` names a node that has a fault. It never blames one that has had none
+#include "core/metadata/demotion.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/runner/runner.h"
 
 #define GRACE_US 30000000
-#define CHANGES_MAX 4 // a broker returns, leads again and relapses
+#define RELAPSE_MS 10000 // nobody can know that a fault will come back, so it may cost that much once more
+#define CHANGES_MAX 4    // a broker returns, leads again and relapses
 
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
 {
@@ -21,6 +24,8 @@ bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
 
 void run_slow_note(struct run *r, const struct sim_note *n)
 {
+    if (n->admin && n->admin->kind == ADMIN_DEMOTE)
+        r->slow.struck_us = world_now(r->sim.world);
     if (n->kind == NOTE_WRITE_MADE) {
         *n->is_due =
             r->sim.plan->latency_ms &&
@@ -30,7 +35,11 @@ void run_slow_note(struct run *r, const struct sim_note *n)
     if (n->kind != NOTE_PRODUCE_ANSWER || !n->is_due || !*n->is_due)
         return;
     uint64_t ms = (world_now(r->sim.world) / 1000) - n->made_ms;
-    if (n->error == 0 && ms <= r->sim.plan->latency_ms)
+    bool is_prompt = n->error == 0 && ms <= r->sim.plan->latency_ms;
+    if (!is_prompt && r->slow.has_paused && r->slow.relapse_ms == 0)
+        r->slow.relapse_ms = n->made_ms;
+    if (is_prompt ||
+        (n->made_ms + ms < r->slow.relapse_ms + RELAPSE_MS && sim_excused(&r->sim, EXCUSE_RELAPSE)))
         r->slow.prompt++;
     else
         sim_trace(&r->sim, "late", "%s-%d after %llu ms", n->topic, n->partition, (unsigned long long)ms);
@@ -44,26 +53,38 @@ void run_slow_check_latency(struct run *r)
                  (unsigned long long)late, (unsigned long long)r->slow.due, r->sim.plan->latency_ms);
 }
 
-static void count_changes(struct run *r, struct ledger_partition *p)
+static void check_roles(struct run *r, struct ledger_partition *p)
 {
     const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
-    if (ip && !run_slow_is_due(r, p))
-        p->due_epoch = ip->partition_epoch;
-    else if (ip && ip->partition_epoch - p->due_epoch > CHANGES_MAX)
+    if (!ip || !run_slow_is_due(r, p)) {
+        p->due_epoch = ip ? ip->partition_epoch : 0;
+        return;
+    }
+    if (ip->partition_epoch - p->due_epoch > CHANGES_MAX)
         sim_fail(&r->sim, "roles-are-steady",
                  "the leader or ISR of %s-%d has changed %d times while service was due", p->topic,
                  p->partition, ip->partition_epoch - p->due_epoch);
+    broker_id lone = (broker_id)r->sim.plan->lone_broker;
+    bool lacks_rack = lone > 0 && partition_has_replica(ip, lone) && !partition_in_isr(ip, lone) &&
+                      !(r->service.faulty >> (lone - 1) & 1);
+    if (ip->isr_count < 2 || lacks_rack)
+        sim_fail(&r->sim, "isr-keeps-its-promise", "the ISR of %s-%d lacks a second %s", p->topic,
+                 p->partition, lacks_rack ? "rack" : "member");
 }
 
 // Other problems have the node that reports them as their subject.
 static bool blames_its_subject(const struct finding *f)
 {
-    static const char *const codes[] = {"slow_broker", "broker_down", "broker_unreachable", "voter_behind",
-                                        "log_dir_offline"};
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-        if (strcmp(f->type->code, codes[i]) == 0)
-            return f->subject.node > 0;
-    return false;
+    switch (f->type - problem_types) {
+    case PROBLEM_SLOW_BROKER:
+    case PROBLEM_BROKER_DOWN:
+    case PROBLEM_BROKER_UNREACHABLE:
+    case PROBLEM_VOTER_BEHIND:
+    case PROBLEM_LOG_DIR_OFFLINE:
+        return f->subject.node > 0;
+    default:
+        return false;
+    }
 }
 
 static void check_health(struct run *r, bool is_due)
@@ -74,6 +95,12 @@ static void check_health(struct run *r, bool is_due)
     run_health(r, &list);
     uint64_t named = 0;
     for (const struct finding *f = list.first; f; f = f->next) {
+        if (f->type == &problem_types[PROBLEM_BROKER_DEMOTED])
+            named |= r->slow.struck & 1ULL << (f->subject.node - 1);
+        if (f->type == &problem_types[PROBLEM_WRITES_STALLED] && is_due && !r->slow.has_paused &&
+            r->slow.prompt > 100 && r->slow.prompt == r->slow.due)
+            sim_fail(&r->sim, "health-names-the-fault", "all writes are quick, and health says: %s",
+                     finding_message(f, &arena));
         named |= blames_its_subject(f) ? 1ULL << (f->subject.node - 1) : 0;
         if (named & ~r->slow.struck)
             sim_fail(&r->sim, "health-names-the-fault", "n%d has had no fault, and health lists %s: %s",
@@ -86,17 +113,31 @@ static void check_health(struct run *r, bool is_due)
                  __builtin_ctzll(unnamed));
 }
 
+// In every other run, the operator does not wait for the end of a probation either.
+static void end_demotions(struct run *r)
+{
+    const struct image *image = sim_committed(&r->sim);
+    broker_id id;
+    for (int32_t at = 0; demotion_next(image, &at, &id);)
+        if (demotion_of(image, id).state == DEMOTION_MAINTENANCE ||
+            (broker_is_demoted(image, id) && r->sim.plan->seed % 2 == 0))
+            sim_load_demote(r->sim.load, id, true);
+}
+
 void run_slow_tick(struct run *r)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    if (r->sim.plan->latency_ms && r->faults_over && !r->service.is_repaired)
+        end_demotions(r);
     if (!r->sim.plan->latency_ms || r->faults_over || sim_ledger_count(l) == 0)
         return;
     if (r->service.faulty & ~r->slow.struck)
         r->slow.struck_us = world_now(r->sim.world);
     r->slow.struck |= r->service.faulty;
+    r->slow.has_paused |= r->slow.struck && !r->service.faulty;
     bool is_due = true;
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
-        count_changes(r, sim_ledger_at(l, i));
+        check_roles(r, sim_ledger_at(l, i));
         is_due &= run_slow_is_due(r, sim_ledger_at(l, i));
     }
     check_health(r, is_due);

@@ -145,6 +145,7 @@ static const char *const admin_words[] = {
     [ADMIN_CONFIRM_RESTORES] = "confirm-restores",
     [ADMIN_RETRY_LOG_DIRS] = "retry-log-dirs",
     [ADMIN_ABORT_TRANSACTION] = "abort-transaction",
+    [ADMIN_DEMOTE] = "demote",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)

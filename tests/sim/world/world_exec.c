@@ -96,7 +96,11 @@ void node_loop_post(struct node_loop *loop, struct node_task *t)
         at = loop->last_post;
     loop->last_post = at;
     *p = (struct posted){loop, t};
+    // A job hangs after its posts: other threads see that they are on their way, and would rely on them.
+    mono_us until = w->job_until;
+    w->job_until = until == WORLD_NEVER ? w->now : until;
     world_schedule(w, at, EVENT_TASK, loop->node, loop, p);
+    w->job_until = until;
 }
 
 // ---- timers -----------------------------------------------------------------------------------------------

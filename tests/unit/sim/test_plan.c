@@ -67,7 +67,8 @@ static void every_kind_is_drawn(void **state)
         plan_free(&p);
     }
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
-        bool opt_in = (k >= PLAN_RECOVER && k <= PLAN_MIRROR) || plan_kind_is_of_store((enum plan_kind)k);
+        bool opt_in = (k >= PLAN_RECOVER && k <= PLAN_MIRROR) || k == PLAN_DEMOTE ||
+                      plan_kind_is_of_store((enum plan_kind)k);
         if (opt_in ? runs[k] > 0 : runs[k] < 50)
             fail_msg("%s was drawn in %u of 1000 runs", plan_kind_word((enum plan_kind)k), runs[k]);
         assert_true(k == PLAN_TOPIC_CREATE || runs[k] < 800);
