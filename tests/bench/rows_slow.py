@@ -51,6 +51,7 @@ LIMITS = [*((f'{row}-{client}', key, f'{row}-{client} {kind}', limit)
           ('N12', 'verdicts', 'N12 demotions and fencings', 0), ('N14', 'failed_logins', 'N14 failed logins', 0)]
 RECORD_BYTES = 2000  # about 1 MB/s from both producers
 CAP_SECONDS = 60
+ONSET_SECONDS = 20  # a fault may take this long to show, so an earlier recovery must still hold then
 LINK_SHARE, DISK_SECONDS, PROCESSOR_SHARE = 0.75, 0.1, 0.03
 ZONE_ROUND_TRIP_SECONDS = 0.03
 ALL_DISKS_SECONDS = 0.3
@@ -145,7 +146,8 @@ def is_usual(writer: Writer, start: float) -> bool:
 def recovery(trial: Trial) -> None:
     begun = slow_one_node(trial)
     for writer in trial.writers:
-        seconds = next((s for s in range(CAP_SECONDS) if is_usual(writer, begun + s)), CAP_SECONDS)
+        seconds = next((s for s in range(CAP_SECONDS) if is_usual(writer, begun + s) and is_usual(writer, begun + max(s, ONSET_SECONDS))),
+                       CAP_SECONDS)
         stop = min(writer.acked_until(), begun + seconds + WINDOW_SECONDS)
         last = {'fault_p99_ms': writer.quantile(0.99, stop - WINDOW_SECONDS, stop) * 1000} if stop > begun + 1 else {}
         trial.record(writer, recovery_s=seconds, capped=int(seconds == CAP_SECONDS), **last)

@@ -14,6 +14,7 @@ TOPIC, PARTITIONS = 'steady', 12
 PERIOD_MS = 50  # between two records of a partition
 WARM_SECONDS, KAFKA_WARM_SECONDS = 5, 45
 WINDOW_SECONDS = 10
+STEADY_P99_SECONDS = 0.2
 
 
 class Writer:
@@ -56,4 +57,6 @@ def start(stack: contextlib.ExitStack, trio: HostedTrio, classes: str, record_by
     for writer in writers:
         writer.usual_p99 = writer.quantile(0.99, end - WINDOW_SECONDS, end)
         writer.usual_rate = len(writer.latencies(end - WINDOW_SECONDS, end)) / WINDOW_SECONDS
+        if writer.usual_p99 > STEADY_P99_SECONDS:
+            print(f'{trio.name}: {writer.client} is slow without a fault, so this trial says little', file=sys.stderr)
     return writers
