@@ -271,7 +271,8 @@ static void conclude(struct watchdog *w, const struct stall *found)
     if (stalled || found->hung_dirs > 1)
         hang = PACE_HANG_NODE;
     atomic_store(&w->step, step);
-    if (atomic_exchange(&w->hang, hang) != hang || step != taken)
+    // Only a heartbeat's response brings the verdict.
+    if (atomic_exchange(&w->hang, hang) != hang || step != taken || (stalled && step == STALL_WAITS))
         send_errand(&w->tell_broker);
     if (stalled && before == STALL_NONE)
         (void)atomic_fetch_add(&w->stalls, 1);
