@@ -6,6 +6,7 @@
 // disk that is damaged for good gets replaced when the others have everything. A broker whose registration is
 // missing (it was unregistered while it ran) is started again.
 #include <stdlib.h>
+#include "core/metadata/demotion.h"
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
@@ -270,8 +271,24 @@ static void elect_where_disks_are_lost(struct run *r)
     }
 }
 
+// The operator ends maintenance, and a probation that has grown. Every other slow plan waits for the latter.
+static void end_demotions(struct run *r)
+{
+    const struct image *image = sim_reference_image(sim_checks_reference(r->sim.checks));
+    bool waits = r->sim.plan->latency_ms && r->sim.plan->seed % 2;
+    broker_id id;
+    for (int32_t at = 0; demotion_next(image, &at, &id);) {
+        struct demotion d = demotion_of(image, id);
+        if (d.state == DEMOTION_MAINTENANCE ||
+            (d.relapses > 0 && !waits && (d.state == DEMOTION_PROBATION || d.state == DEMOTION_REJOINED)))
+            sim_load_demote(r->sim.load, id, true);
+    }
+}
+
 void run_repair_tick(struct run *r)
 {
+    if (r->faults_over || r->pauses)
+        end_demotions(r);
     if (r->sim.plan->mistakes) {
         run_follow_advice(r);
         return;

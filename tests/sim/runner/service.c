@@ -89,6 +89,9 @@ static mono_us replicas_since(struct run *r, const struct ledger_partition *p,
             !run_damage_has_hit_batches(r, sim_broker(&r->sim, id), p))
             whole |= 1ULL << (id - 1);
     }
+    // Such a plan takes no data from a sound node, and each commit has reached min.insync.replicas.
+    if (r->sim.plan->latency_ms && 2 * min_isr_of(r, p, ip) > ip->replicas_count)
+        whole = all;
     return later(sound_since(r, all, min_isr_of(r, p, ip)),
                  whole ? sound_since(r, whole, 1) : sound_since(r, all, ip->replicas_count));
 }

@@ -7,7 +7,6 @@
 //     roles-are-steady         no partition's leader or ISR changes more than CHANGES_MAX times
 //     isr-keeps-its-promise    each ISR has two members, and the broker that is alone in its rack
 //     health-names-the-fault   `health` names a node that has a fault. It never blames one that has had none
-#include "core/metadata/demotion.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/runner/runner.h"
@@ -113,22 +112,9 @@ static void check_health(struct run *r, bool is_due)
                  __builtin_ctzll(unnamed));
 }
 
-// In every other run, the operator does not wait for the end of a probation either.
-static void end_demotions(struct run *r)
-{
-    const struct image *image = sim_committed(&r->sim);
-    broker_id id;
-    for (int32_t at = 0; demotion_next(image, &at, &id);)
-        if (demotion_of(image, id).state == DEMOTION_MAINTENANCE ||
-            (broker_is_demoted(image, id) && r->sim.plan->seed % 2 == 0))
-            sim_load_demote(r->sim.load, id, true);
-}
-
 void run_slow_tick(struct run *r)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
-    if (r->sim.plan->latency_ms && r->faults_over && !r->service.is_repaired)
-        end_demotions(r);
     if (!r->sim.plan->latency_ms || r->faults_over || sim_ledger_count(l) == 0)
         return;
     if (r->service.faulty & ~r->slow.struck)
