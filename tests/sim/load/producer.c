@@ -609,6 +609,8 @@ static struct lane *draw_lane(struct client *c)
         return NULL;
     const struct topics_topic *t = is_steady(c) ? topics_named(&c->topics, "t0")
                                                 : &c->topics.list[client_between(c, 0, c->topics.count - 1)];
+    if (!t)
+        topics_refresh_soon(&c->topics);
     if (!t || t->reserved || t->count == 0)
         return NULL;
     int32_t partition = (int32_t)client_between(c, 0, (uint64_t)t->count - 1);

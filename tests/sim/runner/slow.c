@@ -13,7 +13,8 @@
 
 #define GRACE_US 30000000
 #define RELAPSE_MS 10000 // nobody can know that a fault will come back, so it may cost that much once more
-#define CHANGES_MAX 4    // a broker returns, leads again and relapses
+#define DEMANDED_MS_MIN 100000 // of all partitions together, in which a write must have been made
+#define CHANGES_MAX 4          // a broker returns, leads again and relapses
 
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
 {
@@ -47,6 +48,8 @@ void run_slow_note(struct run *r, const struct sim_note *n)
 void run_slow_check_latency(struct run *r)
 {
     uint64_t late = r->slow.due - r->slow.prompt;
+    if (r->sim.plan->latency_ms && r->slow.due == 0 && r->sim.tally.demanded_ms > DEMANDED_MS_MIN)
+        sim_fail(&r->sim, "latency-is-bounded", "service was due, and no steady producer has written");
     if (late * 100 > r->slow.due)
         sim_fail(&r->sim, "latency-is-bounded", "%llu of %llu writes took over %u ms while service was due",
                  (unsigned long long)late, (unsigned long long)r->slow.due, r->sim.plan->latency_ms);
