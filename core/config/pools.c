@@ -52,6 +52,7 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
                     "Reports on replicas and lag, so that monitoring delays no flush or read."},
     [POOL_AUTOPILOT] = {"autopilot", 1, "",
                         "Plans moves on the active controller, so that no heartbeat waits."},
+    [POOL_HEALTH] = {"health", 1, "", "Examines the metadata on a controller, for the same reason."},
     [POOL_CONSOLE] = {"console", 1, "",
                       "Checks the console's logins, and unpacks and searches records for it."},
     [POOL_SCHEMAS] = {"schemas", 1, "", "Asks the schema registry, so that no viewer waits for it."},

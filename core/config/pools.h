@@ -40,6 +40,7 @@ enum pool_kind {
     POOL_TXN,
     POOL_STATS,
     POOL_AUTOPILOT,
+    POOL_HEALTH,
     POOL_CONSOLE,
     POOL_SCHEMAS,
     POOL_OAUTH,

@@ -132,15 +132,18 @@ void rack_risks_count(struct rack_risk *risks, const struct image *image, const 
                       partition_id index, int32_t min_isr)
 {
     const struct image_partition *p = topic_partition(t, index);
-    int32_t replicas = p->replicas_count - p->adding_count;
-    for (struct rack_risk *r = risks; r && replicas > 1; r = r->next) {
-        int32_t inside = 0;
-        for (int32_t i = 0; i < p->replicas_count; i++) {
-            broker_id id = partition_replicas(p)[i];
-            inside += slice_equal(rack_of_broker(image, id), r->rack) &&
-                      !broker_list_has(PARTITION_LIST(p, adding), id);
-        }
-        if (inside > 0 && replicas - inside < min_isr && r->partitions++ == 0)
+    struct slice racks[IMAGE_REPLICAS_MAX];
+    int32_t replicas = 0;
+    for (int32_t i = 0; risks && i < p->replicas_count; i++)
+        if (!broker_list_has(PARTITION_LIST(p, adding), partition_replicas(p)[i]))
+            racks[replicas++] = rack_of_broker(image, partition_replicas(p)[i]);
+    int32_t fatal = min_isr < replicas ? replicas - min_isr + 1 : 1; // so many in one rack
+    for (int32_t i = 0; replicas > 1 && i < replicas; i++) {
+        int32_t inside = 1;
+        for (int32_t k = 0; k < i; k++)
+            inside += slice_equal(racks[k], racks[i]);
+        struct rack_risk *r = inside == fatal ? risk_of(risks, racks[i]) : NULL;
+        if (r && r->partitions++ == 0)
             r->first = (struct problem_subject){.node = -1, .topic = topic_name(t), .partition = index};
     }
 }

@@ -5,6 +5,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/config/pools.h"
 #include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_roll_call.h"
 #include "core/server/liveness/broker_presence.h"
@@ -410,6 +411,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
     }
     cn->directory_id = opts->quorum->directory_id;
     cn->autopilot = autopilot_host_create(cn);
+    cn->health_pool = pool_create(cn->opts.node, POOL_HEALTH);
     cn->followed_leader = -1;
     cn->opts.quorum = NULL; // the caller's, not needed any more
     cn->turn_end.run = turn_end_cb;

@@ -91,6 +91,8 @@ struct controller_node {
     struct standby_reports standby_reports;
     struct other_quorums other_quorums;
     struct critical_count critical;
+    struct node_pool *health_pool;   // of controller_examine
+    struct examination *examination; // the one under way; NULL none
     unsigned twin_calls; // ObserveQuorum requests in a row that came under this node's own identity
     mono_us twin_called; // the last of them
     bool stopping;       // shutdown has begun

@@ -2,6 +2,7 @@
 // Looks for problems in the quorum, the links between nodes, the autopilot and the metadata.
 #include "core/server/health/node_problems.h"
 
+#include "core/base/mem.h"
 #include "core/controller/security/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
@@ -24,15 +25,15 @@ void problems_of_links(struct problems *list, struct reach *reach, mono_us now)
                      links[i].to_controller ? "controller" : "broker", links[i].to);
 }
 
-static void examine_cluster(struct problems *list, struct controller_node *cn)
+// Returns the voters.
+static struct broker_list examine_quorum(struct problems *list, struct controller_node *cn)
 {
     struct quorum_description *d = arena_alloc(list->arena, sizeof *d);
     quorum_describe(controller_node_quorum(cn), d);
     struct kp_describe_quorum_response_partition_data state = {0};
     quorum_list_replicas(cn, d, list->arena, &state);
     problems_of_quorum(list, &state, node_wall(cn->opts.node), d->term >= FOUNDING_TERM_JUMP);
-    problems_of_image(list, image_visible(controller_node_image(cn)),
-                      cn->opts.controller->min_insync_replicas, voters_of_quorum(&state, list->arena));
+    return voters_of_quorum(&state, list->arena);
 }
 
 static void examine_membership(struct problems *list, struct controller_node *cn)
@@ -62,23 +63,21 @@ void problem_of_login(struct problems *list, const struct image *image, node_id 
 }
 
 // A node with one principal on both listeners is listed once.
-static void examine_logins(struct problems *list, struct controller_node *cn)
+static void examine_logins(struct problems *list, const struct controller *c)
 {
-    struct controller c;
-    controller_node_context(cn, list->arena, &c);
     struct node_login login, previous = {.node = -1};
     bool was_lost = false, was_denied = false;
-    for (int32_t at = 0; node_login_next(&c, &at, &login); previous = login) {
+    for (int32_t at = 0; node_login_next(c, &at, &login); previous = login) {
         bool same_user = login.node == previous.node && slice_equal(login.user, previous.user);
-        bool lost = !lockout_can_log_in(c.image, &login);
+        bool lost = !lockout_can_log_in(c->image, &login);
         if (lost && !(was_lost && same_user && login.mechanism == previous.mechanism))
-            problem_of_login(list, c.image, login.node, login.mechanism, login.user);
+            problem_of_login(list, c->image, login.node, login.mechanism, login.user);
         was_lost = lost;
-        if (lockout_bars_voter(&c, &login))
+        if (lockout_bars_voter(c, &login))
             problems_add(list, PROBLEM_VOTER_NOT_SUPER_USER, OF_NODE(login.node), "User:%s",
                          AUDIT_TEXT(login.user));
         struct node_right right;
-        bool lacks = lockout_missing_right(&c, &login, &right);
+        bool lacks = lockout_missing_right(c, &login, &right);
         bool denied = lacks && right.operation == ACL_CLUSTER_ACTION;
         if (lacks && !(denied && was_denied && same_user))
             problems_add(list, denied ? PROBLEM_NODE_RIGHT_LOST : PROBLEM_BROKER_RIGHT_MISSING,
@@ -86,14 +85,6 @@ static void examine_logins(struct problems *list, struct controller_node *cn)
                          node_right_text(&right, list->arena));
         was_denied = denied;
     }
-}
-
-static void examine_administrators(struct problems *list, struct controller_node *cn)
-{
-    struct controller c;
-    controller_node_context(cn, list->arena, &c);
-    if (lockout_nobody_can_grant(&c))
-        problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
 }
 
 static void examine_pace(struct problems *list, struct controller_node *cn)
@@ -127,19 +118,131 @@ void problems_of_controller_itself(struct problems *list, struct controller_node
         problems_add(list, PROBLEM_STANDBY_DISK_FULL, OF_NODE(self), NULL);
 }
 
-void problems_of_controller(struct problems *list, struct controller_node *cn)
+// What is left to examine once the loop has done its part.
+struct cluster_state {
+    const struct controller_opts *opts;
+    const struct image *image; // one reference; NULL unless this is the active controller
+    struct broker_list voters;
+    bool serving;
+};
+
+static struct cluster_state examine_on_loop(struct problems *list, struct controller_node *cn)
 {
     if (cn->opts.reach)
         problems_of_links(list, cn->opts.reach, node_now(cn->opts.loop));
     examine_membership(list, cn);
     problems_of_controller_itself(list, cn);
     if (!quorum_is_active(cn->quorum))
+        return (struct cluster_state){0};
+    struct cluster_state state = {.opts = cn->opts.controller,
+                                  .image = image_ref(controller_node_image(cn)),
+                                  .voters = examine_quorum(list, cn),
+                                  .serving = controller_node_is_serving(cn)};
+    if (state.serving) {
+        examine_autopilot(list, cn);
+        examine_pace(list, cn);
+    }
+    return state;
+}
+
+static bool is_voter(void *voters, node_id id)
+{
+    return broker_list_has(*(const struct broker_list *)voters, id);
+}
+
+// Any thread. Releases the image.
+static void examine_metadata(struct problems *list, struct cluster_state state)
+{
+    if (!state.image)
         return;
-    examine_cluster(list, cn);
-    examine_logins(list, cn);
-    if (!controller_node_is_serving(cn))
+    struct controller c = {
+        .opts = state.opts, .image = state.image, .voters = {is_voter, &state.voters}, .arena = list->arena};
+    problems_of_image(list, image_visible(state.image), state.opts->min_insync_replicas, state.voters);
+    examine_logins(list, &c);
+    if (state.serving && lockout_nobody_can_grant(&c))
+        problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
+    image_unref(state.image);
+}
+
+void problems_of_controller(struct problems *list, struct controller_node *cn)
+{
+    examine_metadata(list, examine_on_loop(list, cn));
+}
+
+struct examination {
+    struct controller_node *node;
+    struct node_job job;
+    struct arena arena;
+    struct problems list;
+    struct cluster_state state;
+    bool of_cluster;
+    struct list requests, later; // that came before and after its start
+};
+
+static void start_examination(struct controller_node *cn, struct list *requests);
+
+static void examine_job(struct node_job *j)
+{
+    struct examination *e = LIST_ENTRY(j, struct examination, job);
+    examine_metadata(&e->list, e->state);
+}
+
+static void answer_requests(struct examination *e, bool with_standbys)
+{
+    LIST_FOR_EACH_SAFE(n, &e->requests)
+    {
+        struct examination_request *r = LIST_ENTRY(n, struct examination_request, link);
+        if (r->with_standbys != with_standbys)
+            continue;
+        list_remove(n);
+        r->done(r, &e->list, e->of_cluster);
+    }
+}
+
+static void examine_job_cb(struct node_job *j)
+{
+    struct examination *e = LIST_ENTRY(j, struct examination, job);
+    struct controller_node *cn = e->node;
+    answer_requests(e, false);
+    if (e->of_cluster)
+        standby_reports_list(&cn->standby_reports, cn->opts.controller->id, node_now(cn->opts.loop),
+                             &e->list);
+    answer_requests(e, true);
+    cn->examination = NULL;
+    start_examination(cn, &e->later);
+    arena_fini(&e->arena);
+    mem_free(e);
+}
+
+static void start_examination(struct controller_node *cn, struct list *requests)
+{
+    for (struct list_node *n; cn->stopping && (n = list_pop(requests)) != NULL;) {
+        struct examination_request *r = LIST_ENTRY(n, struct examination_request, link);
+        r->done(r, NULL, false);
+    }
+    if (list_is_empty(requests))
         return;
-    examine_administrators(list, cn);
-    examine_autopilot(list, cn);
-    examine_pace(list, cn);
+    struct examination *e = cn->examination = mem_alloc(sizeof *e);
+    *e = (struct examination){.node = cn,
+                              .job = {.work = examine_job, .done = examine_job_cb, .loop = cn->opts.loop},
+                              .list.arena = &e->arena};
+    arena_init(&e->arena);
+    list_init(&e->requests);
+    list_init(&e->later);
+    list_splice_tail(&e->requests, requests);
+    e->state = examine_on_loop(&e->list, cn);
+    e->of_cluster = e->state.image != NULL;
+    node_pool_run(cn->health_pool, &e->job);
+}
+
+void controller_examine(struct controller_node *cn, struct examination_request *r)
+{
+    if (cn->examination) {
+        list_add_tail(&cn->examination->later, &r->link);
+        return;
+    }
+    struct list requests;
+    list_init(&requests);
+    list_add_tail(&requests, &r->link);
+    start_examination(cn, &requests);
 }

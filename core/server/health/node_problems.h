@@ -11,7 +11,18 @@
 
 // Those of a broker that its figures (report_problems.h) do not show. On a pool; see broker_stats_examine.
 void problems_of_broker(struct problems *list, struct broker *b, const struct image *image);
-// On the controller loop. The active controller adds those of the whole cluster.
+// Embed it, and keep it until `done` is called.
+struct examination_request {
+    struct list_node link;
+    bool with_standbys; // include what the other controllers have reported of themselves
+    // `of_cluster`: this was the active controller, so the list covers the whole cluster. The list is shared
+    // and valid during the call; NULL if the controller stops.
+    void (*done)(struct examination_request *r, struct problems *list, bool of_cluster);
+};
+// On the controller loop; the metadata is examined on a pool. Requests that come meanwhile share the next
+// examination, so no result is older than its request.
+void controller_examine(struct controller_node *cn, struct examination_request *r);
+// The same at once and without the standbys, for the simulator's checks.
 void problems_of_controller(struct problems *list, struct controller_node *cn);
 // The part of those that no other node can see.
 void problems_of_controller_itself(struct problems *list, struct controller_node *cn);

@@ -60,16 +60,18 @@ static void examine_broker_cb(struct node_timer *t)
         pause_watch(w);
 }
 
+static void controller_examined_cb(struct examination_request *r, struct problems *list, bool of_cluster)
+{
+    if (list)
+        examined_cb(LIST_ENTRY(r, struct problem_watch, request), list);
+}
+
 static void examine_controller_cb(struct node_timer *t)
 {
     struct problem_watch *w = LIST_ENTRY(t, struct problem_watch, timer);
-    struct arena arena;
-    arena_init(&arena);
-    struct problems list = {.arena = &arena};
-    problems_of_controller(&list, w->controller);
     standby_reporter_send(&w->reporter);
-    examined_cb(w, &list);
-    arena_fini(&arena);
+    w->request.done = controller_examined_cb;
+    controller_examine(w->controller, &w->request);
 }
 
 void problem_watch_broker(struct problem_watch *w, struct node_loop *loop, struct broker *b)

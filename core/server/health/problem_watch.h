@@ -14,7 +14,8 @@ struct problem_watch {
     struct log_sink *log;
     struct broker *broker;
     struct controller_node *controller;
-    struct standby_reporter reporter; // with `controller`
+    struct standby_reporter reporter;   // with `controller`
+    struct examination_request request; // the same
     struct node_timer timer;
     bool stopped;
     _Atomic int64_t counts[PROBLEMS]; // at the last examination; any thread may read them

@@ -33,7 +33,7 @@ static void forwarded_cb(struct request *rq, int16_t error, struct slice answer,
         refuse(rq, (enum kafka_error)error);
 }
 
-// These two return whether the node must answer for itself.
+// Whether the broker must answer for itself.
 static bool is_for_broker(struct request *rq)
 {
     const struct kp_describe_problems_request *in = REQUEST_DECODE(rq, describe_problems_request);
@@ -45,27 +45,43 @@ static bool is_for_broker(struct request *rq)
     return !forwards;
 }
 
-static bool is_for_controller(struct request *rq)
+// In its request's arena.
+struct question {
+    struct examination_request request;
+    struct request *rq;
+    bool of_cluster;
+    void (*answer)(void *request, struct problems *list);
+};
+
+static void send_elsewhere(struct request *rq)
 {
-    const struct kp_describe_problems_request *in = REQUEST_DECODE(rq, describe_problems_request);
-    if (!in)
-        return false;
-    if (!in->cluster || quorum_is_active(controller_node_quorum(rq->listener->controller_node)))
-        return true;
     if (rq->embedded_cb)
         request_embedded_refuse(rq);
     refuse(rq, KE_NOT_CONTROLLER);
-    return false;
 }
 
-static struct problems examine_controller(struct request *rq)
+static void examined_cb(struct examination_request *r, struct problems *list, bool of_cluster)
 {
-    struct controller_node *cn = rq->listener->controller_node;
-    struct problems list = {.arena = &rq->arena};
-    problems_of_controller(&list, cn);
-    if (quorum_is_active(cn->quorum))
-        standby_reports_list(&cn->standby_reports, cn->opts.controller->id, node_now(cn->opts.loop), &list);
-    return list;
+    struct question *q = LIST_ENTRY(r, struct question, request);
+    if (list && (of_cluster || !q->of_cluster))
+        q->answer(q->rq, list);
+    else
+        send_elsewhere(q->rq);
+}
+
+// NULL: the request is not for this controller, and has been answered.
+static struct question *read_question(struct request *rq,
+                                      void (*answer)(void *request, struct problems *list))
+{
+    const struct kp_describe_problems_request *in = REQUEST_DECODE(rq, describe_problems_request);
+    if (!in)
+        return NULL;
+    if (in->cluster && !quorum_is_active(controller_node_quorum(rq->listener->controller_node))) {
+        send_elsewhere(rq);
+        return NULL;
+    }
+    struct question q = {{.with_standbys = true, .done = examined_cb}, rq, in->cluster, answer};
+    return arena_dup(&rq->arena, &q, sizeof q);
 }
 
 void api_describe_problems(struct request *rq)
@@ -76,10 +92,9 @@ void api_describe_problems(struct request *rq)
 
 void api_describe_problems_on_controller(struct request *rq)
 {
-    if (!is_for_controller(rq))
-        return;
-    struct problems list = examine_controller(rq);
-    reply(rq, &list);
+    struct question *q = read_question(rq, reply);
+    if (q)
+        controller_examine(rq->listener->controller_node, &q->request);
 }
 
 // ---- without Describe on the cluster --------------------------------------------------------------------
@@ -105,7 +120,8 @@ static void deny_with_count(struct request *rq, int64_t count)
 static void counted_cb(void *request, struct problems *list)
 {
     struct request *rq = request;
-    struct critical_count *critical = &request_broker(rq)->critical;
+    struct critical_count *critical =
+        rq->listener->controller ? &rq->listener->controller_node->critical : &request_broker(rq)->critical;
     critical->count = count_critical(list);
     deny_with_count(rq, critical->count);
 }
@@ -121,18 +137,17 @@ static void deny_on_broker(struct request *rq)
 static void deny_on_controller(struct request *rq)
 {
     struct controller_node *cn = rq->listener->controller_node;
-    if (critical_count_renew(&cn->critical, node_clock(cn->opts.node))) {
-        struct problems list = examine_controller(rq);
-        cn->critical.count = count_critical(&list);
-    }
-    deny_with_count(rq, cn->critical.count);
+    struct question *q = read_question(rq, counted_cb);
+    if (q && critical_count_renew(&cn->critical, node_clock(cn->opts.node)))
+        controller_examine(cn, &q->request);
+    else if (q)
+        deny_with_count(rq, cn->critical.count);
 }
 
 void api_describe_problems_deny(struct request *rq)
 {
-    bool on_controller = rq->listener->controller;
-    if (on_controller && is_for_controller(rq))
+    if (rq->listener->controller)
         deny_on_controller(rq);
-    else if (!on_controller && is_for_broker(rq))
+    else if (is_for_broker(rq))
         deny_on_broker(rq);
 }
