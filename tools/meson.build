@@ -48,6 +48,7 @@ admin_sources = files(
   'kraft-admin/text/table.c', 'kraft-admin/text/units.c', 'kraft-admin/text/view.c',
   'kraft-admin/session/admin.c', 'kraft-admin/session/denial.c', 'kraft-admin/session/group_client.c',
   'kraft-admin/session/group_rows.c', 'kraft-admin/session/inventory.c', 'kraft-admin/session/names.c',
+  'kraft-admin/session/replica_pages.c',
   'kraft-admin/session/no_quorum.c', 'kraft-admin/session/profile.c', 'kraft-admin/session/profile_options.c',
   'kraft-admin/session/asking.c', 'kraft-admin/session/group_batch.c', 'kraft-admin/session/impact_report.c',
   'kraft-admin/session/releases.c', 'kraft-admin/session/session.c', 'kraft-admin/session/waiting.c',

@@ -122,21 +122,44 @@ static void describe_topic(struct controller *c, const struct image_topic *t, br
         response->topics[response->topics_count++] = out;
 }
 
+static void describe_page(struct controller *c, const struct image_topic *first,
+                          const struct kp_describe_replicas_request *in,
+                          struct kp_describe_replicas_response *out)
+{
+    const struct image_topic *end = first;
+    size_t topics = 0;
+    for (int64_t left = in->page_size > 0 ? in->page_size : INT64_MAX; end && left > 0; topics++) {
+        left -= topic_partition_count(end);
+        end = image_topic_next(c->image, end);
+    }
+    out->topics = arena_alloc(c->arena, (topics + 1) * sizeof *out->topics);
+    for (const struct image_topic *t = first; t != end; t = image_topic_next(c->image, t))
+        describe_topic(c, t, in->broker_id, out);
+    out->next_topic = end ? topic_id(end) : UUID_ZERO;
+}
+
 void controller_describe_replicas(struct controller *c, const struct kp_describe_replicas_request *in,
                                   struct kp_describe_replicas_response *out, struct record_list *records)
 {
     kp_describe_replicas_response_init(out);
-    describe_brokers(c, out);
-    const struct image_topic *t = slice_is_null(in->topic) ? NULL : image_topic_named(c->image, in->topic);
-    out->topics =
-        arena_alloc(c->arena, (t ? 1 : (size_t)image_topic_count(c->image) + 1) * sizeof *out->topics);
-    if (t)
-        describe_topic(c, t, in->broker_id, out);
-    else if (!slice_is_null(in->topic))
-        out->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
-    else
-        while ((t = image_topic_next(c->image, t)) != NULL)
+    bool continues = !uuid_is_zero(in->from_topic);
+    if (!continues)
+        describe_brokers(c, out);
+    if (!slice_is_null(in->topic)) {
+        const struct image_topic *t = image_topic_named(c->image, in->topic);
+        out->topics = arena_alloc(c->arena, sizeof *out->topics);
+        if (t)
             describe_topic(c, t, in->broker_id, out);
+        else
+            out->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
+        return;
+    }
+    const struct image_topic *first =
+        continues ? image_topic(c->image, in->from_topic) : image_topic_next(c->image, NULL);
+    if (continues && !first)
+        out->error_code = KE_UNKNOWN_TOPIC_ID;
+    else if (in->broker_id < 0 || image_set_count(c->image, IMAGE_SET_REPLICA, in->broker_id) > 0)
+        describe_page(c, first, in, out);
 }
 
 // Lists running moves, or pending moves that are blocked, until the response has `limit`.

@@ -15,6 +15,8 @@
 #include "core/metadata/release.h"
 
 #define RUNNING_MAX 256 // moves at a time in a lane and those before it; bounds the records of a step
+#define RUNNING_LARGE_MAX                                                                                    \
+    512 // in all lanes, if there are as many brokers; a cancellation must fit in one batch
 
 // A move waits for those of its own lane and of earlier ones, never for later ones.
 enum lane { LANE_AT_RISK, LANE_LOST, LANE_DISK, LANE_OTHER, LANES };
@@ -51,6 +53,14 @@ static void use(struct hmap *slots, enum lane lane, broker_id id)
     (void)hmap_put_u64(slots, slot_key(lane, id), (void *)(used(slots, lane, id) + 1));
 }
 
+static bool lane_has_room(const struct step *s, enum lane lane)
+{
+    int64_t all = s->running[LANE_OTHER];
+    return s->running[lane] < RUNNING_MAX ||
+           (all < RUNNING_LARGE_MAX && all < image_broker_count(s->change.c->image) &&
+            s->change.records->count < CONTROLLER_RECORDS_MAX / 4);
+}
+
 static bool slots_free(struct step *s, const struct plan_move *m, const struct image_partition *p)
 {
     enum lane lane = lane_of(s->change.c, m, p);
@@ -59,7 +69,7 @@ static bool slots_free(struct step *s, const struct plan_move *m, const struct i
         if (plan_move_copies_to(m, m->to.ids[i]) &&
             (used(&s->receiving, lane, m->to.ids[i]) >= limit || used(&s->sending, lane, p->leader) >= limit))
             return false;
-    return s->running[lane] < RUNNING_MAX;
+    return lane_has_room(s, lane);
 }
 
 // A move that cannot advance leaves its brokers' slots to others.
@@ -262,8 +272,7 @@ static void start_others(struct step *s, uint32_t *cursor)
     int64_t chunks = s->change.plan.chunks;
     int32_t scanned = 0;
     *cursor = chunks > 0 ? *cursor % (uint32_t)chunks : 0;
-    for (int64_t i = 0; i < chunks && scanned < PLAN_SCAN_MOVES && s->running[LANE_OTHER] < RUNNING_MAX;
-         i++) {
+    for (int64_t i = 0; i < chunks && scanned < PLAN_SCAN_MOVES && lane_has_room(s, LANE_OTHER); i++) {
         int64_t chunk = (*cursor)++ % chunks;
         struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena);
         if (pending.count > 0 && autopilot_goal_heals(pending.items[0].goal))

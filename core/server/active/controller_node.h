@@ -70,7 +70,7 @@ struct controller_observer {
     mono_us listener_told;     // when it last said so
 };
 #define CONTROLLER_LISTENER_BYTES (QUORUM_LISTENER_BYTES + QUORUM_HOST_BYTES + 16) // longest such text
-#define CONTROLLER_OBSERVERS_MAX 256 // remembered ones; the longest silent one makes room
+#define CONTROLLER_OBSERVERS_MAX 1024 // remembered ones; the longest silent one makes room
 
 struct controller_node_opts {
     struct node *node;                        // the world

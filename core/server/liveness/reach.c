@@ -69,6 +69,7 @@ struct reach {
     bool disk_hangs;      // see reach_note_disk
     bool doubts;          // an answer to this controller is overdue
     bool hurried;         // that, or another controller has doubts
+    bool calm;            // no contact adds a link or a handicap, so a report need not visit them
 };
 
 static mono_us age(mono_us since, mono_us now)
@@ -80,6 +81,11 @@ static struct contact *next_contact(const struct reach *r, size_t *at)
 {
     const struct hmap_slot *slot = hmap_next(&r->contacts, at);
     return slot ? slot->value : NULL;
+}
+
+static struct contact *next_to_report(const struct reach *r, size_t *at)
+{
+    return r->calm ? NULL : next_contact(r, at);
 }
 
 static struct contact *find_contact(const struct reach *r, node_id id)
@@ -115,7 +121,7 @@ static uint32_t own_handicap(const struct reach *r, bool at_worst, mono_us now)
 {
     uint32_t handicap = r->disk_hangs ? QUORUM_HANDICAP_DISK : 0;
     size_t at = 0;
-    for (const struct contact *c; (c = next_contact(r, &at)) != NULL;) {
+    for (const struct contact *c; (c = next_to_report(r, &at)) != NULL;) {
         if (c->cut || (at_worst && is_overdue(r, c)))
             handicap += r->must_dial ? LIGHT_END : HEAVY_END;
         if (c->undialable && has_report(c, now))
@@ -145,14 +151,14 @@ static void begin_report(const struct reach *r, enum hops hops, mono_us now, str
     kp_reach_report_init(out);
     out->links = arena_alloc(arena, REACH_LINKS_MAX * sizeof *out->links);
     size_t at = 0;
-    for (const struct contact *c; (c = next_contact(r, &at)) != NULL;) {
+    for (const struct contact *c; (c = next_to_report(r, &at)) != NULL;) {
         if (c->cut)
             add_link(out, c->id, r->self, true, false);
         if (c->unlinked)
             add_link(out, c->id, r->self, false, false);
     }
     at = 0;
-    for (const struct contact *c; hops != HOPS_NONE && (c = next_contact(r, &at)) != NULL;)
+    for (const struct contact *c; hops != HOPS_NONE && (c = next_to_report(r, &at)) != NULL;)
         for (int32_t i = 0; has_report(c, now) && i < c->links_count; i++)
             if (hops == HOPS_ANY || !c->links[i].relayed)
                 add_link(out, c->links[i].from_id, c->links[i].to_id, c->links[i].to_controller, true);
@@ -214,6 +220,7 @@ static void store_report(struct reach *r, struct contact *c, const struct kp_rea
     c->links_count = in->links_count < REACH_LINKS_MAX ? in->links_count : REACH_LINKS_MAX;
     mem_free(c->links);
     c->links = c->links_count > 0 ? mem_dup(in->links, (size_t)c->links_count * sizeof *c->links) : NULL;
+    r->calm &= c->links_count <= 0;
     c->undialable = false;
     for (int32_t i = 0; i < c->links_count; i++)
         c->undialable |= c->links[i].from_id == r->self && c->links[i].to_controller && !c->links[i].relayed;
@@ -285,6 +292,7 @@ void reach_note_broker_link(struct reach *r, node_id from, enum broker_link link
     } else if (c) {
         c->silent_since = c->silent_since ? c->silent_since : now;
         c->unlinked |= link == BROKER_LINK_BROKEN;
+        r->calm = false;
     }
     mutex_unlock(&r->lock);
 }
@@ -393,10 +401,12 @@ struct reach_review reach_review(struct reach *r, struct log_sink *log, mono_us 
     bool was_hurried = r->hurried;
     r->reviewed = now;
     r->doubts = r->hurried = false;
+    r->calm = true;
     size_t at = 0;
     for (struct contact *c; (c = next_contact(r, &at)) != NULL;) {
         judge(r, c, gap, now, log);
         r->doubts |= is_overdue(r, c);
+        r->calm &= !r->doubts && !c->cut && !c->unlinked && c->silent_since == 0 && c->links_count <= 0;
         r->hurried |= r->doubts || (c->doubts && age(c->reported, now) < ABSENCE_PERIODS * r->period);
         if (c->undialable && !c->told && review.undialable < 0) {
             review.undialable = c->id;

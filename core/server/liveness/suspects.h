@@ -8,18 +8,16 @@
 #ifndef KRAFT_SERVER_SUSPECTS_H
 #define KRAFT_SERVER_SUSPECTS_H
 
+#include "core/base/hmap.h"
 #include "core/base/mutex.h"
 #include "core/server/liveness/broker_presence.h"
 
-#define SUSPECTS_MAX 32 // failures at one time; beyond it the oldest is forgotten
-
 struct suspects {
-    uint32_t hold_ms;                   // kraft.failover.metadata.hold.ms
-    uint32_t linger_ms;                 // kraft.failover.broker.linger.ms
-    _Atomic mono_us until;              // no entry has an effect from then on; spares readers the lock
-    struct mutex lock;                  // guards the rest
-    struct presence lost[SUSPECTS_MAX]; // `since` is the time of the break
-    unsigned count;                     // entries in use
+    uint32_t hold_ms;      // kraft.failover.metadata.hold.ms
+    uint32_t linger_ms;    // kraft.failover.broker.linger.ms
+    _Atomic mono_us until; // no entry has an effect from then on; spares readers the lock
+    struct mutex lock;     // guards the rest
+    struct hmap lost;      // broker id -> struct presence, whose `since` is the time of the break
 };
 
 struct suspect {

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/metadata_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/replica_pages.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 
@@ -168,7 +169,7 @@ int inventory_read(struct admin *a, const char *topic, broker_id holder, struct 
     struct kp_describe_replicas_request q = {.topic = slice_str(topic), .broker_id = holder};
     struct kp_describe_replicas_response r;
     *out = (struct inventory){0};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    int status = replica_pages_read(a, admin_call_controller, q, &r);
     if (status != ADMIN_OK)
         return status;
     if (r.error_code)
@@ -214,9 +215,9 @@ int inventory_read_overview(struct admin *a, struct inventory *out)
     const struct kp_describe_replicas_request q = {.broker_id = INVENTORY_ALL};
     struct kp_describe_replicas_response r;
     *out = (struct inventory){0};
-    int rc = admin_call(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    int rc = replica_pages_read(a, admin_call, q, &r);
     if (rc == ERR_RESET) // a dying broker, or one that could not forward the request
-        rc = admin_call(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+        rc = replica_pages_read(a, admin_call, q, &r);
     bool from_metadata = rc == ERR_RESET || rc == ERR_UNSUPPORTED;
     if (from_metadata)
         rc = read_metadata(a, &r);
@@ -236,7 +237,7 @@ int inventory_read_last_known(struct admin *a, struct inventory *out)
     const struct kp_describe_replicas_request q = {.broker_id = INVENTORY_ALL, .last_known = true};
     struct kp_describe_replicas_response r;
     *out = (struct inventory){0};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_REPLICAS, &q, &r);
+    int status = replica_pages_read(a, admin_call_controller, q, &r);
     if (status != ADMIN_OK)
         return status;
     if (r.error_code)

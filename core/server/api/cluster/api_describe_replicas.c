@@ -18,7 +18,10 @@ CONTROLLER_API(describe_replicas)
 static void describe_last_known(struct request *rq, const struct kp_describe_replicas_request *in)
 {
     const struct image *image = request_image(rq);
-    if (!request_has_room(rq, (size_t)image_partition_count(image), PARTITION_BYTES))
+    int64_t partitions = image_partition_count(image);
+    if (in->page_size > 0 && in->page_size < partitions)
+        partitions = in->page_size;
+    if (!request_has_room(rq, (size_t)partitions, PARTITION_BYTES))
         return;
     const struct controller_opts opts = {.min_insync_replicas =
                                              request_broker(rq)->config->min_insync_replicas};

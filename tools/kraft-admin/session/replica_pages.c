@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Joins the pages of DescribeReplicas.
+#include "tools/kraft-admin/session/replica_pages.h"
+
+#include "core/protocol/gen/apis.h"
+#include "tools/kraft-admin/session/inventory.h"
+
+#define PAGE_PARTITIONS 10000
+#define RESTARTS_MAX 5 // because the topic at the start of a page was deleted
+
+static void append(struct arena *arena, const struct kp_describe_replicas_response *page,
+                   struct kp_describe_replicas_response *all, size_t *room)
+{
+    size_t needed = (size_t)all->topics_count + (size_t)page->topics_count;
+    if (needed > *room) {
+        *room = 2 * needed;
+        topic_info *more = arena_alloc(arena, *room * sizeof *more);
+        for (int32_t i = 0; i < all->topics_count; i++)
+            more[i] = all->topics[i];
+        all->topics = more;
+    }
+    for (int32_t i = 0; i < page->topics_count; i++)
+        all->topics[all->topics_count++] = page->topics[i];
+}
+
+int replica_pages_read(struct admin *a,
+                       int (*call)(struct admin *a, int api, const void *request, void *response),
+                       struct kp_describe_replicas_request request, struct kp_describe_replicas_response *out)
+{
+    size_t room = 0;
+    request.page_size = PAGE_PARTITIONS;
+    for (int restarts = 0;;) {
+        struct kp_describe_replicas_response page;
+        int result = call(a, KP_API_DESCRIBE_REPLICAS, &request, &page);
+        if (result != 0)
+            return result;
+        if (page.error_code == KE_UNKNOWN_TOPIC_ID && restarts++ < RESTARTS_MAX) {
+            request.from_topic = UUID_ZERO;
+            continue;
+        }
+        // A page with brokers is a first one: a controller of an older release may have taken over.
+        if (page.error_code || uuid_is_zero(request.from_topic) || page.brokers_count > 0) {
+            *out = page;
+            room = 0;
+        } else {
+            append(&a->arena, &page, out, &room);
+        }
+        if (page.error_code || uuid_is_zero(page.next_topic))
+            return 0;
+        request.from_topic = page.next_topic;
+    }
+}
