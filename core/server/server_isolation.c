@@ -28,20 +28,16 @@ static bool replicas_are_silent(struct server *s)
 {
     const struct image *image = s->published;
     bool any = false;
-    for (const struct image_topic *t = NULL; image && (t = image_topic_next(image, t)) != NULL;) {
-        for (partition_id index = 0; index < topic_partition_count(t); index++) {
-            const struct image_partition *p = topic_partition(t, index);
-            if (!p || !partition_has_replica(p, s->config->id))
+    for (struct image_walk w = {0}; image && image_walk_next(image, IMAGE_SET_REPLICA, s->config->id, &w);) {
+        const struct image_partition *p = w.partition;
+        for (int32_t i = 0; i < p->replicas_count; i++) {
+            const struct image_broker *b = image_broker(image, partition_replicas(p)[i]);
+            if (!b || b->fenced || b->id == s->config->id)
                 continue;
-            for (int32_t i = 0; i < p->replicas_count; i++) {
-                const struct image_broker *b = image_broker(image, partition_replicas(p)[i]);
-                if (!b || b->fenced || b->id == s->config->id)
-                    continue;
-                enum peer_state state = failure_detector_peer(s->broker.detector, b->id).state;
-                if (state != PEER_SILENT && state != PEER_ONE_WAY)
-                    return false;
-                any = true;
-            }
+            enum peer_state state = failure_detector_peer(s->broker.detector, b->id).state;
+            if (state != PEER_SILENT && state != PEER_ONE_WAY)
+                return false;
+            any = true;
         }
     }
     return any;

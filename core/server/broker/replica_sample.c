@@ -3,6 +3,7 @@
 #include "core/server/broker/replica_sample.h"
 
 #include "core/base/mem.h"
+#include "core/metadata/held_topics.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/tier/partition_tier.h"
@@ -42,18 +43,16 @@ struct replica_sample replica_sample_one(struct broker *b, struct partition *p)
     return sample;
 }
 
-static void sample_topic(struct broker *b, struct topic_sample *t)
+static void sample_topic(struct broker *b, const struct held_topic *held, struct topic_sample *t)
 {
     struct uuid id = topic_id(t->topic);
-    for (partition_id i = 0; i < topic_partition_count(t->topic); i++) {
-        const struct image_partition *assigned = topic_partition(t->topic, i);
-        bool ours = assigned && partition_has_replica(assigned, b->settings.id);
-        struct partition *p = ours ? replica_manager_find(b->replicas, &id, i) : NULL;
+    for (int32_t i = 0; i < held->count; i++) {
+        struct partition *p = replica_manager_find(b->replicas, &id, held->indexes[i]);
         if (!p)
             continue;
         if (t->count == 0)
             t->traffic = traffic_of_topic(p->hot.traffic);
-        t->replicas[t->count].index = i;
+        t->replicas[t->count].index = held->indexes[i];
         measure(p, &t->replicas[t->count++]);
         partition_unref(p);
     }
@@ -63,11 +62,12 @@ struct broker_sample replica_sample_all(struct broker *b, const struct image *im
 {
     size_t count = (size_t)image_set_count(image, IMAGE_SET_REPLICA, b->settings.id);
     struct replica_sample *next = arena_zalloc(arena, count * sizeof *next);
-    struct broker_sample all = {arena_alloc(arena, (size_t)image_topic_count(image) * sizeof *all.topics), 0};
-    for (const struct image_topic *topic = NULL; (topic = image_topic_next(image, topic));) {
+    struct held_topics held = held_topics_of(image, IMAGE_SET_REPLICA, b->settings.id, arena);
+    struct broker_sample all = {arena_alloc(arena, (size_t)held.count * sizeof *all.topics), 0};
+    for (int32_t i = 0; i < held.count; i++) {
         struct topic_sample *t = &all.topics[all.count];
-        *t = (struct topic_sample){.topic = topic, .replicas = next};
-        sample_topic(b, t);
+        *t = (struct topic_sample){.topic = held.items[i].topic, .replicas = next};
+        sample_topic(b, &held.items[i], t);
         next += t->count;
         all.count += t->count > 0;
     }

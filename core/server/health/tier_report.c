@@ -3,6 +3,7 @@
 #include "core/server/health/tier_report.h"
 
 #include "core/config/tier_config.h"
+#include "core/metadata/held_topics.h"
 #include "core/metadata/image.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/broker/replica_sample.h"
@@ -74,17 +75,16 @@ static void add_partition(struct collector *c, struct partition *p, partition_id
                                                                    .error = error_of(c, &f)};
 }
 
-static tier_topic_report describe_topic(struct collector *c, const struct image_topic *topic,
+static tier_topic_report describe_topic(struct collector *c, const struct held_topic *led,
                                         tier_partition_report *room)
 {
     struct broker *b = c->broker;
-    tier_topic_report t = {.name = topic_name(topic), .topic_id = topic_id(topic), .partitions = room};
-    for (partition_id i = 0; i < topic_partition_count(topic); i++) {
-        const struct image_partition *assigned = topic_partition(topic, i);
-        bool leads = assigned && assigned->leader == b->settings.id;
-        struct partition *p = leads ? replica_manager_find(b->replicas, &t.topic_id, i) : NULL;
+    tier_topic_report t = {
+        .name = topic_name(led->topic), .topic_id = topic_id(led->topic), .partitions = room};
+    for (int32_t i = 0; i < led->count; i++) {
+        struct partition *p = replica_manager_find(b->replicas, &t.topic_id, led->indexes[i]);
         if (p)
-            add_partition(c, p, i, &t);
+            add_partition(c, p, led->indexes[i], &t);
         partition_unref(p);
     }
     return t;
@@ -119,23 +119,16 @@ static void describe_store(struct broker *b, struct arena *arena, tier_report *o
     }
 }
 
-static bool has_replica_of(const struct image_topic *t, broker_id id)
-{
-    for (partition_id i = 0; i < topic_partition_count(t); i++)
-        if (topic_partition(t, i) && partition_has_replica(topic_partition(t, i), id))
-            return true;
-    return false;
-}
-
 static void describe_cleanup(struct broker *b, const struct image *image, struct slice topic,
                              struct arena *arena, tier_report *out)
 {
     struct config_chain chain =
         image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     out->cleanup_paused = config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY);
-    for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));) {
-        bool counts =
-            (slice_is_null(topic) || slice_equal(topic, topic_name(t))) && has_replica_of(t, b->settings.id);
+    struct held_topics held = held_topics_of(image, IMAGE_SET_REPLICA, b->settings.id, arena);
+    for (int32_t i = 0; i < held.count; i++) {
+        const struct image_topic *t = held.items[i].topic;
+        bool counts = slice_is_null(topic) || slice_equal(topic, topic_name(t));
         const char *need = counts ? topic_unmet_need(&b->env, image, t) : NULL;
         if (need && out->unmet_topics++ == 0)
             out->unmet_need =
@@ -153,14 +146,16 @@ tier_report tier_report_make(struct broker *b, const struct image *image, struct
     describe_cleanup(b, image, topic, arena, &out);
     size_t led = (size_t)image_set_count(image, IMAGE_SET_LEADER, b->settings.id);
     tier_partition_report *room = NULL;
-    for (const struct image_topic *t = NULL; led > 0 && (t = image_topic_next(image, t));) {
+    struct held_topics held = held_topics_of(image, IMAGE_SET_LEADER, b->settings.id, arena);
+    for (int32_t i = 0; i < held.count; i++) {
+        const struct image_topic *t = held.items[i].topic;
         if ((!slice_is_null(topic) && !slice_equal(topic, topic_name(t))) || !is_tiered(b, image, t))
             continue;
         if (!room) {
             room = arena_alloc(arena, led * sizeof *room);
             out.topics = arena_alloc(arena, led * sizeof *out.topics);
         }
-        tier_topic_report described = describe_topic(&c, t, room);
+        tier_topic_report described = describe_topic(&c, &held.items[i], room);
         room += described.partitions_count;
         if (described.partitions_count > 0)
             out.topics[out.topics_count++] = described;

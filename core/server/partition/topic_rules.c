@@ -7,6 +7,7 @@
 #include "core/config/check.h"
 #include "core/config/topic_config.h"
 #include "core/controller/loss/restores.h"
+#include "core/metadata/delta.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
@@ -68,6 +69,40 @@ static bool must_keep_up_with_synced_topics(const struct image *image, struct sl
 {
     return slice_equal_str(topic, TOPIC_TRANSACTION_STATE) &&
            image_config_each(image, is_of_synced_topic, (void *)&image) != 0;
+}
+
+// The broker keys that topic_rules_make and topic_unmet_need read.
+static bool is_inherited(struct slice name)
+{
+    static const char *const direct[] = {"producer.id.expiration.ms", CLEANUP_PAUSED_KEY,
+                                         "log.cleaner.threads"};
+    for (size_t i = 0; i < sizeof direct / sizeof *direct; i++)
+        if (slice_equal_str(name, direct[i]))
+            return true;
+    for (const struct config_key *k = NULL; (k = config_key_next(CONFIG_KIND_TOPIC, k)) != NULL;)
+        for (int i = 0; i < CONFIG_BROKER_KEYS_MAX && k->broker_keys[i]; i++)
+            if (slice_equal_str(name, k->broker_keys[i]))
+                return true;
+    return false;
+}
+
+static bool inherited_key_differs(const struct image_config *c, const struct image *other)
+{
+    for (int32_t i = 0; c && i < c->entries_count; i++) {
+        const struct image_config_entry *e = &c->entries[i];
+        struct slice value = other ? image_config_value(other, c->type, c->name, e->key) : SLICE_NULL;
+        if ((slice_is_null(value) || !slice_equal(value, e->value)) && is_inherited(e->key))
+            return true;
+    }
+    return false;
+}
+
+bool topic_rules_inherit_change(const struct image_delta *delta, const struct delta_config *c, broker_id self)
+{
+    char own[16];
+    (void)snprintf(own, sizeof own, "%d", self);
+    return c->type == CONFIG_RESOURCE_BROKER && (c->name.len == 0 || slice_equal_str(c->name, own)) &&
+           (inherited_key_differs(c->after, delta->from) || inherited_key_differs(c->before, delta->to));
 }
 
 struct topic_rules *topic_rules_make(const struct image *image, const struct broker_settings *s,

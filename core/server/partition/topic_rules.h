@@ -34,4 +34,10 @@ void topic_rules_unref(struct topic_rules *r); // NULL allowed; any thread
 // Whether flush.messages=1 is set on the topic. While any has that, __transaction_state has it too.
 bool topic_has_own_sync(const struct image *image, struct slice topic);
 
+struct delta_config;
+struct image_delta;
+// Whether this is a change of broker configs that can alter the rules of the topics on broker `self`.
+bool topic_rules_inherit_change(const struct image_delta *delta, const struct delta_config *c,
+                                broker_id self);
+
 #endif

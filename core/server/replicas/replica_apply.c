@@ -313,7 +313,8 @@ static void apply_configs(struct applying *a)
         struct private_section s;
         bool of_mirror = mirror_section_parse(c->type, c->name, &s);
         syncs_changed |= changes_own_sync(a, c);
-        if (c->type == CONFIG_RESOURCE_BROKER || (of_mirror && s.kind != PRIVATE_MIRRORED)) {
+        if (topic_rules_inherit_change(a->delta, c, a->m->env->settings->id) ||
+            (of_mirror && s.kind != PRIVATE_MIRRORED)) {
             all = true; // the default of every topic may have changed
         } else if (of_mirror && s.index < 0 && image_topic(a->image, s.topic) != NULL) {
             set_topic_rules(a, image_topic(a->image, s.topic));
