@@ -16,13 +16,17 @@
 #define QUIET_FAILURES 8        // about 250 ms of attempts: ordinary during a failover
 #define LOG_PERIOD_US 30000000  // a fetcher logs LOG_LINES warnings in this time
 #define LOG_LINES 5
+#define IDLE_WAIT_MS_PER_BROKER 80
+#define IDLE_WAIT_MS_MAX 5000
+#define IDLE_WAITS_PER_LAG_TIME 6      // at least, within replica.lag.time.max.ms
 #define HEADERS_BYTES_MAX (256U << 20) // of a response without its batches: a million partitions, decoded
 
 // A Kafka broker requires the timeout to exceed the wait; adding the two makes every setting work.
 static uint32_t response_timeout_ms(const struct fetcher *f)
 {
     const struct server_config *c = f->broker->config;
-    int64_t ms = (int64_t)c->replica_socket_timeout_ms + c->replica_fetch_wait_ms_max;
+    int64_t ms = (int64_t)c->replica_socket_timeout_ms +
+                 (f->was_empty ? f->idle_wait_ms : c->replica_fetch_wait_ms_max);
     return ms > 0 ? (uint32_t)ms : 1;
 }
 
@@ -165,10 +169,26 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
 
 static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
 
+// It grows with the cluster, so that a broker's idle fetches do not. Any record ends it, and so does the
+// follower when it has another partition to ask for.
+static int32_t idle_wait_ms(const struct fetcher *f, const struct image *image)
+{
+    const struct server_config *c = f->broker->config;
+    int32_t ms = IDLE_WAIT_MS_PER_BROKER * image_broker_count(image);
+    int32_t safe_ms = c->replica_lag_time_ms_max / IDLE_WAITS_PER_LAG_TIME;
+    ms = ms < IDLE_WAIT_MS_MAX ? ms : IDLE_WAIT_MS_MAX;
+    ms = ms < safe_ms ? ms : safe_ms;
+    bool grows = ms > c->replica_fetch_wait_ms_max && !f->stock_leader && f->kind != FETCHER_CATCH_UP &&
+                 c->replica_fetch_min_bytes <= 1 &&
+                 config_values_get(&c->values, "replica.fetch.wait.max.ms").len == 0;
+    return grows ? ms : c->replica_fetch_wait_ms_max;
+}
+
 static void locate(struct fetcher *f, const struct image *image)
 {
     const struct image_broker *leader = image_broker(image, f->leader);
     f->stock_leader = leader != NULL && !release_broker_can(leader, CAPABILITY_REPAIR);
+    f->idle_wait_ms = idle_wait_ms(f, image);
     if (!leader || leader->epoch == f->leader_registration)
         return;
     disconnect(f); // the connection may lead to a machine that is gone

@@ -133,6 +133,8 @@ struct fetcher {
     } pending;
     mono_us round_trip;         // the shortest on this connection; 0 none yet
     bool was_slow;              // the last response was large and late
+    int32_t idle_wait_ms;       // for a fetch that follows an empty response
+    bool was_empty;             // the last response listed no partition
     mono_us clock_due;          // when a fetch next carries this node's wall clock
     struct arena arena;         // of the request being built or the response being read
     struct log_limit log_limit; // of warnings

@@ -128,7 +128,9 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
     } else {
         r->replica_id = c->id;
     }
-    r->max_wait_ms = c->replica_fetch_wait_ms_max;
+    bool rests =
+        f->was_empty && f->session_epoch > 0 && list_is_empty(&f->changed) && list_is_empty(&f->throttled);
+    r->max_wait_ms = rests ? f->idle_wait_ms : c->replica_fetch_wait_ms_max;
     if ((f->was_slow || fetcher__has(f, FOLLOWED_ON_DISK) || fetcher__has(f, FOLLOWED_THROTTLED)) &&
         r->max_wait_ms > SHORT_WAIT_MS)
         r->max_wait_ms = SHORT_WAIT_MS;
@@ -221,6 +223,7 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
         return 0;
     }
     f->failures = 0;
+    f->was_empty = response.responses_count == 0;
     f->session_id = response.session_id;
     f->session_epoch = response.session_id == 0 ? 0 : f->session_epoch % INT32_MAX + 1;
     bool kinds_changed = fetcher__review_bulk(f, &response);
