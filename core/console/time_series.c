@@ -7,7 +7,9 @@
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
 
-#define SLOT_US (4900 * 1000ull) // a little less than the pause between quiet rounds
+#define SLOT_US (4900 * 1000ull)     // a little less than the pause between quiet rounds
+#define PLOT_SLOT_MS 5000            // between the slots of a plot that is sent
+#define PLOT_GAP_US (12 * SECOND_US) // a longer time without a round was not recorded
 #define FIGURES_MAX 6
 #define TREND_POINTS 31
 
@@ -26,6 +28,7 @@ static const struct kind {
 
 struct series {
     uint64_t active; // the last slot with a figure above zero
+    bool is_part;    // of a share group, whose lag is spread over the share coordinators
     float seconds;   // that the rates of the newest slot cover
     float values[];  // by slot and figure; negative: unknown
 };
@@ -34,6 +37,7 @@ struct series {
 struct sample {
     struct history *history;
     float seconds; // since the round before
+    bool is_part;  // for the series
 };
 
 // The topic's id, the hash of the group's name, or a mix of both.
@@ -99,11 +103,10 @@ static void begin_slot(struct history *h, mono_us now)
 }
 
 // NULL at the limit.
-static struct series *add_series(const struct sample *sample, enum series_kind kind, struct uuid key)
+static struct series *add_series(struct history *h, enum series_kind kind, struct uuid key)
 {
-    struct history *h = sample->history;
     unsigned figures = kinds[kind].figures;
-    if (hmap_count(&h->series[kind]) >= HISTORY_SERIES_MAX) {
+    if (hmap_count(&h->series[kind]) >= (h->of == HISTORY_OF_ALL ? HISTORY_JOINED_MAX : HISTORY_SERIES_MAX)) {
         h->full_until[kind] = h->count;
         return NULL;
     }
@@ -125,10 +128,11 @@ static void record(const struct sample *sample, enum series_kind kind, struct uu
     for (unsigned i = 0; i < kinds[kind].figures; i++)
         active = active || figures[i] > 0;
     if (!s && active)
-        s = add_series(sample, kind, key);
+        s = add_series(h, kind, key);
     if (!s)
         return;
     s->active = active ? h->count - 1 : s->active;
+    s->is_part = sample->is_part && kind != OF_TOPIC_LAG;
     s->seconds += sample->seconds;
     float *values = newest(h, kind, s);
     for (unsigned i = 0; i < kinds[kind].figures; i++) {
@@ -138,6 +142,11 @@ static void record(const struct sample *sample, enum series_kind kind, struct uu
         else if (value > values[i])
             values[i] = value;
     }
+}
+
+static bool covers(const struct history *h, broker_id id)
+{
+    return h->of == HISTORY_OF_ALL || h->of == id;
 }
 
 static void add_topic_rates(const struct report *before, const struct report *now, struct hmap *sums,
@@ -171,6 +180,8 @@ static void record_traffic(const struct sample *sample, const struct round *prev
     arena_init(&arena);
     hmap_init(&sums, HMAP_UUID);
     for (const struct report *now = latest->reports; now < latest->reports + latest->reports_count; now++) {
+        if (!covers(h, now->broker->id))
+            continue;
         const struct report *before = round_baseline(previous, now);
         bool listed = before && (before->stats.topics_listed || previous->detailed) &&
                       (now->stats.topics_listed || latest->detailed);
@@ -210,6 +221,22 @@ static void record_lag(const struct sample *sample, const struct group_lag *g)
         record(sample, OF_GROUP, key_of(NULL, g->stats->name), &total);
 }
 
+// The part of each share group's lag whose positions this broker stores.
+static void record_own_shares(struct sample sample, const struct round *r)
+{
+    struct offset_lag *offsets = mem_alloc(((size_t)r->shares_count + 1) * sizeof *offsets);
+    sample.is_part = true;
+    for (int32_t i = 0; i < r->shares_count;) {
+        group_stats stats = {.name = r->shares[i].state->group};
+        struct group_lag part = {.stats = &stats, .offsets = offsets};
+        for (; i < r->shares_count && slice_equal(r->shares[i].state->group, stats.name); i++)
+            if (covers(sample.history, r->shares[i].coordinator))
+                offsets[part.offsets_count++] = *r->shares[i].offset;
+        record_lag(&sample, &part);
+    }
+    mem_free(offsets);
+}
+
 void history_record(struct history *h, const struct round *previous, const struct round *latest, mono_us now)
 {
     mono_us elapsed = now - h->recorded;
@@ -220,15 +247,22 @@ void history_record(struct history *h, const struct round *previous, const struc
         (now - h->began >= SLOT_US && elapsed >= SECOND_US)) // an early round would be a spike
         begin_slot(h, now);
     h->slots[(h->count - 1) % HISTORY_SLOTS].time = latest->time;
-    struct sample sample = {h, (float)(elapsed + 1) / SECOND_US};
+    h->slots[(h->count - 1) % HISTORY_SLOTS].recorded = now;
+    struct sample sample = {h, (float)(elapsed + 1) / SECOND_US, false};
     record_traffic(&sample, previous, latest);
-    for (int32_t i = 0; i < latest->groups_count; i++)
-        record_lag(&sample, &latest->groups[i]);
+    for (int32_t i = 0; i < latest->groups_count; i++) {
+        const struct group_lag *g = &latest->groups[i];
+        if (h->of == HISTORY_OF_ALL || (h->of == g->coordinator && !is_share_group(g->stats)))
+            record_lag(&sample, g);
+    }
+    if (h->of != HISTORY_OF_ALL)
+        record_own_shares(sample, latest);
 }
 
-void history_init(struct history *h)
+void history_init(struct history *h, broker_id of)
 {
     memset(h, 0, sizeof *h);
+    h->of = of;
     for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++)
         hmap_init_for_peers(&h->series[kind], HMAP_UUID);
 }
@@ -243,6 +277,140 @@ void history_fini(struct history *h)
     }
 }
 
+// ---- from the brokers to a console
+
+typedef struct kp_describe_broker_stats_response_plot plot;
+
+// For each slot of a plot, the recorded slot that was the newest then; -1 if there is none.
+static void choose_slots(const struct history *h, mono_us now, int64_t chosen[HISTORY_SLOTS])
+{
+    uint64_t end = h->count;
+    for (unsigned back = 0; back < HISTORY_SLOTS; back++) {
+        mono_us age = (mono_us)back * PLOT_SLOT_MS * 1000;
+        while (end > first_slot(h) && h->slots[(end - 1) % HISTORY_SLOTS].recorded + age > now)
+            end--;
+        bool found =
+            end > first_slot(h) && h->slots[(end - 1) % HISTORY_SLOTS].recorded + age + PLOT_GAP_US > now;
+        chosen[HISTORY_SLOTS - 1 - back] = found ? (int64_t)end - 1 : -1;
+    }
+}
+
+static plot export_series(const struct history *h, enum series_kind kind, const struct hmap_slot *entry,
+                          const int64_t *chosen, struct arena *arena)
+{
+    const struct series *s = entry->value;
+    plot out = {.kind = (int8_t)kind, .key = entry->key.uuid, .is_part = s->is_part || kind == OF_TOPIC};
+    out.values = arena_alloc(arena, (size_t)HISTORY_SLOTS * kinds[kind].figures * sizeof *out.values);
+    for (unsigned slot = 0; slot < HISTORY_SLOTS; slot++)
+        for (unsigned i = 0; i < kinds[kind].figures; i++) {
+            float value =
+                chosen[slot] < 0 ? UNKNOWN : (float)figure_at(h, kind, s, (uint64_t)chosen[slot], i);
+            memcpy(&out.values[out.values_count++], &value, sizeof value);
+        }
+    return out;
+}
+
+void history_export(const struct history *h, mono_us now, int32_t limit, struct arena *arena,
+                    stats_response *out)
+{
+    int64_t chosen[HISTORY_SLOTS];
+    choose_slots(h, now, chosen);
+    out->plot_slots = arena_alloc(arena, HISTORY_SLOTS);
+    for (unsigned slot = 0; slot < HISTORY_SLOTS; slot++)
+        out->plot_slots[out->plot_slots_count++] = (int8_t)(chosen[slot] >= 0);
+    size_t count = 0;
+    for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++)
+        count += hmap_count(&h->series[kind]);
+    out->plots = arena_alloc(arena, count * sizeof *out->plots);
+    for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++) {
+        if (hmap_count(&h->series[kind]) > (size_t)limit || h->full_until[kind] > first_slot(h))
+            out->plot_kinds_cut |= 1 << kind;
+        size_t at = 0;
+        int32_t left = limit;
+        for (const struct hmap_slot *entry; left-- > 0 && (entry = hmap_next(&h->series[kind], &at));)
+            out->plots[out->plots_count++] = export_series(h, kind, entry, chosen, arena);
+    }
+}
+
+// `slot` counts as in a plot.
+static bool has_recorded(const struct report *from, uint64_t slot)
+{
+    return from->stats.plot_slots_count == HISTORY_SLOTS && from->stats.plot_slots[slot] != 0;
+}
+
+// The history begins with the first slot that any broker has recorded.
+static void join_slots(struct history *h, const struct round *r)
+{
+    for (unsigned slot = 0; slot < HISTORY_SLOTS; slot++) {
+        bool any = h->count > 0;
+        int32_t cut = 0;
+        for (const struct report *from = r->reports; from < r->reports + r->reports_count; from++) {
+            any = any || has_recorded(from, slot);
+            cut |= from->stats.plot_kinds_cut;
+            if (!has_recorded(from, slot) &&
+                image_set_count(r->image, IMAGE_SET_REPLICA, from->broker->id) > 0)
+                cut = ~0;
+        }
+        if (!any)
+            continue;
+        h->slots[h->count].time = r->time - (time_ms)(HISTORY_SLOTS - slot) * PLOT_SLOT_MS + PLOT_SLOT_MS / 2;
+        h->slots[h->count++].partial = cut & 1 << OF_TOPIC;
+        for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++)
+            if (kind != OF_TOPIC && cut & 1 << kind)
+                h->full_until[kind] = h->count;
+    }
+}
+
+static void join_plot(struct history *h, const plot *p)
+{
+    enum series_kind kind = (uint8_t)p->kind;
+    if (kind >= SERIES_KINDS || p->values_count != (int32_t)(HISTORY_SLOTS * kinds[kind].figures))
+        return;
+    struct series *s = hmap_get_uuid(&h->series[kind], p->key);
+    bool is_first = !s;
+    s = s ? s : add_series(h, kind, p->key);
+    if (!s)
+        return;
+    s->active = h->count - 1;
+    size_t count = h->count * kinds[kind].figures;
+    for (size_t i = 0; i < count; i++) {
+        float value;
+        memcpy(&value, &p->values[(size_t)p->values_count - count + i], sizeof value);
+        value = value >= 0 ? value : UNKNOWN; // also if it is not a number
+        if (!is_first && p->is_part && value >= 0 && s->values[i] >= 0)
+            s->values[i] += value;
+        else if (is_first || value > s->values[i])
+            s->values[i] = value;
+    }
+}
+
+void history_join(struct history *h, const struct round *r, mono_us now)
+{
+    join_slots(h, r);
+    h->began = h->recorded = now - SLOT_US; // the round itself begins the next slot
+    for (int32_t i = 0; h->count > 0 && i < r->reports_count; i++)
+        for (int32_t k = 0; k < r->reports[i].stats.plots_count; k++)
+            join_plot(h, &r->reports[i].stats.plots[k]);
+}
+
+void history_total(const struct history *h, uint64_t slot, struct traffic_point *out)
+{
+    int64_t all[FIGURES_MAX] = {0, 0, 0, UNKNOWN, UNKNOWN, UNKNOWN};
+    size_t at = 0;
+    for (const struct hmap_slot *entry; (entry = hmap_next(&h->series[OF_BROKER], &at));)
+        for (unsigned i = 0; i < FIGURES_MAX; i++) {
+            int64_t value = figure_at(h, OF_BROKER, entry->value, slot, i);
+            if (i < kinds[OF_BROKER].rates)
+                all[i] = add_known(all[i], value);
+            else if (value > all[i])
+                all[i] = value;
+        }
+    *out = (struct traffic_point){.time = h->slots[slot % HISTORY_SLOTS].time,
+                                  .rates = {all[0], all[1], all[2]},
+                                  .latency = {all[3], all[4], all[5]},
+                                  .partial = slot < h->full_until[OF_BROKER]};
+}
+
 // ---- reading
 
 const int64_t *history_trend(const struct history *h, struct slice group, const struct image_topic *topic,
@@ -253,10 +421,8 @@ const int64_t *history_trend(const struct history *h, struct slice group, const 
     const struct series *s = hmap_get_uuid(&h->series[kind], key_of(topic, group));
     size_t slots = h->count - first_slot(h);
     *count = slots < TREND_POINTS ? slots : TREND_POINTS;
-    if (!s) {
-        *count = h->full_until[kind] > first_slot(h) ? 0 : *count;
+    if (!s && h->full_until[kind] <= first_slot(h))
         return flat;
-    }
     int64_t *points = arena_alloc(arena, *count * sizeof *points);
     for (size_t i = 0; i < *count; i++)
         points[*count - 1 - i] = figure_at(h, kind, s, h->count - 1 - i * slots / *count, 0);

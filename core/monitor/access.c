@@ -45,7 +45,7 @@ static bool origin_is_ours(const struct server_config *c, const struct http_call
            is_listed(c, slice_of(site, strcspn(site, ":")));
 }
 
-bool access_is_possible(const struct http_config *c)
+static bool access_is_possible(const struct http_config *c)
 {
     return c->console == CONSOLE_OPEN || (c->console == CONSOLE_AUTO && (c->token.len > 0 || c->loopback));
 }

@@ -92,7 +92,6 @@ const char *monitor_address(const struct image_broker *b, struct arena *arena); 
 // access.c: false if the call was refused and answered.
 enum audience { PROBE, SCRAPER, CONSOLE, CONSOLE_API }; // only the last waits for a survey
 bool access_check(const struct server_config *config, struct http_call *call, enum audience audience);
-bool access_is_possible(const struct http_config *c); // somebody can open the console
 
 // probes.c. The values are those of Kafka's BrokerState.
 enum broker_state {

@@ -6,6 +6,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_quorum_request.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/link/outbound.h"
 
 static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
@@ -14,6 +15,8 @@ static int encode(struct channel_request *r, int16_t version, struct arena *aren
     struct kp_describe_quorum_request_topic_data topic = {
         .topic_name = SLICE_LIT("__cluster_metadata"), .partitions = &partition, .partitions_count = 1};
     struct kp_describe_quorum_request request = {.topics = &topic, .topics_count = 1};
+    if (!LIST_ENTRY(r, struct quorum_query, request)->with_observers)
+        kp_tag_add_flag(&request.unknown_tags, KP_TAG_VOTERS_ONLY, arena);
     return kp_describe_quorum_request_encode(&request, out, version);
 }
 

@@ -15,6 +15,7 @@ typedef struct kp_describe_quorum_response_replica_state quorum_replica;
 struct quorum_query {
     struct channel_request request; // controller_channel_cancel takes it back
     struct arena *arena;            // holds the answer
+    bool with_observers;            // else they may be left out
     void (*done)(struct quorum_query *q);
     const quorum_report *state; // NULL: no active controller answered
     time_ms leader_time;        // of the answer, on the leader's clock

@@ -12,7 +12,6 @@
 #define WATCHED_PAUSE_MS 2000
 #define WATCHED_US (15 * SECOND_US) // after the last API request
 #define STEP_MS (QUORUM_QUERY_MS + 100)
-#define QUIET_ROWS_MAX 2000           // offsets from each other coordinator while no console is open
 #define ROUND_BYTES_MAX (1024u << 20) // for decoding the reports
 
 static bool is_watched(const struct monitor *m)
@@ -101,6 +100,25 @@ static void take_mirrors(struct round *r, broker_id id, struct slice body)
         mirror_report_merge(&r->mirrors, id, &mirrors);
 }
 
+bool round_decode(struct round *r, broker_id id, struct slice body, stats_response *out)
+{
+    struct kp_reader reader;
+    if (body.len == 0)
+        return false;
+    kp_reader_init(&reader, arena_dup_slice(&r->arena, body), &r->arena, NULL);
+    return kp_describe_broker_stats_response_decode(out, &reader, 0) == 0 && out->error_code == KE_NONE &&
+           out->broker_id == id;
+}
+
+void report_fill(struct report *report, const stats_response *stats, mono_us received)
+{
+    report->answered = true;
+    report->received = received;
+    report->stats = *stats;
+    for (int32_t i = 0; i < stats->topics_count; i++)
+        (void)hmap_put_uuid(&report->topics, stats->topics[i].topic_id, &stats->topics[i]);
+}
+
 void survey_answered(struct monitor *m, broker_id id, struct slice body)
 {
     struct round *r = m->survey.running;
@@ -108,27 +126,19 @@ void survey_answered(struct monitor *m, broker_id id, struct slice body)
     stats_response response;
     struct kp_reader reader;
     count_answer(m);
-    if (body.len == 0)
-        return;
-    kp_reader_init(&reader, arena_dup_slice(&r->arena, body), &r->arena, NULL);
-    if (kp_describe_broker_stats_response_decode(&response, &reader, 0) != 0 ||
-        response.error_code != KE_NONE || response.broker_id != id)
+    if (!round_decode(r, id, body, &response))
         return;
     if (m->survey.second_step) {
         round_take_backlogs(report, &response);
         return;
     }
-    report->answered = true;
-    report->received = monitor_now(m);
-    report->stats = response;
+    report_fill(report, &response, monitor_now(m));
     kp_reader_init(&reader, response.tier, &r->arena, NULL);
     if (response.tier.len > 0 && kp_describe_tier_response_decode(&report->tier, &reader, 0) != 0)
         report->tier = (tier_report){0};
     if (response.problems.len > 0)
         report->problems = outbound_decode(response.problems, KP_API_DESCRIBE_PROBLEMS, 0, &r->arena);
     take_mirrors(r, id, response.mirrors);
-    for (int32_t i = 0; i < response.topics_count; i++)
-        (void)hmap_put_uuid(&report->topics, response.topics[i].topic_id, &response.topics[i]);
 }
 
 static void ask_for_reports(struct monitor *m)
@@ -137,7 +147,8 @@ static void ask_for_reports(struct monitor *m)
     monitor_refresh_image(m);
     struct round *r = s->running = round_create(m);
     r->detailed = is_watched(m);
-    r->whole = r->detailed || (m->broker && access_is_possible(&m->config->http));
+    r->opening = r->detailed && !s->latest->detailed;
+    r->quorum.with_observers = r->detailed;
     r->time = node_wall(m->opts.node);
     s->second_step = false;
     s->outstanding = 1;
@@ -145,14 +156,14 @@ static void ask_for_reports(struct monitor *m)
     for (int32_t i = 0; (m->broker || r->detailed) && i < r->reports_count; i++) {
         struct report *report = &r->reports[i];
         bool local = report->broker->id == m->config->id;
-        stats_request request = {.summary = r->whole || local,
+        stats_request request = {.summary = true,
                                  .details = r->detailed,
-                                 .traffic = r->whole,
-                                 .mirrors = r->detailed || local,
+                                 .traffic = true,
+                                 .mirrors = true,
+                                 .plots_limit = survey_plots_limit(r),
                                  .rows_limit = m->config->http.group_offsets_max};
-        if (!r->detailed && !local && request.rows_limit > QUIET_ROWS_MAX)
-            request.rows_limit = QUIET_ROWS_MAX;
-        report->asked = (local || !report->broker->fenced) && survey_peer_ask(m, report->broker, &request);
+        report->asked = (local || (r->detailed && !report->broker->fenced)) &&
+                        survey_peer_ask(m, report->broker, &request);
         s->outstanding += report->asked;
     }
     server_teach_controllers(m->controllers, r->image);
@@ -188,8 +199,10 @@ static void ask_for_backlogs(struct monitor *m)
     round_list_offsets(r);
     round_list_shares(r);
     for (struct report *leader = r->reports; leader < r->reports + r->reports_count; leader++) {
-        stats_request request = round_backlog_request(r, leader);
-        s->outstanding += leader->answered && leader->offsets && survey_peer_ask(m, leader->broker, &request);
+        if (!leader->answered && (leader->asked || leader->broker->fenced))
+            continue;
+        stats_request request = round_backlog_request(r, leader, s->latest);
+        s->outstanding += request.positions_count > 0 && survey_peer_ask(m, leader->broker, &request);
     }
     if (r->detailed && !r->quorum.state) {
         s->voters = voter_survey_start(m->server->voters, m->loop, voters_cb, m);
@@ -206,20 +219,22 @@ static void record_traffic(struct monitor *m)
          now++) {
         const struct report *before = round_baseline(s->previous, now);
         now->rates = before ? before->rates : now->rates;
-        if (!before || now->received - before->received < SECOND_US) { // an early round would give a spike
+        if (before && now->received - before->received >= SECOND_US) { // an early round would give a spike
+            now->rates =
+                (struct rates){report_rate(before, now, now->stats.bytes_in - before->stats.bytes_in),
+                               report_rate(before, now, now->stats.bytes_out - before->stats.bytes_out),
+                               report_rate(before, now, now->stats.records_in - before->stats.records_in)};
+            point.time = node_wall(m->opts.node);
+        }
+        if (now->rates.bytes_in == UNKNOWN) {
             point.partial = point.partial || !now->broker->fenced;
             continue;
         }
-        now->rates =
-            (struct rates){report_rate(before, now, now->stats.bytes_in - before->stats.bytes_in),
-                           report_rate(before, now, now->stats.bytes_out - before->stats.bytes_out),
-                           report_rate(before, now, now->stats.records_in - before->stats.records_in)};
-        point.time = node_wall(m->opts.node);
         point.rates.bytes_in += now->rates.bytes_in;
         point.rates.bytes_out += now->rates.bytes_out;
         point.rates.records_in += now->rates.records_in;
     }
-    if (point.time)
+    if (point.time && s->latest->detailed)
         s->history[s->history_count++ % HISTORY_POINTS] = point;
 }
 
@@ -230,9 +245,18 @@ static void finish_round(struct monitor *m)
     s->previous = s->latest;
     s->latest = s->running;
     s->running = NULL;
+    round_measure_lag(s->latest);
+    if (s->latest->opening)
+        survey_join_plots(m);
     record_traffic(m);
-    if (s->latest->whole)
+    if (m->broker)
+        history_record(&s->own, s->previous, s->latest, monitor_now(m));
+    if (s->latest->detailed) {
         history_record(&s->series, s->previous, s->latest, monitor_now(m));
+    } else if (s->previous->detailed) {
+        history_fini(&s->series);
+        history_init(&s->series, HISTORY_OF_ALL);
+    }
     uint64_t pause_ms = QUIET_PAUSE_MS;
     if (is_watched(m))
         pause_ms = s->latest->detailed ? WATCHED_PAUSE_MS : 0;
@@ -279,11 +303,13 @@ void survey_init(struct monitor *m)
     m->survey.previous = round_create(m);
     m->survey.timer.fire = timer_cb;
     hmap_init(&m->survey.peers, HMAP_U64);
-    history_init(&m->survey.series);
+    history_init(&m->survey.series, HISTORY_OF_ALL);
+    history_init(&m->survey.own, m->config->id);
 }
 
 void survey_start(struct monitor *m)
 {
+    survey_offer_plots(m);
     node_timer_start(m->loop, &m->survey.timer, FIRST_ROUND_MS);
 }
 
@@ -297,5 +323,6 @@ void survey_stop(struct monitor *m)
     round_free(s->latest);
     round_free(s->previous);
     hmap_fini(&s->peers);
+    history_fini(&s->own);
     history_fini(&s->series);
 }

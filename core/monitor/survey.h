@@ -2,11 +2,12 @@
 // Collects what the metadata does not have, in rounds on a timer, so that no HTTP request causes work
 // elsewhere.
 //
-// A round first asks the active controller and every broker for a report. Then it asks the partitions'
-// leaders what lies behind the offsets that groups have committed, and each voter if no controller
-// answered. While a console is open, rounds are
-// detailed and cover all replicas and groups. Otherwise they cover this broker's own groups and disks, and
-// what the history needs.
+// A round first asks the active controller and the brokers for a report. Then it asks the partitions' leaders
+// what lies behind the offsets that groups have committed, and each voter if no controller answered.
+//
+// While a console is open, rounds are detailed and cover all replicas and groups; the first of them also
+// fetches each broker's plots. Otherwise only this broker reports, and a leader is asked only if its answer
+// may have changed.
 #ifndef KRAFT_MONITOR_SURVEY_H
 #define KRAFT_MONITOR_SURVEY_H
 
@@ -77,7 +78,6 @@ struct offset_lag {
     int64_t lag, lag_ms;
     struct offset_lag *next; // with the same leader
     int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
-    bool timed;              // `lag_ms` is wanted, for which the leader may have to read its disk
 };
 
 struct group_lag {
@@ -105,6 +105,19 @@ struct share_lag {
     const share_window_stats *window; // NULL: not reported
 };
 
+// What lies behind one offset. Groups at the same position share it.
+struct backlog {
+    struct backlog_key {
+        struct uuid topic;
+        partition_id index;
+        leader_epoch epoch;
+        log_offset offset; // INT64_MAX: only the end is wanted
+    } key;
+    log_offset end;
+    int64_t age_ms; // of the first record, when the leader was asked
+    mono_us asked;
+};
+
 struct report {
     const struct image_broker *broker;
     bool asked, answered;
@@ -117,6 +130,8 @@ struct report {
     struct latency latency;                               // the same
     struct offset_lag *offsets;                           // in the partitions that it leads
     int32_t offsets_count;
+    struct backlog *backlogs; // of those, sorted by key
+    int32_t backlogs_count;
 };
 
 struct round {
@@ -124,7 +139,7 @@ struct round {
     struct arena arena;
     const struct image *image; // at its start; one reference
     bool detailed;
-    bool whole;   // it covers the traffic and the groups of all brokers
+    bool opening; // it is the first detailed one
     time_ms time; // of its start
     struct quorum_query quorum;
     struct problems_query problems; // only if the round is detailed
@@ -157,7 +172,9 @@ struct survey {
     struct hmap peers;                            // broker id -> struct survey_peer
     struct traffic_point history[HISTORY_POINTS]; // a ring
     uint64_t history_count;                       // points ever added
-    struct history series;                        // of brokers, topics and groups
+    struct history series;     // of all brokers, topics and groups; empty while no console is open
+    struct history own;        // of what this broker leads and coordinates
+    struct plot_source source; // gives that to the consoles
 };
 
 void survey_init(struct monitor *m);
@@ -168,17 +185,28 @@ struct report *round_report(const struct round *r, broker_id id); // NULL: not r
 // The report of the previous round if rates can be computed from it, else NULL.
 const struct report *round_baseline(const struct round *previous, const struct report *now);
 int64_t report_rate(const struct report *before, const struct report *now, int64_t growth);
+// Decodes a copy in the round's arena. False unless it is a good response of that broker.
+bool round_decode(struct round *r, broker_id id, struct slice body, stats_response *out);
+void report_fill(struct report *report, const stats_response *stats, mono_us received);
 void survey_answered(struct monitor *m, broker_id id, struct slice body); // null: the request failed
 
 // survey_latency.c: sets the latency of each report, and returns the cluster's.
 struct latency round_measure_latency(const struct round *previous, struct round *latest);
 
 // survey_lag.c
-bool round_times_lag(const struct round *r, broker_id coordinator); // for its groups
 void round_list_offsets(struct round *r); // fills `groups` and the reports' `offsets`
 void report_add_offset(struct report *leader, struct offset_lag *o);
-stats_request round_backlog_request(struct round *r, const struct report *leader);
+
+// survey_backlogs.c. The request lists the leader's positions that `previous` has no valid answer for.
+stats_request round_backlog_request(struct round *r, struct report *leader, const struct round *previous);
 void round_take_backlogs(const struct report *leader, const stats_response *response);
+void round_measure_lag(const struct round *r); // once the answers are in
+
+// survey_plots.c
+void survey_offer_plots(struct monitor *m);
+int32_t survey_plots_limit(const struct round *r);
+// After an opening round: fills `series` and `history`, and gives `previous` the brokers' baselines.
+void survey_join_plots(struct monitor *m);
 
 // survey_shares.c: after round_list_offsets, fills `shares` and gives the share groups their offsets.
 void round_list_shares(struct round *r);

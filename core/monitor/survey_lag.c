@@ -1,12 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Matches committed offsets with the ends of their partitions. The ends are read second, so lag is not
-// understated.
+// Lists the groups' committed offsets, and the leader that knows the end behind each.
 #include "core/monitor/monitor_priv.h"
-
-bool round_times_lag(const struct round *r, broker_id coordinator)
-{
-    return r->detailed || coordinator == r->monitor->config->id;
-}
 
 void report_add_offset(struct report *leader, struct offset_lag *o)
 {
@@ -23,8 +17,7 @@ static void add_offset(struct round *r, struct group_lag *g, const struct image_
         return;
     struct offset_lag *o = &g->offsets[g->offsets_count++];
     struct report *leader = round_report(r, p->leader);
-    *o = (struct offset_lag){
-        t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0, round_times_lag(r, g->coordinator)};
+    *o = (struct offset_lag){t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0};
     if (leader)
         report_add_offset(leader, o);
 }
@@ -113,37 +106,5 @@ void round_list_offsets(struct round *r)
         int64_t spare = r->monitor->config->http.group_offsets_max;
         for (int32_t i = 0; i < from->stats.groups_count; i++)
             add_group(r, &from->stats.groups[i], from->broker->id, &spare);
-    }
-}
-
-stats_request round_backlog_request(struct round *r, const struct report *leader)
-{
-    stats_request request = {
-        .positions = arena_alloc(&r->arena, (size_t)leader->offsets_count * sizeof *request.positions)};
-    for (const struct offset_lag *o = leader->offsets; o; o = o->next)
-        request.positions[request.positions_count++] = (struct kp_describe_broker_stats_request_position){
-            .topic_id = topic_id(o->topic),
-            .partition_index = o->index,
-            .offset =
-                o->committed < 0 || !o->timed ? INT64_MAX : o->committed}; // only the end is wanted then
-    return request;
-}
-
-void round_take_backlogs(const struct report *leader, const stats_response *response)
-{
-    struct offset_lag *o = leader->offsets;
-    for (int32_t i = 0; o && i < response->backlogs_count; i++, o = o->next) {
-        if (response->backlogs[i].end_offset < 0)
-            continue;
-        o->end = response->backlogs[i].end_offset;
-        if (o->committed < 0) {
-            o->lag = o->lag_ms = o->end == 0 ? 0 : UNKNOWN;
-            continue;
-        }
-        if (o->committed > o->end) // of another log, so it says nothing about what was read of this one
-            continue;
-        o->lag = o->end - o->committed > o->finished ? o->end - o->committed - o->finished : 0;
-        if (o->timed)
-            o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : response->backlogs[i].age_ms;
     }
 }

@@ -7,6 +7,7 @@
 #include "core/monitor/monitor_priv.h"
 
 #define CONNECT_MS 2000
+#define IDLE_MS 12000 // two quiet rounds without a question close a connection
 #define REPORT_BYTES_MAX (128u << 20)
 
 // A local collection cannot be canceled, so it may outlive its round.
@@ -56,6 +57,7 @@ static struct survey_peer *peer_of(struct monitor *m, broker_id id)
                                                                 .client_id = "kraft-monitor",
                                                                 .security = &m->server->to_brokers,
                                                                 .connect_timeout_ms = CONNECT_MS,
+                                                                .idle_ms = IDLE_MS,
                                                                 .frame_bytes_max = REPORT_BYTES_MAX,
                                                                 .locate = locate,
                                                                 .data = m});

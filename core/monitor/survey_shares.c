@@ -63,8 +63,7 @@ static void add_offsets(struct round *r)
                                  .finished = s->state->finished,
                                  .end = UNKNOWN,
                                  .lag = UNKNOWN,
-                                 .lag_ms = UNKNOWN,
-                                 .timed = round_times_lag(r, s->coordinator)};
+                                 .lag_ms = UNKNOWN};
         s->offset = o;
         s->leader = leader;
         if (leader && o->committed >= 0)
@@ -117,7 +116,7 @@ void round_list_shares(struct round *r)
     add_offsets(r);
     for (int32_t i = 0; i < r->reports_count; i++)
         add_windows(r, &r->reports[i]);
-    r->shares_complete = r->whole && coordinators_have_reported(r);
+    r->shares_complete = r->detailed && coordinators_have_reported(r);
     for (int32_t i = 0; i < r->groups_count; i++)
         if (is_share_group(r->groups[i].stats))
             link_group(r, &r->groups[i]);

@@ -56,6 +56,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 
 // ---- flags: written empty, and set whatever their value ----
 
+// DescribeQuorum request: leave out the observers.
+#define KP_TAG_VOTERS_ONLY 10000
 // DescribeLogDirs response, per directory: it is full.
 #define KP_TAG_DIR_FULL 10010
 // The same: it is gone or not mounted, although no write has failed yet.

@@ -7,6 +7,7 @@
 // missed.
 #include "core/protocol/kraft_tags.h"
 #include "core/server/controller_client/undo/history_reports.h"
+#include "core/server/liveness/failure_detector.h"
 #include "core/server/upkeep/upkeep.h"
 #include "core/server/server_priv.h"
 
@@ -655,6 +656,7 @@ static void watch_other_brokers(struct server *s)
                                      .security = &s->to_brokers,
                                      .self = s->config->id,
                                      .cluster_id = slice_str(s->cluster_id),
+                                     .skips = s->config->silence_ms > 0 ? failure_detector_watches : NULL,
                                      .changed = suspects_note,
                                      .data = &s->suspects};
     if (s->config->failover_hold_ms > 0 || s->config->failover_linger_ms > 0)

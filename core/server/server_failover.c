@@ -3,14 +3,12 @@
 #include "core/server/liveness/failure_detector.h"
 #include "core/server/server_priv.h"
 
-// A silent broker is about to be fenced, so Metadata responses treat it like one whose process has died.
-static void note_suspect(struct server *s, broker_id id, enum peer_state state)
+// Metadata responses avoid a broker that is about to be fenced, because it is silent or its process has died.
+static void note_presence(void *server, broker_id id, bool present)
 {
-    if (state != PEER_SILENT && state != PEER_ALIVE)
-        return;
-    struct presence p = {.id = id,
-                         .state = state == PEER_SILENT ? PRESENCE_BROKEN : PRESENCE_REACHED,
-                         .since = node_now(s->broker_loop)};
+    struct server *s = server;
+    struct presence p = {
+        .id = id, .state = present ? PRESENCE_REACHED : PRESENCE_BROKEN, .since = node_now(s->broker_loop)};
     suspects_note(&s->suspects, &p);
 }
 
@@ -44,7 +42,8 @@ static void peers_changed(void *data, broker_id id, enum peer_state state)
     if (s->config->quick_isr_ms > 0)
         isr_proposals_review(s->proposals);
     if (s->config->quick_fencing_ms > 0) {
-        note_suspect(s, id, state);
+        if (state == PEER_SILENT || state == PEER_ALIVE)
+            note_presence(s, id, state == PEER_ALIVE);
         server_isolation_note(s->isolation, state);
     }
 }
@@ -64,6 +63,8 @@ void server_failover_start(struct server *s)
                                                                .session_ms = s->config->broker_session_ms,
                                                                .security = &s->to_brokers,
                                                                .changed = peers_changed,
+                                                               .connected = note_presence,
+                                                               .bounds_moved = &s->broker.env.bounds_moved,
                                                                .data = s});
 }
 

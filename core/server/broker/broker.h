@@ -108,6 +108,7 @@ struct broker {
     struct tier *tier;                     // its write side (core/server/tier); NULL without a store
     struct node_pool *pool_stats;          // of DescribeBrokerStats
     atomic_int stats_collections;          // such requests in progress
+    _Atomic(struct plot_source *) plots;   // for them; NULL without an HTTP listener
 };
 #define BROKER_MAGIC 0x42524f4bu
 

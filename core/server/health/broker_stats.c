@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Collects the traffic, disks, replicas, groups and transactions of this broker, and the problems in them.
 //
-// A collection visits the mirror service, then the coordinators' shards on their loops, one per turn, then
-// the loops for their clients, and does the rest on a pool.
+// A collection visits the plots and the mirror service, then the coordinators' shards on their loops, one per
+// turn, then the loops for their clients, and does the rest on a pool.
 #include "core/base/disk_room.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/group/group.h"
 #include "core/group/summary.h"
+#include "core/metadata/held_topics.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/health/largest_topics.h"
@@ -127,8 +128,10 @@ static void list_replicas(struct collection *c, struct broker_sample sample)
 
 static void list_traffic(struct collection *c)
 {
-    c->out.topics = arena_alloc(&c->arena, (size_t)image_topic_count(c->image) * sizeof *c->out.topics);
-    for (const struct image_topic *t = NULL; (t = image_topic_next(c->image, t));) {
+    struct held_topics held = held_topics_of(c->image, IMAGE_SET_REPLICA, c->broker->settings.id, &c->arena);
+    c->out.topics = arena_alloc(&c->arena, (size_t)held.count * sizeof *c->out.topics);
+    for (int32_t i = 0; i < held.count; i++) {
+        const struct image_topic *t = held.items[i].topic;
         struct traffic_counts counts = traffic_of_id(c->broker->env.traffic, topic_id(t));
         if (counts.of[TRAFFIC_BYTES_IN] > 0 || counts.of[TRAFFIC_BYTES_OUT] > 0)
             c->out.topics[c->out.topics_count++] =
@@ -410,6 +413,15 @@ static void start(struct collection *c)
     }
 }
 
+static void visit_plots_cb(struct node_task *t)
+{
+    struct collection *c = LIST_ENTRY(t, struct collection, visit);
+    struct plot_source *plots = c->broker->plots;
+    plots->describe(plots, c->in.plots_limit, &c->arena, &c->out);
+    c->visit.run = visit_cb;
+    start(c);
+}
+
 bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stats_request *in,
                           struct node_loop *loop, void *data, void (*done)(void *data, struct rope *body))
 {
@@ -418,7 +430,13 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
     struct collection *c = create(b, in, data);
     c->job = (struct node_job){.work = read_replicas, .done = read_replicas_cb, .loop = loop};
     c->done = done;
-    start(c);
+    const struct plot_source *plots = b->plots;
+    if (plots && in->plots_limit > 0) {
+        c->visit.run = visit_plots_cb;
+        node_loop_post(plots->loop, &c->visit);
+    } else {
+        start(c);
+    }
     return true;
 }
 

@@ -9,6 +9,14 @@
 #include "core/protocol/gen/describe_broker_stats_response.h"
 #include "core/server/broker/broker.h"
 
+// The keeper of the broker's plots.
+struct plot_source {
+    struct node_loop *loop;
+    // On `loop`: adds the plots, at most `limit` of each kind, and the baseline.
+    void (*describe)(struct plot_source *source, int32_t limit, struct arena *arena,
+                     struct kp_describe_broker_stats_response *out);
+};
+
 // Copies `in`, and calls `done` later on `loop` with the encoded body, which `done` may move. False: too many
 // collections are waiting for a stalled loop or disk, and `done` is not called.
 bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stats_request *in,

@@ -126,7 +126,8 @@ static void unwatch(struct watched *b)
 static bool is_wanted(const struct broker_presence *w, const struct image_broker *b)
 {
     return b && !b->fenced && b->id != w->opts.self && b->endpoints_count > 0 &&
-           release_of(b->features, b->features_count) != RELEASE_STOCK;
+           release_of(b->features, b->features_count) != RELEASE_STOCK &&
+           !(w->opts.skips && w->opts.skips(b));
 }
 
 void broker_presence_update(struct broker_presence *w, const struct image *image)

@@ -30,8 +30,9 @@ struct broker_presence_opts {
     struct slice cluster_id; // must outlive the watcher
     // A state changed. Must not call broker_presence_update or broker_presence_free.
     void (*changed)(void *data, const struct presence *p);
-    void *data;                           // its first argument
-    const struct dial_security *security; // NULL: plaintext
+    void *data;                                  // its first argument
+    const struct dial_security *security;        // NULL: plaintext
+    bool (*skips)(const struct image_broker *b); // another connection tells of this one; may be NULL
 };
 
 struct broker_presence *broker_presence_create(const struct broker_presence_opts *opts);

@@ -40,6 +40,8 @@ struct peer {
     struct rejoin_backoff backoff; // after a removal from an ISR
     struct request *parked;        // its AwaitProbe request; NULL while a probe is unanswered
     struct node_loop *loop;        // of its last request
+    int64_t still_ms;              // see peer_view
+    mono_us still_told;            // when it said so
 
     // Of the broker loop.
     struct probe_line *line;  // over which it probes this broker; NULL while it is fenced
@@ -60,6 +62,7 @@ struct failure_detector {
     struct hmap by_id;                 // the same
     mono_us alert_until;               // see ALERT_PERIODS
     mono_us ticked;                    // the last tick
+    _Atomic mono_us still_since;       // the last one that found `bounds_moved` set
     mono_us settled_at;                // see SETTLE_PERIODS
     bool reporting;                    // `report` is posted
 };
@@ -116,6 +119,9 @@ struct peer_view failure_detector_peer(struct failure_detector *d, broker_id id)
         return (struct peer_view){.state = PEER_UNKNOWN};
     struct peer_view view = {
         .state = state_of(p), .heard = p->liveness.heard, .distance = p->liveness.distance};
+    int64_t told_ms = p->still_ms > 0 ? (int64_t)(clock_of(d) - p->still_told) / 1000 : INT64_MAX;
+    if (view.state == PEER_ALIVE && told_ms < 2 * (int64_t)LIVENESS_KEEPALIVE_MS)
+        view.still_ms = p->still_ms + told_ms;
     mutex_unlock(&d->lock);
     return view;
 }
@@ -186,6 +192,11 @@ static void send_probe(struct request *rq)
 {
     struct kp_await_probe_response out;
     kp_await_probe_response_init(&out);
+    const struct failure_detector *d = ((const struct parking *)rq->state)->detector;
+    int64_t still_ms = *d->opts.bounds_moved ? 0 : (int64_t)(clock_of(d) - d->still_since) / 1000;
+    out.still_ms = still_ms >= LIVENESS_KEEPALIVE_MS
+                       ? still_ms
+                       : 0; // a shorter rest says nothing about the time until the next probe
     REQUEST_REPLY(rq, await_probe_response, &out);
 }
 
@@ -364,6 +375,10 @@ static void tick_cb(struct node_timer *t)
     mutex_lock(&d->lock);
     if (now > d->ticked + periods(d, 1))
         d->settled_at = now + periods(d, SETTLE_PERIODS);
+    if (*d->opts.bounds_moved) {
+        d->still_since = clock_of(d);
+        *d->opts.bounds_moved = false;
+    }
     d->ticked = now;
     LIST_FOR_EACH_SAFE(n, &d->peers)
     {
@@ -395,8 +410,15 @@ static void tick_cb(struct node_timer *t)
 static void line_cb(void *data, enum probe_line_event event)
 {
     struct peer *p = data;
+    if (event == PROBE_LINE_UP || event == PROBE_LINE_BROKEN) {
+        p->owner->opts.connected(p->owner->opts.data, p->id, event == PROBE_LINE_UP);
+        return;
+    }
+    int64_t still_ms = event == PROBE_LINE_HEARD ? probe_line_still_ms(p->line) : 0;
     mutex_lock(&p->owner->lock);
     enum peer_state before = state_of(p);
+    p->still_ms = still_ms < INT64_MAX / 2 ? still_ms : 0;
+    p->still_told = clock_of(p->owner);
     if (event == PROBE_LINE_HEARD)
         liveness_heard(&p->liveness, clock_of(p->owner));
     else
@@ -406,9 +428,14 @@ static void line_cb(void *data, enum probe_line_event event)
 
 // ---- following the image
 
+bool failure_detector_watches(const struct image_broker *b)
+{
+    return release_broker_can(b, CAPABILITY_REPAIR);
+}
+
 static bool takes_part(const struct failure_detector *d, const struct image_broker *b)
 {
-    return b && b->id != d->opts.self && release_broker_can(b, CAPABILITY_REPAIR);
+    return b && b->id != d->opts.self && failure_detector_watches(b);
 }
 
 static void add_peer(struct failure_detector *d, broker_id id)
@@ -520,6 +547,7 @@ struct failure_detector *failure_detector_start(const struct failure_detector_op
     struct failure_detector *d = mem_alloc(sizeof *d);
     *d = (struct failure_detector){.opts = *opts, .tick.fire = tick_cb, .report.run = report_cb};
     mutex_init(&d->lock, LOCK_FAILURE_DETECTOR);
+    d->still_since = clock_of(d);
     list_init(&d->peers);
     hmap_init(&d->by_id, HMAP_U64);
     return d;

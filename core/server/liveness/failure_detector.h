@@ -25,6 +25,9 @@ struct peer_view {
     enum peer_state state; // PEER_UNKNOWN while it or this broker is fenced
     mono_us heard;         // its last sign of life; 0 never
     int64_t distance;      // the steady round trip in microseconds; 0 not known
+    // For how long the partitions that it leads have kept their starts and ends, as far as its last probe
+    // tells, which is a few seconds old; 0: not known.
+    int64_t still_ms;
 };
 
 struct failure_detector_opts {
@@ -38,8 +41,13 @@ struct failure_detector_opts {
     const struct dial_security *security; // of the inter-broker listener
     // On `loop`: the peer's state has changed, or its wait before it rejoins the ISRs is over.
     void (*changed)(void *data, broker_id id, enum peer_state state);
-    void *data; // its first argument
+    // On `loop`: the connection to the peer is up, or has broken.
+    void (*connected)(void *data, broker_id id, bool up);
+    void *data;                // their first argument
+    atomic_bool *bounds_moved; // broker_env's, which the detector clears
 };
+
+bool failure_detector_watches(const struct image_broker *b); // by its release
 
 // On the broker loop.
 struct failure_detector *failure_detector_start(const struct failure_detector_opts *opts);

@@ -27,7 +27,17 @@ struct probe_line {
     uint16_t port;               // the same
     uint32_t failures;           // of dials in a row
     bool reached;                // the observer itself has answered at this address
+    bool up;                     // as last reported
+    int64_t still_ms;            // of the last probe
 };
+
+static void report_up(struct probe_line *l, bool up)
+{
+    if (l->up == up)
+        return;
+    l->up = up;
+    l->opts.event(l->opts.data, up ? PROBE_LINE_UP : PROBE_LINE_BROKEN);
+}
 
 static void line_dial(struct peer_line *line)
 {
@@ -45,6 +55,8 @@ static void line_lost(struct peer_line *line, int err, bool was_ready)
         l->failures = 0;
     uint32_t pause_ms_max = l->reached ? PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
     peer_line_dial_after(&l->line, backoff_ms(PAUSE_MS_MIN, pause_ms_max, l->failures++));
+    if (err != ERR_TIMEOUT && err != ERR_STATE) // a fenced or replaced broker gets those from a living one
+        report_up(l, false);
     if (err == ERR_REFUSED && l->reached)
         l->opts.event(l->opts.data, PROBE_LINE_REFUSED);
 }
@@ -66,7 +78,9 @@ static void await_probe(struct probe_line *l)
 static void line_ready(struct peer_line *line)
 {
     if (peer_line_version(line, KP_API_AWAIT_PROBE, 0, 0) == 0) {
-        await_probe(LIST_ENTRY(line, struct probe_line, line));
+        struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
+        await_probe(l);
+        report_up(l, l->reached);
         return;
     }
     line_lost(line, ERR_UNSUPPORTED, true);
@@ -75,11 +89,14 @@ static void line_ready(struct peer_line *line)
 static int take_probe(struct peer_line *line, const void *response)
 {
     struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
-    if (((const struct kp_await_probe_response *)response)->error_code != KE_NONE)
+    const struct kp_await_probe_response *probe = response;
+    if (probe->error_code != KE_NONE)
         return ERR_STATE;
     l->reached = true;
+    l->still_ms = probe->still_ms;
     l->failures = 0;
     await_probe(l);
+    report_up(l, true);
     l->opts.event(l->opts.data, PROBE_LINE_HEARD);
     return 0;
 }
@@ -108,6 +125,11 @@ void probe_line_renew(struct probe_line *l)
 {
     if (l->line.state == PEER_LINE_READY)
         peer_line_dial(&l->line, l->host, l->port);
+}
+
+int64_t probe_line_still_ms(const struct probe_line *l)
+{
+    return l->still_ms;
 }
 
 void probe_line_close(struct probe_line *l)

@@ -13,6 +13,8 @@ struct probe_line;
 enum probe_line_event {
     PROBE_LINE_HEARD,   // the observer has sent a probe
     PROBE_LINE_REFUSED, // its address, at which it had been reached, refuses connections
+    PROBE_LINE_UP,      // it is connected, for the first time or again
+    PROBE_LINE_BROKEN,  // that connection has ended, as it does when the process dies
 };
 
 struct probe_line_opts {
@@ -29,6 +31,7 @@ struct probe_line_opts {
 struct probe_line *probe_line_open(const struct probe_line_opts *opts, const struct image_broker *observer);
 // Replaces an established connection. After a network cut, a new one works sooner than TCP retransmits.
 void probe_line_renew(struct probe_line *l);
-void probe_line_close(struct probe_line *l); // frees it; NULL is allowed
+int64_t probe_line_still_ms(const struct probe_line *l); // of the last probe; see the schema
+void probe_line_close(struct probe_line *l);             // frees it; NULL is allowed
 
 #endif

@@ -151,9 +151,10 @@ struct broker_env {
     struct log_tails tails;
     struct damage_counts damage;
     _Atomic leader_epoch generation; // of the metadata (core/recovery/generation.h)
-    atomic_bool has_own_ids;   // the cluster has left the shared ones (core/metadata/mirror/producer_range.h)
-    atomic_bool aside_changed; // cutoff files or strays have changed since their last review began
-    _Atomic int64_t aside_dropped;           // bytes of them that were evicted or not kept
+    atomic_bool has_own_ids;  // the cluster has left the shared ones (core/metadata/mirror/producer_range.h)
+    atomic_bool bounds_moved; // a leader's log start or high watermark has, since the failure detector looked
+    atomic_bool aside_changed;     // cutoff files or strays have changed since their last review began
+    _Atomic int64_t aside_dropped; // bytes of them that were evicted or not kept
     void (*want_flush)(struct partition *p); // appends wait for the disk; no lock is held
     struct replica_removed *removed_records; // what trims and lowered retentions need kept
     // A log is about to lose its segments, and the leader's starts at `log_start`. With both of its locks

@@ -96,9 +96,18 @@ void partition_unref(struct partition *p)
 
 // ---- waking ---------------------------------------------------------------------------------------------
 
+// It reads first, so that busy loops do not fight over the flag.
+static void note_moved_bounds(struct partition *p)
+{
+    if (p->state.role != REPLICA_FOLLOWER && !p->env->bounds_moved) {
+        p->env->bounds_moved = true;
+    }
+}
+
 void partition_wake_watches_locked(struct partition *p, size_t bytes, bool all, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
+    note_moved_bounds(p);
     watches_signal(&p->watches, all ? WATCH_LOG_END | WATCH_HIGH_WATERMARK : WATCH_LOG_END, all ? 0 : bytes,
                    wl);
 }
@@ -128,6 +137,7 @@ void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, st
     MUST_HOLD(&p->lock);
     plog_set_high_watermark(p->log, p->state.high_watermark);
     partition_wake_acks_locked(p, wl);
+    note_moved_bounds(p);
     watches_signal(&p->watches, WATCH_HIGH_WATERMARK, bytes, wl);
 }
 

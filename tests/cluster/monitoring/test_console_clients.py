@@ -52,7 +52,7 @@ def listed(brokers, *options):
 def test_history_is_kept_while_nobody_looks(brokers):
     """The metrics of a coordinator show its rounds, without making them detailed."""
     def lag_is(expected):
-        return monitoring.Metrics(brokers[1]).values('kafka_consumergroup_lag_sum') == [expected]
+        return monitoring.Metrics(*brokers.nodes).values('kafka_consumergroup_lag_sum') == [expected] * 2
     names = (f'near-{n}' for n in range(100))
     near = next(name for name in names if group_wire.coordinator(brokers.nodes, name) is brokers[1])
     far = next(name for name in names if group_wire.coordinator(brokers.nodes, name) is not brokers[1])

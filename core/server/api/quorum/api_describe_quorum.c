@@ -8,6 +8,7 @@
 
 #include "core/protocol/gen/describe_quorum_request.h"
 #include "core/protocol/gen/describe_quorum_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_replicas.h"
 
@@ -71,6 +72,8 @@ void api_describe_quorum(struct request *rq)
     if (asked && active) {
         p->high_watermark = d->high_watermark;
         quorum_list_replicas(cn, d, &rq->arena, p);
+        if (kp_tag_has(&in->unknown_tags, KP_TAG_VOTERS_ONLY))
+            p->observers_count = 0;
         fill_nodes(d, &out, &rq->arena);
     }
     REQUEST_REPLY(rq, describe_quorum_response, &out);
