@@ -66,6 +66,7 @@ slow_in_ci=(
     tests/cluster/failover/test_{closed_ports,failure_detector,network,one_broker_per_id,silent_nodes}.py
     tests/cluster/topics/test_{autopilot,scaling,uneven_brokers}.py
     tests/cluster/admin/test_snapshots.py
+    tests/cluster/limits/test_scale.py
     tests/clients/test_exactly_once.py
     tests/cluster/upgrading/test_upgrade.py
 )
