@@ -318,8 +318,8 @@ static void batch_undo(struct controller_node *cn, struct controller_batch *b)
     batch_free(b);
 }
 
-// Proposes the batch. False: the queue must wait (the batch was undone) or nothing is to be proposed any
-// more.
+// Proposes the batch. False: the queue must wait (the batch was undone, or enough is in flight) or nothing is
+// to be proposed any more.
 static bool batch_propose(struct controller_node *cn, struct controller_batch *b)
 {
     int err = quorum_propose(cn->quorum, b->values, b->count, batch_done, b);
@@ -328,7 +328,7 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
         cn->last_proposal = node_now(cn->opts.loop);
         arena_reset(&b->arena);
         list_add_tail(&cn->batches, &b->link);
-        return true;
+        return cn->outstanding_bytes < CONTROLLER_OUTSTANDING_BYTES;
     }
     cn->sessions.repair = true;                    // the batch may have held left-over elections
     if (err == ERR_BUSY || err == ERR_NOTLEADER) { // after the next commit, or failed by on_leadership

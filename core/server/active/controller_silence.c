@@ -13,7 +13,10 @@ struct silence_op {
     broker_epoch epoch;      // its registration
     broker_id witness;       // who else misses it
     uint32_t left;           // ISRs that it leaves, if it stays unfenced
+    bool fills_batch;        // so the brokers after it wait for its commit
 };
+
+static bool submit_batch(struct controller_node *cn, broker_id after);
 
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
 {
@@ -34,20 +37,46 @@ static void reply(struct controller_op *op)
                  "broker=%d epoch=%lld reason=silent witness=%d partitions=%u partitions_waiting=%lld",
                  s->broker, (long long)s->epoch, s->witness, s->left,
                  (long long)image_set_count(cn->committed, IMAGE_SET_ISR, s->broker));
+    bool cut_short = s->left + 1 >= CONTROLLER_RECORDS_MAX;
+    if (op->committed && s->fills_batch && cn->state == CONTROLLER_SERVING && !cn->stopping)
+        (void)submit_batch(cn, cut_short ? s->broker - 1 : s->broker);
     cn->silence_ops--;
     arena_fini(&s->arena);
     mem_free(s);
 }
 
-static void submit(struct controller_node *cn, const struct image_broker *b, broker_id witness)
+static void submit(struct controller_node *cn, const struct image_broker *b, broker_id witness,
+                   bool fills_batch)
 {
     static const struct controller_op_type type = {"fence a silent broker", decide, fail, reply, false};
     struct silence_op *s = mem_alloc(sizeof *s);
-    *s = (struct silence_op){
-        .op = {.type = &type, .arena = &s->arena}, .broker = b->id, .epoch = b->epoch, .witness = witness};
+    *s = (struct silence_op){.op = {.type = &type, .arena = &s->arena},
+                             .broker = b->id,
+                             .epoch = b->epoch,
+                             .witness = witness,
+                             .fills_batch = fills_batch};
     arena_init(&s->arena);
     cn->silence_ops++;
     controller_node_submit(cn, &s->op);
+}
+
+// Queues silent brokers with higher ids than `after`, but only about a batch of records, so that heartbeats
+// are served while a whole zone is fenced. False: there are none.
+static bool submit_batch(struct controller_node *cn, broker_id after)
+{
+    struct controller c;
+    controller_node_context(cn, NULL, &c);
+    c.image = cn->latest;
+    int64_t records = 0;
+    for (const struct image_broker *b = NULL;
+         records < CONTROLLER_RECORDS_MAX && (b = image_broker_next(c.image, b)) != NULL;) {
+        broker_id witness = b->id > after ? silent_broker_witness(&c, b) : -1;
+        if (witness < 0)
+            continue;
+        records += 1 + image_set_count(c.image, IMAGE_SET_ISR, b->id);
+        submit(cn, b, witness, records >= CONTROLLER_RECORDS_MAX);
+    }
+    return records > 0;
 }
 
 static void take_attendance(struct controller_node *cn, bool suspected)
@@ -78,14 +107,8 @@ static void poll_cb(struct node_timer *t)
     node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / ROLL_CALL_POLLS_PER_TIMEOUT);
     if (cn->silence_ops > 0 || c.now < cn->silence_next)
         return;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
-        broker_id witness = silent_broker_witness(&c, b);
-        if (witness < 0)
-            continue;
-        submit(cn, b, witness);
-        // A broker that has to stay unfenced costs a walk over its partitions each time.
+    if (submit_batch(cn, -1)) // a broker that has to stay unfenced costs a walk over its partitions each time
         cn->silence_next = c.now + (mono_us)cn->opts.quick_fencing_ms * 1000 / 2;
-    }
 }
 
 void controller_node_check_silence(struct controller_node *cn)
