@@ -21,6 +21,7 @@ TEST_HOOKS = {
     'lock_check_depth': 'shows that no lock is held',
     'lock_check_unwind': 'forgets the locks of a simulated node that crashed',
     'fetch_sessions_busy': 'shows a session that is never given back',
+    'problems_of_controller': 'examines a controller at one moment, without its pool',
     'mlog_first_index': "shows what the quorum's log has dropped",
     'voter_set_equal_config': "holds the voters against libraft's own decoder",
 }
