@@ -44,7 +44,7 @@ def test_idle_brokers_exchange_only_probes_and_fetches_and_still_know_their_lag(
 def scripted():
     """120 brokers with 25,000 partitions."""
     with kraft.Cluster() as cluster:
-        controllers, _ = large.start(cluster, 1, 0)
+        controllers, _ = large.start(cluster, 1, 0, {'broker.session.timeout.ms': 600_000, 'kraft.failover.silence.ms': 1000})
         with large.Scripted(cluster, controllers, 120) as brokers:
             large.create_topics(controllers, range(250), 100)
             yield brokers
@@ -82,7 +82,7 @@ def test_only_an_inherited_config_renews_the_rules_of_topics():
             client.create_topics(['t'], configs=[('cleanup.policy', 'compact')], replicas=2)
 
         def renewals_after(broker, setting):
-            kraft.admin(node.address, 'configs', 'set', '--broker', str(broker.id), setting)
+            kraft.admin(node.address, 'configs', 'alter', '--broker', str(broker.id), '--set', setting)
             with wire.Client(node.port) as client:
                 client.create_topics([mark := f'mark-{time.time_ns()}'])
             monitoring.until('a later image', lambda: mark in kraft.admin(node.address, 'topics', 'list').stdout)
