@@ -12,7 +12,7 @@
 #include "tools/kraft-admin/session/names.h"
 
 #define QUICK_ANSWER_MS 2000 // for each request about a lag without --lag
-#define QUICK_LAG_MS 10000   // for all of them
+#define QUICK_LAG_MS 10000   // for a batch of groups; after a slower one, the rest get no lag
 #define CLEAR_SCREEN "\033[H\033[2J"
 
 // ---- describe
@@ -235,6 +235,8 @@ static int add_lag(struct group_client *g, const json_t *groups, enum kclient_pa
     int status = ADMIN_OK;
     for (size_t next = 0; next < json_array_size(groups); group_release(g)) {
         struct group_batch batch = group_batch_next(g, groups, &next);
+        if (kclient_now_ms() < g->a->client->deadline_ms)
+            g->a->client->deadline_ms = kclient_now_ms() + QUICK_LAG_MS;
         batch.patience = status == ADMIN_OK ? patience : KCLIENT_BRIEF;
         groups_add_lag(g, batch);
         status = group_batch_status(batch, status);
