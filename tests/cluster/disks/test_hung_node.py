@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A disk that stops responding is noticed without a metadata change, and the node returns with its disk."""
 import contextlib
+import glob
 import os
 import pathlib
 import select
@@ -109,7 +110,7 @@ def test_a_lone_broker_fails_its_probes_and_waits_for_its_disk(cluster, library)
 
 
 @pytest.mark.slow
-def test_a_directory_that_hangs_in_the_background_goes_offline_alone(cluster, library):
+def test_a_directory_that_hangs_in_the_background_goes_offline_alone_and_returns(cluster, library):
     root = pathlib.Path(cluster.root)
     brokers = single(cluster, library, {'log.dirs': f'{root}/a,{root}/b', 'metadata.log.dir': root / 'metadata',
                                         'replica.high.watermark.checkpoint.interval.ms': 500})
@@ -123,7 +124,40 @@ def test_a_directory_that_hangs_in_the_background_goes_offline_alone(cluster, li
         brokers.produce('healthy', wire.batch())
         wait_probes(node, 200)
         assert 'broker=1 reason=log_dir_offline partitions=1' in node.log_tail(1000)
+    monitoring.until('a restart', lambda: node.log_tail(1000).count('lifecycle: unfenced') == 2)
+    node.wait_answer()
+    assert brokers.produce('stalled', wire.batch()) == 2
     node.stop()
+
+
+def two_disks_each(cluster, library):
+    """Returns the brokers, and the checkpoint file beside each one's replica of `stalled`."""
+    controllers, nodes = quorum.build(cluster, 1, 3, False, replicated.SETTINGS)
+    for node in cluster.nodes:
+        disks = {'log.dirs': f'{node.data}-a,{node.data}-b', 'metadata.log.dir': node.data, 'replica.high.watermark.checkpoint.interval.ms': 200}
+        prepare(node, library, {**disks, 'kraft.log.dir.stall.timeout.ms': 3000} if node in nodes else None).start(wait=False)
+    for node in nodes:
+        node.wait_answer()
+    brokers = replicated.Brokers(nodes, controllers)
+    for topic in ('stalled', 'healthy'):
+        brokers.create_topic(topic, [[11, 12, 13]])
+        brokers.produce(topic, wire.batch())
+    return brokers, {node.id: pathlib.Path(glob.glob(f'{node.data}-?/stalled-0')[0]).with_name('replication-offset-checkpoint') for node in nodes}
+
+
+@pytest.mark.slow
+def test_a_hung_directory_is_demoted_alone_unless_those_of_most_brokers_hang(cluster, library):
+    brokers, checkpoints = two_disks_each(cluster, library)
+    with hung(brokers[11], checkpoints[11]):
+        with hung(brokers[12], checkpoints[12]), hung(brokers[13], checkpoints[13]):
+            brokers.produce('stalled', wire.batch())
+            monitoring.until('the verdict', lambda: 'because most brokers are slow' in kraft.admin(brokers[12].address, 'health', check=False).stdout)
+            brokers.produce('stalled', wire.batch())
+            assert 'broker demoted' not in brokers.controllers[0].log_tail(1000)
+        brokers.wait_isr('stalled', [12, 13])
+        brokers.wait_isr('healthy', [11, 12, 13])
+        assert brokers.wait_leader('healthy').id == 11
+    assert not any('offline' in node.log_tail(1000) for node in brokers.nodes)
 
 
 @pytest.mark.slow

@@ -84,6 +84,9 @@ def test_restarting_and_upgrading(site):
     with site.page('upgrading', {'server.properties': site[1].config}) as page:
         page.run('--check-config')
         page.until('brokers list')
+    with site.page('slow-brokers') as page:
+        page.run('demote 3')
+        page.run('--end')
 
 
 def test_disks(site):

@@ -12,6 +12,7 @@ groups = [
   'election_vectors',
   'elections',
   'forced_removal',
+  'demotion',
   'leader_fitness',
   'lockout',
   'given_up',

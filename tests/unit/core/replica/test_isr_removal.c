@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "core/metadata/demotion.h"
 #include "core/replica/partition_state.h"
 #include "tests/unit/test_group.h"
 
@@ -293,9 +294,60 @@ static void the_wait_doubles_up_to_a_limit_and_is_forgiven(void **state)
     assert_int_equal(flap(&b, &now), PERIOD_MS);
 }
 
+static void a_demoted_follower_leaves_only_an_isr_that_can_do_without_it(void **state)
+{
+    static const struct {
+        int32_t replicas, min_isr;
+        bool racks[2]; // whether brokers 2 and 3 are in another rack than the leader
+        int32_t left;
+    } cases[] = {{3, 2, {0}, 2},           {3, 1, {0}, 2},          {2, 1, {0}, 2},          {3, 3, {0}, 3},
+                 {3, 2, {true, false}, 3}, {3, 2, {true, true}, 2}, {3, 2, {false, true}, 2}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        lead(cases[i].replicas, cases[i].min_isr);
+        for (int32_t k = 0; k < s.others_count && k < 2; k++)
+            s.others[k].other_rack = cases[i].racks[k];
+        s.others[0].demotion = DEMOTION_SLOW;
+        assert_int_equal(isr_without_demoted(&s, left), cases[i].left);
+    }
+}
+
+static void a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed(void **state)
+{
+    lead(3, 2);
+    s.others[1].demotion = DEMOTION_PROBATION;
+    assign(1, 3, 2);
+    write_to(2);
+    assert_int_equal(s.high_watermark, s.log_end);
+    fetch(3);
+    assert_false(partition_state_may_expand(&s, 3));
+    partition_state_set_standing(&s, 2, silent);
+    assert_true(partition_state_may_expand(&s, 3));
+    partition_state_set_standing(&s, 2, fine);
+    s.others[0].demotion = DEMOTION_HUNG;
+    assert_int_equal(isr_without_demoted(&s, left), 2);
+    assert_true(partition_state_may_expand(&s, 3));
+    assign(1, 3, 3);
+    assert_int_equal(isr_without_demoted(&s, left), 2);
+    assert_int_equal(left[1], 3);
+}
+
+static void a_copy_is_timed_until_it_arrives(void **state)
+{
+    lead(3, 2);
+    write_to(2);
+    assert_int_equal(copy_timer_read(&s.others[0].timer, NOW + 500), 1);
+    assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 500), 501);
+    (void)partition_state_fetched(&s, 3, 3, s.log_end, 0, NOW + 700);
+    assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 1500), 701);
+    assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 2500), 0);
+}
+
 TEST_GROUP("isr_removal")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_demoted_follower_leaves_only_an_isr_that_can_do_without_it),
+        cmocka_unit_test(a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed),
+        cmocka_unit_test(a_copy_is_timed_until_it_arrives),
         cmocka_unit_test_teardown(a_silent_follower_leaves_once_writes_wait_for_it_alone, release),
         cmocka_unit_test_teardown(a_slow_follower_stays, release),
         cmocka_unit_test_teardown(the_isr_keeps_two_members_and_its_minimum, release),

@@ -63,9 +63,28 @@ static void a_loop_is_suspected_early_only_beside_a_late_call(void **state)
     assert_false(stall_has_late_call(&l, &(struct vfs_watch_ages){{0, l.hung, 0}}));
 }
 
+static void a_stalled_broker_asks_to_be_fenced_only_where_demotion_cannot_serve(void **state)
+{
+    static const struct {
+        struct stall_facts facts;
+        enum stall_step step;
+    } cases[] = {
+        {{STALL_SUSPECTED, true, KP_DEMOTION_YES, 3}, STALL_TURNS_AWAY},
+        {{STALL_SUSPECTED, true, KP_DEMOTION_NO, 2}, STALL_TURNS_AWAY},
+        {{STALL_SUSPECTED, false, KP_DEMOTION_YES, 2}, STALL_ASKS_FENCE},
+        {{STALL_SUSPECTED, false, KP_DEMOTION_OFF, 3}, STALL_ASKS_FENCE},
+        {{STALL_HUNG, true, KP_DEMOTION_YES, 3}, STALL_ASKS_FENCE},
+        {{STALL_HUNG, false, KP_DEMOTION_NO, 3}, STALL_WAITS},
+        {{STALL_HUNG, true, KP_DEMOTION_OFF, 0}, STALL_WAITS},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_int_equal(stall_step_of(&cases[i].facts), cases[i].step);
+}
+
 TEST_GROUP("stall_rules")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stalled_broker_asks_to_be_fenced_only_where_demotion_cannot_serve),
         cmocka_unit_test(the_quick_limit_follows_both_keys),
         cmocka_unit_test(a_slow_disk_that_answers_checks_is_no_alarm),
         cmocka_unit_test(a_disk_that_answers_no_check_is_suspected_and_then_hung),

@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+// Who is demoted for which pace reports, and how it returns.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <cmocka.h>
+
+#include "core/controller/demotion/demotions.h"
+#include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
+
+#define BROKERS_MAX 9
+#define USUAL_MS 3
+#define SLOW_MS 900
+#define PARTITIONS 4
+
+// A broker's faults.
+struct machine {
+    int32_t in_ms, out_ms; // added to the copies to it and from it
+    int32_t distance_ms;
+    broker_id bad_link;
+    struct kp_pace_report own;
+};
+
+static struct cluster k;
+static struct machine machines[BROKERS_MAX + 1];
+static broker_id brokers;
+
+static void start(broker_id count)
+{
+    cluster_init(&k);
+    cluster_brokers(&k, 1, brokers = count);
+    cluster_create_on(&k, "t", (int32_t[]){1, 2, 3}, 3);
+    k.sessions.pace.acts = true;
+    memset(machines, 0, sizeof machines);
+}
+
+static int stop(void **state)
+{
+    cluster_fini(&k);
+    return 0;
+}
+
+static enum demotion_state state_of(broker_id id)
+{
+    return demotion_of(k.img, id).state;
+}
+
+static struct controller_session *session_of(broker_id id)
+{
+    return controller_session_of(&k.sessions, id, image_broker(k.img, id)->epoch);
+}
+
+static int32_t wait_for(broker_id leader, broker_id follower)
+{
+    const struct machine *l = &machines[leader], *f = &machines[follower];
+    return USUAL_MS + l->out_ms + f->in_ms + (2 * (l->distance_ms + f->distance_ms)) +
+           (l->bad_link == follower || f->bad_link == leader ? SLOW_MS : 0);
+}
+
+static struct kp_pace_report_replica row_of(broker_id leader, broker_id follower)
+{
+    int32_t wait = wait_for(leader, follower), others = INT32_MAX;
+    int32_t distance = machines[leader].distance_ms + machines[follower].distance_ms;
+    for (broker_id id = 1; id <= brokers; id++)
+        if (id != leader && id != follower && wait_for(leader, id) < others)
+            others = wait_for(leader, id);
+    return (struct kp_pace_report_replica){.broker_id = follower,
+                                           .demoted = broker_is_demoted(k.img, follower) &&
+                                                      uuid_is_zero(demotion_of(k.img, follower).cause.dir),
+                                           .partitions = PARTITIONS,
+                                           .slow = PARTITIONS * wait_is_outlier(wait, others, distance),
+                                           .quick = PARTITIONS * !wait_is_outlier(wait, 0, distance),
+                                           .wait_ms = wait,
+                                           .slow_wait_ms = wait,
+                                           .distance_ms = distance};
+}
+
+static void report(broker_id id)
+{
+    struct kp_pace_report_replica rows[BROKERS_MAX];
+    struct kp_pace_report r = machines[id].own;
+    struct kp_unknown_tags tags = {0};
+    r.replicas = rows;
+    for (broker_id follower = 1; follower <= brokers && !broker_is_demoted(k.img, id); follower++)
+        if (follower != id)
+            rows[r.replicas_count++] = row_of(id, follower);
+    kp_tag_add_pace(&tags, &r, k.c.arena);
+    (void)demotions_note_heartbeat(&k.c, session_of(id), &tags);
+}
+
+// Returns how many demotions began.
+static int pass(int seconds)
+{
+    int began = 0;
+    for (int i = 0; i < seconds; i++) {
+        enum demotion_state before[BROKERS_MAX + 1] = {0};
+        cluster_op(&k)->now += 1000000;
+        for (broker_id id = 1; id <= brokers; id++) {
+            before[id] = state_of(id);
+            report(id);
+        }
+        if (demotions_observe(&k.c))
+            demotions_decide(&k.c, &k.records);
+        cluster_commit(&k);
+        for (broker_id id = 1; id <= brokers; id++)
+            began += before[id] < DEMOTION_PROBATION && state_of(id) >= DEMOTION_SLOW;
+    }
+    return began;
+}
+
+static int seconds_until(broker_id id, enum demotion_state state)
+{
+    int seconds = 0;
+    for (; state_of(id) != state; seconds++) {
+        assert_true(seconds < 4000);
+        (void)pass(1);
+    }
+    return seconds;
+}
+
+static void an_outlier_is_demoted_once_for_the_resource_that_is_slow(void **state)
+{
+    static const struct {
+        struct machine fault;
+        enum slow_resource resource;
+    } cases[] = {
+        {{.in_ms = SLOW_MS, .out_ms = SLOW_MS}, SLOW_NETWORK},
+        {{.in_ms = 70}, SLOW_NETWORK},
+        {{.in_ms = SLOW_MS, .own.disk_ms = 300}, SLOW_DISK},
+        {{.in_ms = 90, .own = {.disk_ms = 90, .processor_ms = 90}}, SLOW_PROCESSOR},
+        {{.own.processor_ms = 90}, SLOW_PROCESSOR},
+        {{.in_ms = 5000, .distance_ms = 30}, SLOW_NETWORK},
+    };
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+        start(i % 2 ? BROKERS_MAX : 3);
+        machines[1] = cases[i / 2].fault;
+        assert_int_equal(seconds_until(1, DEMOTION_SLOW), 6);
+        assert_int_equal(demotion_of(k.img, 1).cause.resource, cases[i / 2].resource);
+        assert_int_equal(cluster_part(&k, "t", 0)->leader, 2);
+        assert_int_equal(pass(100), 0);
+        assert_int_equal(state_of(1), DEMOTION_SLOW);
+        cluster_fini(&k);
+    }
+}
+
+static void neither_distance_nor_a_hiccup_nor_a_harmless_disk_demotes(void **state)
+{
+    start(3);
+    machines[1].distance_ms = 80;
+    machines[2].own.disk_ms = 1500;
+    for (int i = 0; i < 10; i++) {
+        machines[3].in_ms = 4000;
+        assert_int_equal(pass(4), 0);
+        machines[3].in_ms = 0;
+        assert_int_equal(pass(20), 0);
+    }
+}
+
+static void if_most_are_slow_nobody_is_demoted(void **state)
+{
+    start(3);
+    machines[1].in_ms = machines[2].in_ms = SLOW_MS;
+    assert_int_equal(pass(60), 0);
+    assert_int_equal(session_of(2)->pace.verdict, PACE_MOST_ARE_SLOW);
+    assert_int_equal(session_of(3)->pace.verdict, PACE_WELL);
+    machines[3].in_ms = SLOW_MS;
+    assert_int_equal(pass(60), 0);
+}
+
+static void a_slow_zone_of_three_is_demoted(void **state)
+{
+    start(BROKERS_MAX);
+    machines[1].in_ms = machines[4].in_ms = machines[7].in_ms = SLOW_MS;
+    assert_int_equal(pass(60), 3);
+}
+
+static void one_end_of_a_slow_link_is_demoted(void **state)
+{
+    start(3);
+    machines[1].bad_link = 2;
+    assert_int_equal(pass(100), 1);
+    assert_int_equal(state_of(3), DEMOTION_NONE);
+}
+
+static void a_probation_grows_with_each_relapse_and_is_forgotten(void **state)
+{
+    static const int stages[][2] = {{10, 10}, {60, 60}, {300, 360}};
+    start(3);
+    for (int i = 0; i < 3; i++) {
+        machines[1].in_ms = SLOW_MS;
+        assert_int_equal(pass(10), 1);
+        machines[1].in_ms = 0;
+        assert_int_equal(seconds_until(1, DEMOTION_PROBATION), 5);
+        assert_int_equal(seconds_until(1, DEMOTION_REJOINED), stages[i][0]);
+        assert_int_equal(seconds_until(1, DEMOTION_RETURNED), stages[i][1]);
+    }
+    assert_int_equal(seconds_until(1, DEMOTION_NONE), 1800);
+}
+
+static void a_fault_that_only_a_leader_shows_is_tried_again_seldom(void **state)
+{
+    start(3);
+    machines[1].out_ms = SLOW_MS;
+    assert_int_equal(pass(1200), 4);
+    assert_int_equal(demotion_of(k.img, 1).cause.resource, SLOW_OUTBOUND);
+    assert_int_equal(state_of(1), DEMOTION_REJOINED);
+}
+
+static void a_busy_partition_is_moved_only_once(void **state)
+{
+    int demotions = 0;
+    start(BROKERS_MAX);
+    for (int i = 0; i < 300; i++) {
+        memset(machines, 0, sizeof machines);
+        broker_id leader = broker_is_demoted(k.img, 1) ? cluster_part(&k, "t", 0)->leader : 1;
+        machines[leader] = (struct machine){.in_ms = SLOW_MS, .out_ms = SLOW_MS, .own.hot_partition = 77};
+        demotions += pass(1);
+    }
+    assert_int_equal(demotions, 1);
+    assert_int_equal(session_of(1)->pace.verdict, PACE_LOAD_IS_HEAVY);
+}
+
+static void a_hang_counts_at_once_unless_the_others_begin_to_hang_too(void **state)
+{
+    start(3);
+    machines[1].own = (struct kp_pace_report){.hang = PACE_HANG_NODE, .disk_ms = 5000};
+    machines[2].own.disk_ms = 3000;
+    assert_int_equal(pass(5), 0);
+    machines[2].own.disk_ms = 1;
+    assert_int_equal(seconds_until(1, DEMOTION_HUNG), 1);
+}
+
+static void a_disk_is_demoted_alone_until_the_whole_broker_is_slow(void **state)
+{
+    start(3);
+    machines[1].own =
+        (struct kp_pace_report){.hang = PACE_HANG_DIR, .slow_dir = uuid_number(999), .disk_ms = 5000};
+    assert_int_equal(pass(30), 1);
+    assert_int_equal(cluster_part(&k, "t", 0)->leader, 1);
+    machines[1].in_ms = SLOW_MS;
+    (void)pass(6);
+    assert_int_equal(cluster_part(&k, "t", 0)->leader, 2);
+}
+
+static void hangs_that_are_reported_afterwards_count_from_the_second(void **state)
+{
+    start(3);
+    for (int hangs = 0; hangs <= 2; hangs++) {
+        machines[1].own.stalls = hangs;
+        assert_int_equal(pass(12), hangs == 2);
+    }
+}
+
+static void a_leader_hands_over_once_its_followers_have_what_it_acknowledged(void **state)
+{
+    start(3);
+    machines[1] = (struct machine){.in_ms = SLOW_MS, .own.acks_early = true};
+    assert_int_equal(pass(20), 1);
+    assert_int_equal(cluster_part(&k, "t", 0)->leader, 1);
+    machines[1].own.acks_early = false;
+    (void)pass(1);
+    assert_int_equal(cluster_part(&k, "t", 0)->leader, 2);
+}
+
+static void advising_ends_automatic_demotions_but_not_maintenance(void **state)
+{
+    struct kp_alter_demotion_response out;
+    start(BROKERS_MAX);
+    controller_alter_demotion(cluster_op(&k),
+                              &(struct kp_alter_demotion_request){.broker_id = 2, .demoted = true}, &out,
+                              &k.records);
+    cluster_commit(&k);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(pass(10), 1);
+    assert_int_equal(cluster_part(&k, "t", 0)->leader, 3);
+    k.sessions.pace.acts = false;
+    assert_int_equal(pass(60), 0);
+    assert_int_equal(state_of(1), DEMOTION_NONE);
+    assert_int_equal(session_of(1)->pace.verdict, PACE_OUTLIER);
+    assert_int_equal(state_of(2), DEMOTION_MAINTENANCE);
+}
+
+TEST_GROUP("demotion")
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_outlier_is_demoted_once_for_the_resource_that_is_slow),
+        cmocka_unit_test_teardown(neither_distance_nor_a_hiccup_nor_a_harmless_disk_demotes, stop),
+        cmocka_unit_test_teardown(if_most_are_slow_nobody_is_demoted, stop),
+        cmocka_unit_test_teardown(a_slow_zone_of_three_is_demoted, stop),
+        cmocka_unit_test_teardown(one_end_of_a_slow_link_is_demoted, stop),
+        cmocka_unit_test_teardown(a_probation_grows_with_each_relapse_and_is_forgotten, stop),
+        cmocka_unit_test_teardown(a_fault_that_only_a_leader_shows_is_tried_again_seldom, stop),
+        cmocka_unit_test_teardown(a_busy_partition_is_moved_only_once, stop),
+        cmocka_unit_test_teardown(a_hang_counts_at_once_unless_the_others_begin_to_hang_too, stop),
+        cmocka_unit_test_teardown(a_disk_is_demoted_alone_until_the_whole_broker_is_slow, stop),
+        cmocka_unit_test_teardown(hangs_that_are_reported_afterwards_count_from_the_second, stop),
+        cmocka_unit_test_teardown(a_leader_hands_over_once_its_followers_have_what_it_acknowledged, stop),
+        cmocka_unit_test_teardown(advising_ends_automatic_demotions_but_not_maintenance, stop),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
