@@ -48,7 +48,8 @@ def starved_broker(cluster, operator, stack):
 @case('broker_demoted')
 def broker_in_maintenance(cluster, operator):
     brokers = trio(cluster)
-    brokers.create_topic('few', [[13], [13, 11]])
+    brokers.create_topic('one', [[13]])
+    brokers.create_topic('two', [[13, 11]])
     for options, changed in (['--dry-run'], True), ([], True), ([], False):
         done = json.loads(kraft.admin(brokers[11].address, 'brokers', 'demote', '13', *options, '-o', 'json').stdout)
         assert (done['changed'], done['leaders'], done['needed']) == (changed, 1, 1)
