@@ -429,18 +429,16 @@ void vfs_watch_tick(struct vfs_watch *w, struct vfs_watch_ages *ages)
     atomic_store(&w->tick, now == UINT32_MAX ? 1 : now + 1);
 }
 
-bool vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name)
+void vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name)
 {
     char *path = path_join(w->dirs[dir], name), bytes[CHECK_BYTES];
     struct vfs_file *f;
     size_t got;
-    bool read = false;
     struct slot *s = enter(w, (uint16_t)dir, VFS_WATCH_CHECK);
     if (w->inner->ops->open(w->inner, path, VFS_READ | VFS_DIRECT, &f, NULL) == 0) {
-        read = w->inner->ops->pread(f, bytes, sizeof bytes, 0, &got) == 0;
+        (void)w->inner->ops->pread(f, bytes, sizeof bytes, 0, &got);
         vfs_file_unref(f);
     }
     (void)leave(s, 0);
     mem_free(path);
-    return read;
 }

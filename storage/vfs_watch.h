@@ -29,7 +29,7 @@ void vfs_watch_set_clock(struct vfs_watch *w, uint64_t (*now)(void *data), void 
 // Fills one entry of `ages` for each directory. One thread only; never blocks.
 void vfs_watch_tick(struct vfs_watch *w, struct vfs_watch_ages *ages);
 // Reads the start of the file `name` in a directory, past the page cache if possible. A disk that is only
-// busy answers this during a long sync, and a hung one does not. Blocks, and returns whether it could read.
-bool vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name);
+// busy answers this during a long sync, and a hung one does not. Blocks; errors are ignored.
+void vfs_watch_check(struct vfs_watch *w, unsigned dir, const char *name);
 
 #endif

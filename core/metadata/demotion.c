@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "core/base/broker_list.h"
 #include "core/metadata/private_state.h"
 
 #define ISR_MEMBERS_MIN 2
@@ -84,6 +85,14 @@ enum demotion_state demotion_of_replica(const struct image *img, const struct im
     struct demotion d = demotion_of(img, id);
     bool covers = uuid_is_zero(d.cause.dir) || uuid_equal(d.cause.dir, partition_directory_of(p, id));
     return d.state >= DEMOTION_REJOINED && covers ? d.state : DEMOTION_NONE;
+}
+
+enum demotion_state demotion_of_follower(enum demotion_state state, const struct image_partition *p,
+                                         broker_id id)
+{
+    bool awaited = (broker_list_has(PARTITION_LIST(p, adding), id) || p->adding_count < p->removing_count) &&
+                   !broker_list_has(PARTITION_LIST(p, removing), id);
+    return awaited && state > DEMOTION_REJOINED && state < DEMOTION_HUNG ? DEMOTION_REJOINED : state;
 }
 
 bool brokers_differ_in_rack(const struct image_broker *a, const struct image_broker *b)

@@ -57,6 +57,9 @@ void demotion_write(struct record_list *records, broker_id id, const struct demo
 // DEMOTION_NONE for a replica that the mark does not restrict.
 enum demotion_state demotion_of_replica(const struct image *img, const struct image_partition *p,
                                         broker_id id);
+// The state that counts for the ISR. A replica joins despite its demotion while a move cannot end without it.
+enum demotion_state demotion_of_follower(enum demotion_state state, const struct image_partition *p,
+                                         broker_id id);
 static inline bool broker_is_demoted(const struct image *img, broker_id id)
 {
     return demotion_of(img, id).state >= DEMOTION_REJOINED;

@@ -5,6 +5,7 @@
 #define RECONNECT_PERIODS 3           // for a peer to replace a closed connection and log in
 #define RECONNECT_ROUND_TRIPS 8       // of TCP, TLS, SASL and ApiVersions
 #define ROUND_TRIP_PERIODS_MAX 4      // a peer whose replies take longer is not judged
+#define DETOUR_US_MAX 90000           // a round trip that has grown by more is a fault
 #define ROUND_TRIP_WINDOW_US 10000000 // a slow reply is remembered for one to two of these
 #define AWAIT_PERIODS 40              // a follower that fetches no more has probably lost its last partition
 #define FIRST_CONTACT_PERIODS 8       // for a peer to learn of the observer and connect
@@ -110,7 +111,8 @@ static void measure_distance(struct liveness *l, int64_t taken)
         longest = l->latest[i] > longest ? l->latest[i] : longest;
     }
     l->latest[0] = taken;
-    if (longest - shortest <= shortest / 4)
+    l->nearest = l->nearest > 0 ? least(l->nearest, taken) : taken;
+    if (longest - shortest <= shortest / 4 && shortest < l->nearest + DETOUR_US_MAX)
         l->distance = shortest;
     else if (l->distance == 0 || taken < l->distance)
         l->distance = taken;

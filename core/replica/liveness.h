@@ -40,6 +40,7 @@ struct liveness {
     int64_t round_trip[2]; // the longest of this window and of the one before
     int64_t latest[LIVENESS_STEADY_TRIPS]; // round trips, the newest first
     int64_t distance; // the last round trip that was steady, or a shorter one since; 0 none yet
+    int64_t nearest;  // the shortest round trip of all; 0 none yet
     mono_us window;   // when this window began
     mono_us doubted;  // since when, if `in_doubt`
     bool in_doubt;    // see liveness_doubt_us

@@ -149,6 +149,12 @@ bool partition_state_waits_for(const struct partition_state *s, broker_id id, ti
     return o != NULL && waits_for(s, o, now);
 }
 
+bool partition_state_is_demoted(const struct partition_state *s, broker_id id)
+{
+    const struct replica_progress *o = find_other(s, id);
+    return o != NULL && o->demotion >= DEMOTION_PROBATION;
+}
+
 // KIP-966: nothing becomes visible while the ISR is below its minimum. Replicas that keep up count although
 // they are not in the ISR yet, so that joining it is not a race against a moving mark.
 static bool advance_high_watermark(struct partition_state *s, time_ms now)
@@ -365,7 +371,7 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end, tim
         if (o->log_end == s->log_end && in_sync) {
             o->caught_up_ms = now;
         }
-        if (o->log_end < log_end && (in_sync || o->demotion != DEMOTION_NONE)) {
+        if (o->log_end < log_end && (in_sync || o->demotion >= DEMOTION_PROBATION)) {
             copy_timer_start(&o->timer, log_end, now);
         }
     }
@@ -591,7 +597,8 @@ log_offset partition_state_low_watermark(const struct partition_state *s)
 {
     log_offset low = s->log_start;
     for (int32_t i = 0; i < s->others_count; i++) {
-        bool counts = s->others[i].eligible || partition_state_in_maximal_isr(s, s->others[i].id);
+        bool counts = (s->others[i].eligible && s->others[i].demotion < DEMOTION_SLOW) ||
+                      partition_state_in_maximal_isr(s, s->others[i].id);
         if (counts && s->others[i].log_start < low) {
             low = s->others[i].log_start;
         }

@@ -197,6 +197,8 @@ bool partition_state_others_in_elr(const struct partition_state *s);
 bool partition_state_in_maximal_isr(const struct partition_state *s, broker_id id); // committed and proposed
 // Whether the high watermark waits for this follower: it is in the maximal ISR, or keeps up and may join.
 bool partition_state_waits_for(const struct partition_state *s, broker_id id, time_ms now);
+// Whether this follower may be outside the ISR for its demotion alone.
+bool partition_state_is_demoted(const struct partition_state *s, broker_id id);
 // Members that an acks=all append needs: min(min.insync.replicas, replication factor).
 int32_t partition_state_min_isr(const struct partition_state *s);
 static inline bool partition_state_under_min_isr(const struct partition_state *s)

@@ -5,13 +5,19 @@
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/metadata/demotion.h"
+#include "core/server/broker/dir_probe.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/server_priv.h"
 #include "storage/dir/log_dir.h"
 
 #define CHECKED_FILE "meta.properties" // every directory has one
 #define GIVE_UP_TIMEOUTS 10            // then the autopilot may replace a hung directory's replicas
-#define RETURNS_PER_TIMEOUT 3 // a directory that was given up must respond for this part of the timeout
+// Before the restart that opens it again, a directory must work for some parts of the timeout.
+#define PARTS_PER_TIMEOUT 6
+#define RETURN_PARTS 2
+#define RETURN_TURNS 24 // each broker adds another number of parts, since their disks may return together
+#define RISKY_RETURN_PARTS                                                                                   \
+    24 // added while partitions are short of replicas, which may be for this very reason
 // A late tick has the processor sampled more often for a while. Neither period divides a scheduler's.
 #define LATE_TICK_MS 10
 #define SAMPLE_MS 23
@@ -39,10 +45,11 @@ struct watched_dir {
     struct node_job check;     // vfs_watch_check
     struct watchdog *watchdog; // whose
     bool checking;             // the job is with the pool
-    bool readable;             // what it has found
+    bool works;                // by the last check since it was given up
     _Atomic enum { DIR_IN_USE, DIR_GIVEN_UP, DIR_RETURNED } state;
-    uint32_t ticks;   // for which it has been STALL_HUNG, or has responded since it was given up
-    uint32_t last_ms; // the longest call of the tick before
+    uint32_t ticks;          // for which it has been STALL_HUNG, or has worked since it was given up
+    uint32_t blocking_ticks; // for which the next image has waited for it
+    uint32_t last_ms;        // the longest call of the tick before
 };
 
 struct watchdog {
@@ -127,7 +134,15 @@ static void tell_broker_task(struct node_task *t)
 static void check_work(struct node_job *j)
 {
     struct watched_dir *d = LIST_ENTRY(j, struct watched_dir, check);
-    d->readable = vfs_watch_check(d->watchdog->disks, (unsigned)(d - d->watchdog->dirs), CHECKED_FILE);
+    struct watchdog *w = d->watchdog;
+    const struct broker *b = &w->server->broker;
+    unsigned index = (unsigned)(d - w->dirs);
+    struct errmsg why;
+    vfs_watch_check(w->disks, index, CHECKED_FILE);
+    d->works = atomic_load(&d->state) != DIR_IN_USE && dir_probe(b, index, &why) == 0;
+    for (unsigned i = 0; d->works && i < w->log_dirs_count; i++)
+        if (atomic_load(&w->dirs[i].state) == DIR_IN_USE && !replica_manager_dir_is_online(b->replicas, i))
+            d->works = dir_probe(b, i, &why) != ERR_INVALID;
 }
 
 // ---- a tick -----------------------------------------------------------------------------------------------
@@ -168,8 +183,7 @@ static void check(struct watchdog *w, struct watched_dir *d)
 static void review_spare_dir(struct watchdog *w, unsigned i, enum stall_level level, struct stall *worst)
 {
     struct watched_dir *d = &w->dirs[i];
-    struct broker *b = &w->server->broker;
-    bool blocks_metadata = atomic_load(&b->blocking_dir) == replica_manager_dir(b->replicas, i);
+    bool blocks_metadata = d->blocking_ticks > 0;
     worst->hung_dirs++;
     if (blocks_metadata)
         note(worst, STALL_SUSPECTED, "dir", w->paths[i]);
@@ -189,6 +203,11 @@ static void review_dir(struct watchdog *w, unsigned i, struct stall *worst)
     if (stall_wants_check(&w->ages[i]))
         check(w, d);
     enum stall_level level = stall_of_dir(&w->limits, &w->ages[i]);
+    const struct broker *b = &w->server->broker;
+    bool blocks = is_online(w, i) && atomic_load(&b->blocking_dir) == replica_manager_dir(b->replicas, i);
+    d->blocking_ticks = blocks ? d->blocking_ticks + 1 : 0;
+    if (d->blocking_ticks >= w->limits.hung && can_do_without(w, i))
+        level = STALL_HUNG;
     d->ticks = level == STALL_HUNG ? d->ticks + 1 : 0;
     if (level != STALL_NONE && can_do_without(w, i))
         review_spare_dir(w, i, level, worst);
@@ -199,18 +218,34 @@ static void review_dir(struct watchdog *w, unsigned i, struct stall *worst)
                         level != STALL_NONE || stall_has_late_call(&w->limits, &w->ages[i]));
 }
 
-// A disk that ends its hang with errors has not returned.
+static uint32_t return_ticks(const struct watchdog *w)
+{
+    const struct image *image = broker_image(&w->server->broker);
+    broker_id self = w->server->config->id;
+    uint64_t turn = 0;
+    bool risky = false;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        turn += b->id < self;
+    for (struct image_walk at = {0}; !risky && image_walk_next(image, IMAGE_SET_ISR, self, &at);)
+        risky = at.partition->isr_count < at.partition->replicas_count;
+    image_unref(image);
+    return (uint32_t)((RETURN_PARTS + (turn % RETURN_TURNS) + (risky ? RISKY_RETURN_PARTS : 0)) *
+                      w->limits.hung / PARTS_PER_TIMEOUT);
+}
+
 static void await_dir(struct watchdog *w, unsigned i)
 {
     struct watched_dir *d = &w->dirs[i];
-    bool responds = !d->checking && d->readable && !stall_wants_check(&w->ages[i]);
-    d->ticks = responds ? d->ticks + 1 : 0;
-    check(w, d);
-    if (d->ticks > w->limits.hung / RETURNS_PER_TIMEOUT) {
-        log_info(w->server->log, "watchdog", "an offline log directory responds again", "dir=%s",
-                 w->paths[i]);
+    if (stall_wants_check(&w->ages[i]) || (!d->checking && !d->works))
+        d->ticks = 0;
+    else
+        d->ticks++;
+    if (d->ticks > 0 && !d->checking && d->ticks > return_ticks(w)) {
+        log_info(w->server->log, "watchdog", "an offline log directory works again", "dir=%s", w->paths[i]);
         atomic_store(&d->state, DIR_RETURNED);
         send_errand(&w->tell_broker);
+    } else {
+        check(w, d);
     }
 }
 

@@ -27,7 +27,8 @@ static bool leaves_isr(struct controller *c, const struct image_walk *w, broker_
         if (other != leader && partition_in_isr(p, other))
             followers[count++] = (struct isr_follower){
                 .id = other,
-                .state = other == id ? DEMOTION_MAINTENANCE : demotion_of_replica(c->image, p, other),
+                .state = demotion_of_follower(
+                    other == id ? DEMOTION_MAINTENANCE : demotion_of_replica(c->image, p, other), p, other),
                 .other_rack =
                     brokers_differ_in_rack(image_broker(c->image, leader), image_broker(c->image, other))};
     }

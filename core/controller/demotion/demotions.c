@@ -29,6 +29,8 @@
 #define RELAPSES_MAX 3
 #define OUTSIDE_ISRS_S_MAX 300
 #define REMEMBERED_S 1800
+#define SETBACKS_MAX 4       // each doubles CALM_S
+#define INHERITED_US 4000000 // a successor that turns slow this soon has taken over the cause
 #define EARLY_ACKS_WAIT_S 30 // the default of replica.lag.time.max.ms
 #define LATE_MS 500
 #define STUCK_MS 5000
@@ -41,6 +43,11 @@ static struct pace *pace_of(struct controller *c, const struct image_broker *b)
 bool pace_is_fresh(const struct pace *pace, mono_us now)
 {
     return pace->reported != 0 && now < pace->reported + REPORT_LIFE_US;
+}
+
+bool pace_track_is_slow(const struct pace_track *t)
+{
+    return t->score >= RELAPSE_SCORE && t->calm_s < CALM_S;
 }
 
 // ---- what brokers say ----
@@ -102,15 +109,17 @@ void demotions_note_unfencing(struct controller *c, const struct image_broker *b
 
 // ---- one second ----
 // The resource that most slow seconds point to is named, since a background sync can take long on any disk.
-static void count_second(struct pace_track *t, const struct pace_finding *found)
+static void count_second(struct pace_track *t, const struct pace_finding *found, mono_us now)
 {
     if (found->sign != SIGN_SLOW) {
         t->calm_s++;
         t->score -= found->sign == SIGN_WELL || t->calm_s % IDLE_SECONDS == 0;
         if (t->score <= 0)
-            *t = (struct pace_track){.calm_s = t->calm_s < WELL_S ? t->calm_s : WELL_S, .cause = t->cause};
+            *t = (struct pace_track){.calm_s = t->calm_s < REMEMBERED_S ? t->calm_s : REMEMBERED_S,
+                                     .cause = t->cause};
         return;
     }
+    t->began = t->score > 0 ? t->began : now;
     t->calm_s = 0;
     t->score = t->score + SLOW_SCORE < SCORE_MAX ? t->score + SLOW_SCORE : SCORE_MAX;
     for (int i = 0; i < SLOW_RESOURCES; i++)
@@ -154,16 +163,23 @@ static void observe_broker(struct controller *c, const struct paced_broker *b)
             pace->tracks[PACE_DEMOTED] = (struct pace_track){.cause = mark.cause};
         if (mark.state >= DEMOTION_REJOINED && pace->state < DEMOTION_REJOINED)
             pace->tracks[PACE_SERVING] = (struct pace_track){0};
+        if (mark.state < DEMOTION_PROBATION)
+            pace->setbacks = 0;
+        else if (pace->state == DEMOTION_PROBATION && pace->setbacks < SETBACKS_MAX)
+            pace->setbacks++;
         pace->state = mark.state;
         pace->state_s = 0;
     }
     pace->state_s++;
     for (enum pace_part part = 0; part < PACE_PARTS; part++)
-        count_second(&pace->tracks[part], &b->found[part]);
+        count_second(&pace->tracks[part], &b->found[part], c->now);
     if (b->own_part == PACE_DEMOTED) // the leaders have yet to learn of the mark
         pace->tracks[PACE_SERVING] = (struct pace_track){0};
     count_outages(c, b, &mark);
-    pace->well_s = b->found[PACE_SERVING].sign == SIGN_WELL ? pace->well_s + 1 : 0;
+    pace->well_s =
+        b->found[PACE_SERVING].sign == SIGN_WELL && pace->report.replicas_count > 0 ? pace->well_s + 1 : 0;
+    if (pace->well_s >= WELL_S && image_set_count(c->image, IMAGE_SET_NOT_PREFERRED, b->broker->id) == 0)
+        pace->overloaded = 0;
     pace->late_s = pace->report.commit_ms >= LATE_MS ? pace->late_s + 1 : 0;
     pace->stuck_s = pace->report.commit_ms >= STUCK_MS ? pace->stuck_s + 1 : 0;
 }
@@ -171,24 +187,40 @@ static void observe_broker(struct controller *c, const struct paced_broker *b)
 static bool is_unwell(const struct pace *pace, const struct pace *like, mono_us now)
 {
     for (enum pace_part part = 0; part < PACE_PARTS; part++)
-        if (pace->tracks[part].score >= RELAPSE_SCORE && pace->tracks[part].calm_s < CALM_S)
+        if (pace_track_is_slow(&pace->tracks[part]))
             return true;
     if (like->report.hang != PACE_HANG_NONE)
         return pace->report.disk_ms >= HANGING_MS && pace->report.disk_ms >= like->report.disk_ms / 2;
     return like->tracks[PACE_SERVING].cause.resource == SLOW_MACHINE && has_lapsed(pace, now);
 }
 
-// A load that was too much for one leader would be chased from broker to broker.
+// Whether `b` turned slow as it took over from `other`, which has been well since.
+static bool has_inherited(struct controller *c, const struct paced_broker *b,
+                          const struct paced_broker *other)
+{
+    mono_us moved = other->pace->handed_over, began = b->pace->tracks[PACE_SERVING].began;
+    if (moved == 0 || began < moved || began > moved + INHERITED_US ||
+        other->pace->state < DEMOTION_REJOINED || other->pace->state == DEMOTION_MAINTENANCE ||
+        other->pace->tracks[PACE_DEMOTED].calm_s < 2)
+        return false;
+    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_LEADER, b->broker->id, &w);)
+        if (partition_has_replica(w.partition, other->broker->id))
+            return true;
+    return false;
+}
+
+// A load that was too much for one leader would be chased from broker to broker. A leader's disk writes no
+// more than a follower's.
 static bool follows_load(struct controller *c, const struct paced_broker *b, const struct paced_broker *other)
 {
     enum slow_resource resource = b->pace->tracks[PACE_SERVING].cause.resource;
     if (b == other || b->pace->report.hang != PACE_HANG_NONE || resource == SLOW_MACHINE)
         return false;
-    if (b->pace->slow_under != 0 && b->pace->slow_under == other->pace->slow_under)
-        return true;
-    if (resource != SLOW_OUTBOUND || other->own_part != PACE_DEMOTED)
-        return false;
-    return demotion_of(c->image, other->broker->id).cause.resource == SLOW_OUTBOUND;
+    if (resource != SLOW_DISK && has_inherited(c, b, other))
+        b->pace->overloaded = other->pace->overloaded = c->now;
+    return (b->pace->slow_under != 0 && b->pace->slow_under == other->pace->slow_under) ||
+           (resource != SLOW_DISK && b->pace->overloaded != 0 &&
+            c->now < b->pace->overloaded + (REMEMBERED_S * 1000000ULL));
 }
 
 static void find_verdict(struct controller *c, const struct paced_broker *b, const struct paced_broker *all,
@@ -286,7 +318,7 @@ static struct demotion next_mark(const struct image_broker *b, const struct pace
         return demoted(b, pace, PACE_SERVING, d);
     if (d.state >= DEMOTION_REJOINED && t->score >= RELAPSE_SCORE && t->calm_s == 0)
         return demoted(b, pace, PACE_DEMOTED, d);
-    if (d.state >= DEMOTION_SLOW && t->calm_s >= CALM_S)
+    if (d.state >= DEMOTION_SLOW && t->calm_s >= CALM_S << pace->setbacks)
         d.state = DEMOTION_PROBATION;
     else if (d.state > DEMOTION_NONE && d.state <= DEMOTION_PROBATION &&
              pace->state_s >= demotion_stage_s(&d, b))
@@ -304,18 +336,17 @@ static void write_marks(struct controller *c, struct record_list *records)
         struct demotion before = demotion_of(c->image, b->id), after = {.state = DEMOTION_NONE};
         if (before.state == DEMOTION_MAINTENANCE)
             continue;
-        if (c->sessions->pace.acts)
+        if (c->sessions->pace.acts &&
+            (uuid_is_zero(before.cause.dir) || image_broker_dir_online(b, before.cause.dir)))
             after = next_mark(b, pace_of(c, b), before);
         if (after.state != before.state || !uuid_equal(after.cause.dir, before.cause.dir))
             demotion_write(records, b->id, &after);
     }
 }
 
-// The successor of a leader would cut off the acks=1 records that it lacks. A demoted leader makes no new
-// ones.
-static bool may_hand_over(const struct pace *pace, enum demotion_state state)
+bool demotion_may_hand_over(const struct pace *pace, enum demotion_state state)
 {
-    return state == DEMOTION_HUNG || !pace->report.acks_early ||
+    return (pace->reported != 0 && !pace->report.acks_early) ||
            (pace->state == state && pace->state_s >= EARLY_ACKS_WAIT_S);
 }
 
@@ -328,9 +359,12 @@ void demotions_decide(struct controller *c, struct record_list *records)
     broker_id id;
     for (int32_t at = 0; demotion_next(c->image, &at, &id);) {
         const struct image_broker *b = image_broker(c->image, id);
-        enum demotion_state state = demotion_of(c->image, id).state;
-        if (b && state >= DEMOTION_REJOINED && may_hand_over(pace_of(c, b), state))
-            leader_fitness_hand_over(c, id, records);
+        uint32_t before = records->count;
+        if (!b || !broker_is_demoted(c->image, id))
+            continue;
+        leader_fitness_hand_over(c, id, records);
+        if (records->count > before)
+            pace_of(c, b)->handed_over = c->now;
     }
     controller__stage_end(c, &stage);
 }

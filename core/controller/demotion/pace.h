@@ -15,6 +15,7 @@ struct pace_track {
     int32_t calm_s;                // since the last slow one
     int32_t blame[SLOW_RESOURCES]; // recent slow seconds that point to each resource
     struct slowness cause;
+    mono_us began; // the first slow second that the score still counts
 };
 
 // Why a broker that has long been an outlier is, or is not, to be demoted.
@@ -34,6 +35,9 @@ struct pace {
     int32_t lapses;            // weight of the recent times that it came back from a silence or a hang
     mono_us lapsed;            // the last of them
     int64_t slow_under;        // its hot partition when it was last an outlier; 0 none
+    mono_us handed_over;       // when its demotion last moved a leader; 0 never
+    mono_us overloaded;        // when its slowness was last seen to move with the leaders; 0 never
+    int32_t setbacks;          // probations of this demotion that have failed
     int32_t well_s;            // for which it has led its present hot partition well
     int32_t late_s, stuck_s;   // for which its commits have been late, or very late
     enum demotion_state state; // of its mark

@@ -5,6 +5,7 @@ server_sources += files(
   'commit_wait.c',
   'data_plane.c',
   'deferred_append.c',
+  'dir_probe.c',
   'fetch_session.c',
   'image_applier.c',
   'partition_lookup.c',

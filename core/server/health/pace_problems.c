@@ -45,8 +45,12 @@ static bool examine(struct problems *list, struct controller *c, const struct im
     struct demotion d = demotion_of(c->image, b->id);
     if (d.state == DEMOTION_MAINTENANCE)
         problems_add(list, PROBLEM_BROKER_DEMOTED, OF_NODE(b->id), NULL);
+    if (b->fenced && !(d.state == DEMOTION_HUNG && pace_is_fresh(pace, c->now)))
+        return false;
+    const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
+    if (d.state == DEMOTION_MAINTENANCE && pace_track_is_slow(t))
+        d = (struct demotion){.state = DEMOTION_SLOW, .cause = t->cause};
     if (d.state >= DEMOTION_SLOW) {
-        const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
         if (t->score > 0 && t->cause.resource == d.cause.resource)
             d.cause.took_ms = t->cause.took_ms;
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d has %s, and %sis demoted", b->id,
@@ -54,7 +58,7 @@ static bool examine(struct problems *list, struct controller *c, const struct im
     } else if (pace->verdict != PACE_WELL) {
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d has %s, and %s", b->id,
                      describe(list->arena, &pace->tracks[PACE_SERVING].cause), why_spared(c, pace->verdict));
-    } else if (!b->fenced && (d.state == DEMOTION_PROBATION || d.state == DEMOTION_REJOINED)) {
+    } else if (d.state == DEMOTION_PROBATION || d.state == DEMOTION_REJOINED) {
         int32_t left = demotion_stage_s(&d, b) - (pace->state == d.state ? pace->state_s : 0);
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),
                      "broker %d was demoted for %s. It keeps pace now, and may %s in %d s", b->id,

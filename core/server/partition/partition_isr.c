@@ -126,7 +126,8 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
                             image_broker_dir_online(b, partition_directory_of(assigned, id)) &&
                             !partition_abandons(assigned, id);
             partition_state_set_broker(&p->state, id, eligible, b != NULL ? b->epoch : -1);
-            p->state.others[i].demotion = (uint8_t)demotion_of_replica(image, assigned, id);
+            p->state.others[i].demotion =
+                (uint8_t)demotion_of_follower(demotion_of_replica(image, assigned, id), assigned, id);
             p->state.others[i].other_rack = brokers_differ_in_rack(self, b);
         }
         reconsider(p, now, wl);
@@ -147,19 +148,6 @@ void partition_follower_is_full(struct partition *p, broker_id id, time_ms now, 
     mutex_unlock(&p->lock);
 }
 
-void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
-{
-    struct partition_state *s = &p->state;
-    broker_id isr[PARTITION_STATE_REPLICAS_MAX];
-    mutex_lock(&p->lock);
-    if (leads_others(p)) {
-        reconsider(p, now, wl);
-        shrink(p, isr, partition_state_shrunk_isr(s, now, s->lag_ms_max, isr), ISR_REMOVAL_LAG, now);
-    }
-    report_recovery(p);
-    mutex_unlock(&p->lock);
-}
-
 static bool is_handing_over(const struct partition_state *s)
 {
     for (const struct replica_progress *o = s->others;
@@ -167,6 +155,21 @@ static bool is_handing_over(const struct partition_state *s)
         if (o->demotion < s->demotion && partition_state_in_isr(s, o->id))
             return true;
     return false;
+}
+
+void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
+{
+    struct partition_state *s = &p->state;
+    broker_id isr[PARTITION_STATE_REPLICAS_MAX];
+    mutex_lock(&p->lock);
+    if (leads_others(p)) {
+        reconsider(p, now, wl);
+        // A demoted leader is the likely reason of the lag, and needs a successor.
+        int64_t lag_ms = (int64_t)s->lag_ms_max * (is_handing_over(s) ? 2 : 1);
+        shrink(p, isr, partition_state_shrunk_isr(s, now, lag_ms, isr), ISR_REMOVAL_LAG, now);
+    }
+    report_recovery(p);
+    mutex_unlock(&p->lock);
 }
 
 static bool has_lease(struct partition *p, struct ack_lease_times times, time_ms now)

@@ -244,7 +244,8 @@ static bool is_throttled(const struct partition *p, const struct partition_read_
 {
     return args->reader == READER_FOLLOWER &&
            throttled_partitions_has(&p->rules->throttled_leaders, p->index) &&
-           !partition_state_waits_for(&p->state, args->replica, now);
+           !partition_state_waits_for(&p->state, args->replica, now) &&
+           !partition_state_is_demoted(&p->state, args->replica);
 }
 
 static void read_throttled(struct partition *p, struct partition_read_args args, time_ms now,

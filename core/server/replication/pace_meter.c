@@ -14,6 +14,7 @@
 
 #define WINDOW_MS 1000
 #define WINDOW_LIFE_US 2500000 // the pool may be stuck
+#define EARLY_ACKS_US 60000000 // after which more of them are not expected
 // A longer round trip than these is a fault, not a distance.
 #define WITHIN_RACK_MS 10
 #define WITHOUT_RACKS_MS 120
@@ -43,6 +44,8 @@ struct pace_meter {
     struct node_timer timer;
     struct node_job job;
     bool stopped;
+    mono_us acked_early;      // 0 never
+    bool knows_demotion;      // as the timers were read
     struct window last, next; // the second belongs to the job
     struct mutex lock;        // guards `timed`
     struct strbuf timed;      // struct partition_key
@@ -90,7 +93,8 @@ static bool read_timers(struct reading *r, struct partition_state *s, time_ms no
     bool runs = false;
     for (struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
         bool in_sync = partition_state_in_maximal_isr(s, o->id), demoted = o->demotion != DEMOTION_NONE;
-        if (!o->eligible || o->disk_full || !(in_sync || demoted) || o->timer.end > s->log_end)
+        if (!o->eligible || o->disk_full || !(in_sync || o->demotion >= DEMOTION_PROBATION) ||
+            o->timer.end > s->log_end)
             o->timer = (struct copy_timer){0};
         add_sample(r, (struct sample){o->id, demoted, copy_timer_read(&o->timer, now), 0}, in_sync);
         runs |= o->timer.end != 0;
@@ -123,6 +127,7 @@ static void weigh(struct reading *r, struct partition *p)
 static void read_partition(struct pace_meter *m, struct reading *r, struct partition *p, time_ms deadline)
 {
     if (!mutex_try_lock(&p->lock) && !mutex_lock_until(&p->lock, deadline)) {
+        r->report->acks_early |= m->last.report.acks_early;
         pace_meter_add(m, p);
         return;
     }
@@ -236,6 +241,11 @@ static void publish(struct node_job *job)
     m->last = m->next;
     m->last.report.replicas = m->last.rows;
     m->last.ended = node_now(m->loop);
+    if (m->last.report.acks_early)
+        m->acked_early = m->last.ended;
+    // Until it knows of its demotion, the next early acknowledgement can come at any moment.
+    m->last.report.acks_early |=
+        !m->knows_demotion && m->acked_early != 0 && m->last.ended < m->acked_early + EARLY_ACKS_US;
     node_timer_start(m->loop, &m->timer, WINDOW_MS);
     m->measured(m->data);
 }
@@ -244,6 +254,9 @@ static void window_cb(struct node_timer *t)
 {
     struct pace_meter *m = LIST_ENTRY(t, struct pace_meter, timer);
     kp_pace_report_init(&m->next.report);
+    const struct image *image = broker_image(m->broker);
+    m->knows_demotion = image && broker_is_demoted(image, m->broker->settings.id);
+    image_unref(image);
     mutex_lock(&m->lock);
     bool idle = m->timed.len == 0;
     mutex_unlock(&m->lock);

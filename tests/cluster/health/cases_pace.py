@@ -62,6 +62,8 @@ def broker_in_maintenance(cluster, operator):
     brokers.wait_isr('t', [11, 13])
     brokers[12].start()
     brokers.wait_isr('t', [11, 12])
+    brokers.create_topic('moved', [[11, 12]])
+    kraft.admin(brokers[11].address, 'partitions', 'move', 'moved', '0', '--to', '11,13', '--wait')
     assert operator.sees(brokers[11]) == 'broker 13 is demoted for maintenance'
     assert 'brokers demote 13 --end' in operator.admin('partitions', 'explain', 't', '0').stdout
     assert operator.admin('brokers', 'demote', '99').returncode == 1

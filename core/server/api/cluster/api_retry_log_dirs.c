@@ -8,11 +8,8 @@
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
+#include "core/server/broker/dir_probe.h"
 #include "core/server/replicas/replica_manager.h"
-#include "storage/format/meta_properties.h"
-#include "storage/small_file.h"
-
-#define PROBE_NAME ".kraft-probe"
 
 struct retry {
     struct node_job job;                   // tests the directories
@@ -24,37 +21,12 @@ struct retry {
     struct kp_retry_log_dirs_response out; // filled by the job
 };
 
-// An empty directory is refused because it may be the mount point of a disk that is still missing.
-static int check_identity(const struct broker *b, unsigned index, struct errmsg *why)
-{
-    const struct broker_settings *s = &b->settings;
-    struct meta_properties found;
-    int err = meta_properties_read(b->vfs, s->log_dirs[index], &found, why);
-    if (err == ERR_NOTFOUND)
-        return err_set(
-            why, ERR_INVALID,
-            "it has no meta.properties: mount its disk, or restart the broker to format a new one");
-    if (err != 0)
-        return err == ERR_CORRUPT || err == ERR_UNSUPPORTED ? ERR_INVALID : err;
-    if (found.id != s->id || strcmp(found.cluster_id, s->cluster_id) != 0)
-        return err_set(why, ERR_INVALID, "it belongs to node %d of cluster %s", found.id, found.cluster_id);
-    for (unsigned i = 0; i < s->log_dirs_count; i++)
-        if (i != index && uuid_equal(found.directory_id, s->log_dir_ids[i]))
-            return err_set(why, ERR_INVALID, "it has the directory.id of %s", s->log_dirs[i]);
-    return 0;
-}
-
 static void probe(struct retry *r, unsigned index)
 {
     struct broker *b = r->broker;
     struct errmsg why = {""};
-    const char *file = arena_printf(&r->rq->arena, "%s/" PROBE_NAME, b->settings.log_dirs[index]);
-    int err = check_identity(b, index, &why);
+    int err = dir_probe(b, index, &why);
     r->blocked |= err == ERR_INVALID;
-    if (err == 0)
-        err = small_file_replace(b->vfs, file, SLICE_LIT("probe\n"), true, &why);
-    if (err == 0)
-        err = small_file_remove(b->vfs, file, &why);
     r->repaired |= err == 0;
     r->out.dirs[r->out.dirs_count++] = (struct kp_retry_log_dirs_response_offline_log_dir){
         .path = slice_str(replica_manager_dir_path(b->replicas, index)),

@@ -209,18 +209,33 @@ static void a_fault_that_only_a_leader_shows_is_tried_again_seldom(void **state)
     assert_int_equal(state_of(1), DEMOTION_REJOINED);
 }
 
-static void a_busy_partition_is_moved_only_once(void **state)
+// One partition may take its time to overload a leader. A load of many is known by its speed.
+static void a_heavy_load_is_moved_only_once(void **state)
 {
-    int demotions = 0;
-    start(BROKERS_MAX);
-    for (int i = 0; i < 300; i++) {
-        memset(machines, 0, sizeof machines);
-        broker_id leader = broker_is_demoted(k.img, 1) ? cluster_part(&k, "t", 0)->leader : 1;
-        machines[leader] = (struct machine){.in_ms = SLOW_MS, .out_ms = SLOW_MS, .own.hot_partition = 77};
-        demotions += pass(1);
+    for (int64_t hot = 0; hot <= 1; hot++) {
+        int demotions = 0;
+        start(BROKERS_MAX);
+        for (int i = 0; i < 300; i++) {
+            memset(machines, 0, sizeof machines);
+            broker_id leader = broker_is_demoted(k.img, 1) ? cluster_part(&k, "t", 0)->leader : 1;
+            int32_t ms = hot && leader != 1 && i < 13 ? 0 : SLOW_MS;
+            machines[leader] = (struct machine){.in_ms = ms, .out_ms = ms, .own.hot_partition = hot};
+            demotions += pass(1);
+        }
+        assert_int_equal(demotions, 1);
+        assert_int_equal(session_of(1)->pace.verdict, PACE_LOAD_IS_HEAVY);
+        cluster_fini(&k);
     }
-    assert_int_equal(demotions, 1);
-    assert_int_equal(session_of(1)->pace.verdict, PACE_LOAD_IS_HEAVY);
+}
+
+static void a_fault_that_moves_later_is_followed(void **state)
+{
+    start(3);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(pass(12), 1);
+    machines[2] = machines[1];
+    machines[1].in_ms = 0;
+    assert_int_equal(seconds_until(2, DEMOTION_SLOW), 6);
 }
 
 static void a_hang_counts_at_once_unless_the_others_begin_to_hang_too(void **state)
@@ -236,8 +251,16 @@ static void a_hang_counts_at_once_unless_the_others_begin_to_hang_too(void **sta
 static void a_disk_is_demoted_alone_until_the_whole_broker_is_slow(void **state)
 {
     start(3);
-    machines[1].own =
-        (struct kp_pace_report){.hang = PACE_HANG_DIR, .slow_dir = uuid_number(999), .disk_ms = 5000};
+    (void)cluster_op(&k);
+    struct kp_broker_registration_change_record *r =
+        &record_list_add(&k.records, METADATA_BROKER_REGISTRATION_CHANGE, 2)->body.broker_registration_change;
+    struct uuid dirs[] = {uuid_number(999), image_broker(k.img, 1)->log_dirs[0]};
+    r->broker_id = 1;
+    r->broker_epoch = image_broker(k.img, 1)->epoch;
+    r->log_dirs = dirs;
+    r->log_dirs_count = 2;
+    cluster_commit(&k);
+    machines[1].own = (struct kp_pace_report){.hang = PACE_HANG_DIR, .slow_dir = dirs[0], .disk_ms = 5000};
     assert_int_equal(pass(30), 1);
     assert_int_equal(cluster_part(&k, "t", 0)->leader, 1);
     machines[1].in_ms = SLOW_MS;
@@ -260,6 +283,9 @@ static void a_leader_hands_over_once_its_followers_have_what_it_acknowledged(voi
     machines[1] = (struct machine){.in_ms = SLOW_MS, .own.acks_early = true};
     assert_int_equal(pass(20), 1);
     assert_int_equal(cluster_part(&k, "t", 0)->leader, 1);
+    controller_sessions_reset(&k.sessions, k.c.now);
+    demotions_decide(cluster_op(&k), &k.records);
+    assert_int_equal(k.records.count, 0);
     machines[1].own.acks_early = false;
     (void)pass(1);
     assert_int_equal(cluster_part(&k, "t", 0)->leader, 2);
@@ -293,7 +319,8 @@ TEST_GROUP("demotion")
         cmocka_unit_test_teardown(one_end_of_a_slow_link_is_demoted, stop),
         cmocka_unit_test_teardown(a_probation_grows_with_each_relapse_and_is_forgotten, stop),
         cmocka_unit_test_teardown(a_fault_that_only_a_leader_shows_is_tried_again_seldom, stop),
-        cmocka_unit_test_teardown(a_busy_partition_is_moved_only_once, stop),
+        cmocka_unit_test(a_heavy_load_is_moved_only_once),
+        cmocka_unit_test_teardown(a_fault_that_moves_later_is_followed, stop),
         cmocka_unit_test_teardown(a_hang_counts_at_once_unless_the_others_begin_to_hang_too, stop),
         cmocka_unit_test_teardown(a_disk_is_demoted_alone_until_the_whole_broker_is_slow, stop),
         cmocka_unit_test_teardown(hangs_that_are_reported_afterwards_count_from_the_second, stop),
