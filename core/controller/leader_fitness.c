@@ -76,8 +76,7 @@ static broker_id find_successor(struct controller *c, const struct image_walk *w
     const struct image_partition *p = w->partition;
     enum handicap least = handicap_of(c, w->topic, p, p->leader, LEADER_NONE);
     if (least > HANDICAP_NONE && least < HANDICAP_CANNOT_DIAL &&
-        !demotion_may_hand_over(&session_of(c, image_broker(c->image, p->leader))->pace,
-                                (enum demotion_state)least))
+        !demotion_may_hand_over(&session_of(c, image_broker(c->image, p->leader))->pace))
         return LEADER_NONE;
     broker_id successor = LEADER_NONE;
     for (int32_t i = 0; i < p->replicas_count && least > HANDICAP_NONE; i++) {

@@ -26,15 +26,14 @@ struct ack_lease_times {
     uint32_t session_ms; // broker.session.timeout.ms
 };
 
-// All zeros in a new leader epoch.
+// All zeros in a new leader epoch, except `early_end` if the leader stays.
 struct ack_lease {
     time_ms granted;       // when it began
     log_offset sample_end; // of the append that will renew it; 0 none
     time_ms sampled;       // the time of that append
     log_offset last_end;   // of the newest append
     time_ms last_append;   // its time
-    log_offset early_end;  // of the records that the followers were not waited for; 0 once they are known to
-                           // have them
+    log_offset early_end;  // of the records that were acknowledged, until they are committed; 0 none
 };
 
 static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)

@@ -290,6 +290,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     if (!lead) {
         s->role = REPLICA_FOLLOWER;
+        s->lease.early_end = 0;
         s->epoch_start = -1;
         mem_free(s->others);
         s->others = NULL;
@@ -298,7 +299,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     s->role = REPLICA_LEADER;
     s->epoch_start = s->log_end;
-    s->lease = (struct ack_lease){.sample_end = 0};
+    s->lease = (struct ack_lease){.early_end = s->lease.early_end};
     s->sync_timer = (struct copy_timer){0};
     rebuild_others(s, true);
     start_lag_clocks(s, now);

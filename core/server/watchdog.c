@@ -24,7 +24,7 @@
 #define SAMPLED_TICKS 10
 #define TICK_JITTER 14 // ticks are in turn longer and shorter by this part
 
-#define VERDICT_MS 1500 // the controller looks at the reports once a second
+#define VERDICT_MS 1500 // for the controller to commit a demotion
 
 // A task for another loop, of which at most one is on its way.
 struct errand {

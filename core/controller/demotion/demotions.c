@@ -31,9 +31,8 @@
 #define REMEMBERED_S 1800
 #define SETBACKS_MAX 4       // each doubles CALM_S
 #define INHERITED_US 4000000 // a successor that turns slow this soon has taken over the cause
-#define EARLY_ACKS_WAIT_S 30 // the default of replica.lag.time.max.ms
 #define LATE_MS 500
-#define STUCK_MS 5000
+#define STUCK_MS 2000
 
 static struct pace *pace_of(struct controller *c, const struct image_broker *b)
 {
@@ -89,6 +88,8 @@ enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controlle
     // A disk that blocks the heartbeats is reported only afterwards.
     if (pace->reported != 0 && report.stalls > pace->report.stalls && report.hang == PACE_HANG_NONE)
         note_lapse(pace, STALL_WEIGHT, c->now);
+    if (report.hang > pace->report.hang)
+        c->sessions->pace.due = 0;
     if (report.hot_partition != pace->report.hot_partition)
         pace->well_s = 0;
     for (int32_t i = 0; i < report.replicas_count; i++)
@@ -170,9 +171,15 @@ static void observe_broker(struct controller *c, const struct paced_broker *b)
         pace->state = mark.state;
         pace->state_s = 0;
     }
-    pace->state_s++;
+    int64_t leaders = image_set_count(c->image, IMAGE_SET_LEADER, b->broker->id);
+    if (leaders < pace->leaders && mark.state >= DEMOTION_REJOINED)
+        pace->handed_over = c->now;
+    pace->leaders = leaders;
+    bool fresh = pace_is_fresh(pace, c->now);
+    pace->state_s += fresh;
     for (enum pace_part part = 0; part < PACE_PARTS; part++)
-        count_second(&pace->tracks[part], &b->found[part], c->now);
+        if (fresh || b->found[part].sign == SIGN_SLOW)
+            count_second(&pace->tracks[part], &b->found[part], c->now);
     if (b->own_part == PACE_DEMOTED) // the leaders have yet to learn of the mark
         pace->tracks[PACE_SERVING] = (struct pace_track){0};
     count_outages(c, b, &mark);
@@ -199,9 +206,9 @@ static bool has_inherited(struct controller *c, const struct paced_broker *b,
                           const struct paced_broker *other)
 {
     mono_us moved = other->pace->handed_over, began = b->pace->tracks[PACE_SERVING].began;
-    if (moved == 0 || began < moved || began > moved + INHERITED_US ||
+    if (moved == 0 || began + INHERITED_US < moved || began > moved + INHERITED_US ||
         other->pace->state < DEMOTION_REJOINED || other->pace->state == DEMOTION_MAINTENANCE ||
-        other->pace->tracks[PACE_DEMOTED].calm_s < 2)
+        pace_track_is_slow(&other->pace->tracks[PACE_DEMOTED]))
         return false;
     for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_LEADER, b->broker->id, &w);)
         if (partition_has_replica(w.partition, other->broker->id))
@@ -256,7 +263,10 @@ bool demotions_observe(struct controller *c)
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         struct pace *pace = pace_of(c, b);
         struct demotion mark = demotion_of(c->image, b->id);
-        if (pace_is_fresh(pace, c->now) && image_broker_active(b)) {
+        // A narrow link delays heartbeats too, and the leaders still tell of that broker.
+        if (!pace_is_fresh(pace, c->now))
+            pace->report.replicas_count = pace->report.processor_ms = pace->report.commit_ms = 0;
+        if (pace->reported != 0 && image_broker_active(b)) {
             all[count++] =
                 (struct paced_broker){.broker = b,
                                       .pace = pace,
@@ -344,10 +354,9 @@ static void write_marks(struct controller *c, struct record_list *records)
     }
 }
 
-bool demotion_may_hand_over(const struct pace *pace, enum demotion_state state)
+bool demotion_may_hand_over(const struct pace *pace)
 {
-    return (pace->reported != 0 && !pace->report.acks_early) ||
-           (pace->state == state && pace->state_s >= EARLY_ACKS_WAIT_S);
+    return pace->reported != 0 && !pace->report.acks_early;
 }
 
 void demotions_decide(struct controller *c, struct record_list *records)
@@ -358,13 +367,8 @@ void demotions_decide(struct controller *c, struct record_list *records)
     controller__staged(c, &stage, records);
     broker_id id;
     for (int32_t at = 0; demotion_next(c->image, &at, &id);) {
-        const struct image_broker *b = image_broker(c->image, id);
-        uint32_t before = records->count;
-        if (!b || !broker_is_demoted(c->image, id))
-            continue;
-        leader_fitness_hand_over(c, id, records);
-        if (records->count > before)
-            pace_of(c, b)->handed_over = c->now;
+        if (broker_is_demoted(c->image, id))
+            leader_fitness_hand_over(c, id, records);
     }
     controller__stage_end(c, &stage);
 }

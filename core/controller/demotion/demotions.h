@@ -24,8 +24,9 @@ void demotions_decide(struct controller *c, struct record_list *records);
 
 // How long the stage lasts that a mark in PROBATION, REJOINED or RETURNED is in.
 int32_t demotion_stage_s(const struct demotion *d, const struct image_broker *b);
-// A successor would cut off the acks=1 records that it lacks. A demoted leader makes no new ones.
-bool demotion_may_hand_over(const struct pace *pace, enum demotion_state state);
+// A successor would cut off the acks=1 records that it lacks. A leader that may have such records hands
+// over by itself, as each partition is ready.
+bool demotion_may_hand_over(const struct pace *pace);
 bool pace_track_is_slow(const struct pace_track *t);
 bool pace_is_fresh(const struct pace *pace, mono_us now);
 

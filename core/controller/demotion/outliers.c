@@ -15,6 +15,7 @@ typedef struct kp_pace_report_replica row;
 struct tally {
     int64_t partitions, slow, quick;
     int64_t slow_ms; // sum of the slow ones' waits
+    int64_t wait_ms; // and of all waits
     int32_t leaders, accusers;
 };
 
@@ -61,7 +62,7 @@ static int by_id(const void *key, const void *item)
     return (a > b) - (a < b);
 }
 
-// NULL for a broker without a report, which is left to the rules for silent ones.
+// NULL for a broker that is down.
 static struct subject *subject_of(const struct inquiry *q, const row *r)
 {
     return bsearch(&r->broker_id, q->subjects, (size_t)q->count, sizeof *q->subjects, by_id);
@@ -83,6 +84,7 @@ static struct tally with_row(struct tally t, const row *r, int32_t times)
     t.slow += (int64_t)times * r->slow;
     t.quick += (int64_t)times * r->quick;
     t.slow_ms += (int64_t)times * r->slow * r->slow_wait_ms;
+    t.wait_ms += (int64_t)times * r->partitions * r->wait_ms;
     t.leaders += times;
     t.accusers += times * (r->slow > 0);
     return t;
@@ -103,7 +105,7 @@ static void hear(struct inquiry *q, struct subject *leader)
         *tally_of(follower, r) = with_row(*tally_of(follower, r), r, 1);
         follower->blame += r->slow;
         leader->blame += r->slow;
-        if (r->demoted || follower == leader)
+        if ((r->demoted && r->slow > 0) || follower == leader)
             continue;
         add_wait(&q->waits, r);
         add_wait(&leader->involved, r);
@@ -135,7 +137,7 @@ static int32_t wait_as_slow_leader(const struct inquiry *q, const struct subject
     int32_t usual = usual_wait(q, leader), shortest = INT32_MAX, witnesses = 0;
     for (const row *r = leader->of->pace->rows; r < rows_end(leader); r++) {
         struct subject *follower = subject_of(q, r);
-        if (!follower || follower == leader || r->demoted)
+        if (!follower || follower == leader)
             continue;
         struct tally rest = with_row(*tally_of(follower, r), r, -1);
         if (accuses(rest, 1))
@@ -189,6 +191,9 @@ static struct pace_finding judge_follower(const struct inquiry *q, const struct 
         if (!contradicted && wait_is_outlier(wait, usual_wait(q, s), 0))
             return slow_by(q, s, SLOW_NETWORK, wait);
     }
+    // With no third broker to compare, a long wait needs a second sign.
+    if (q->count == 2 && 2 * t.quick < t.partitions && (part == PACE_DEMOTED || has_slow_disk(q, s)))
+        return slow_by(q, s, SLOW_NETWORK, (int32_t)(t.wait_ms / t.partitions));
     return (struct pace_finding){.sign = t.partitions > 0 ? SIGN_WELL : SIGN_NONE};
 }
 

@@ -20,7 +20,7 @@ struct pace_finding {
 
 struct paced_broker {
     const struct image_broker *broker;
-    struct pace *pace;       // with a fresh report
+    struct pace *pace;       // without rows if its report is old
     enum pace_part own_part; // that a fault of the whole broker counts for
     struct pace_finding found[PACE_PARTS];
 };

@@ -35,6 +35,7 @@ struct pace {
     int32_t lapses;            // weight of the recent times that it came back from a silence or a hang
     mono_us lapsed;            // the last of them
     int64_t slow_under;        // its hot partition when it was last an outlier; 0 none
+    int64_t leaders;           // partitions that it led a second ago
     mono_us handed_over;       // when its demotion last moved a leader; 0 never
     mono_us overloaded;        // when its slowness was last seen to move with the leaders; 0 never
     int32_t setbacks;          // probations of this demotion that have failed
@@ -45,6 +46,7 @@ struct pace {
 };
 
 struct cluster_pace {
+    mono_us due;    // of the next observation; 0: at once
     bool acts;      // demotion does not only advise
     int32_t late_s; // for which the commits of most leaders have been late
 };

@@ -83,9 +83,9 @@ static bool acts(const struct controller_node *cn)
 void controller_node_review_pace(struct controller_node *cn)
 {
     static const struct controller_op_type type = {"demote brokers", decide, fail, reply, true};
-    if (node_now(cn->opts.loop) < cn->pace_due)
+    if (node_now(cn->opts.loop) < cn->sessions.pace.due)
         return;
-    cn->pace_due = node_now(cn->opts.loop) + OBSERVE_US;
+    cn->sessions.pace.due = node_now(cn->opts.loop) + OBSERVE_US;
     cn->sessions.pace.acts = acts(cn);
     if (cn->state != CONTROLLER_SERVING)
         return;

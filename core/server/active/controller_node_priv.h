@@ -76,7 +76,6 @@ struct controller_node {
     struct list held_calls;              // their RollCall requests
     struct node_timer fitness_timer;     // reviews the leaders while a broker reports a handicap
     unsigned fitness_ops;                // hand-overs that are queued or in flight
-    mono_us pace_due;                    // when the pace reports are next observed
     bool demoting;                       // an operation for demotions is queued or in flight
     struct node_timer silence_timer;     // polls the roll call while a broker is suspected
     unsigned silence_ops;                // fencings of silent brokers that are queued or in flight
@@ -127,7 +126,7 @@ void controller_node_start_watching(struct controller_node *cn);
 void controller_node_stop_watching(struct controller_node *cn);
 void controller_node_fence_gone_brokers(struct controller_node *cn);
 void controller_node_check_fitness(struct controller_node *cn); // a heartbeat has reported a handicap
-void controller_node_review_pace(struct controller_node *cn);   // at every tick, also of a standby
+void controller_node_review_pace(struct controller_node *cn);   // at every tick and heartbeat
 void controller_node_check_silence(struct controller_node *cn); // a heartbeat has named a silent broker
 void controller_node_drop_watches(struct controller_node *cn);
 

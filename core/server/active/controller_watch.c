@@ -14,8 +14,9 @@
 
 #define RECONNECT_GRACE_US 20000 // for a node that knows this controller to connect again
 #define SEARCH_GRACE_US 300000   // for a broker to find a newly active controller
-#define REFUSAL_LIFE_US 3000000  // outlasts an election; an older refusal is more likely a firewall's
-#define RECHECK_MS 2             // while a refusal is neither acted on nor too old
+#define REFUSAL_LIFE_US                                                                                      \
+    8000000          // outlasts an election on slow disks; an older refusal is more likely a firewall's
+#define RECHECK_MS 2 // while a refusal is neither acted on nor too old
 
 // A connection that carries a broker's heartbeats.
 struct broker_watch {

@@ -5,7 +5,7 @@
 #include "core/controller/demotion/demotions.h"
 #include "core/metadata/release.h"
 
-#define STUCK_S 5 // of very late commits, which is longer than a demotion takes
+#define STUCK_S 8 // of very late commits, which is longer than a demotion takes
 #define LATE_S 10
 
 static const char *describe(struct arena *arena, const struct slowness *s)
@@ -16,7 +16,7 @@ static const char *describe(struct arena *arena, const struct slowness *s)
         [SLOW_DISK] = {"disk", "calls take"},
         [SLOW_PROCESSOR] = {"processor", "threads wait"}};
     if (s->resource == SLOW_MACHINE)
-        return "a machine or network that keeps pausing";
+        return "a machine, disk or network that keeps pausing";
     char dir[UUID_TEXT_BYTES];
     uuid_format(s->dir, dir);
     return arena_printf(arena, "a slow %s (%s%s %d ms%s)", texts[s->resource][0],

@@ -117,8 +117,10 @@ struct peer_view failure_detector_peer(struct failure_detector *d, broker_id id)
     const struct peer *p = lock_peer(d, id);
     if (!p)
         return (struct peer_view){.state = PEER_UNKNOWN};
-    struct peer_view view = {
-        .state = state_of(p), .heard = p->liveness.heard, .distance = p->liveness.distance};
+    struct peer_view view = {.state = state_of(p),
+                             .heard = p->liveness.heard,
+                             .distance = p->liveness.distance,
+                             .nearest = p->liveness.nearest};
     int64_t told_ms = p->still_ms > 0 ? (int64_t)(clock_of(d) - p->still_told) / 1000 : INT64_MAX;
     if (view.state == PEER_ALIVE && told_ms < 2 * (int64_t)LIVENESS_KEEPALIVE_MS)
         view.still_ms = p->still_ms + told_ms;

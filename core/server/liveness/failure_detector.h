@@ -25,6 +25,7 @@ struct peer_view {
     enum peer_state state; // PEER_UNKNOWN while it or this broker is fenced
     mono_us heard;         // its last sign of life; 0 never
     int64_t distance;      // the steady round trip in microseconds; 0 not known
+    int64_t nearest;       // the shortest one
     // For how long the partitions that it leads have kept their starts and ends, as far as its last probe
     // tells, which is a few seconds old; 0: not known.
     int64_t still_ms;

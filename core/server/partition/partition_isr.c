@@ -190,7 +190,7 @@ bool partition_may_ack_locked(struct partition *p, time_ms now)
     if (s->others_count == 0 || p->env == NULL || p->env->settings->ack_lease.period_ms == 0)
         return true;
     bool may = has_lease(p, p->env->settings->ack_lease, now);
-    if (may && !is_handing_over(s))
+    if (may)
         s->lease.early_end = s->log_end;
     return may;
 }
@@ -215,6 +215,19 @@ bool partition_hand_over_locked(struct partition *p, broker_id successor)
     partition_state_propose_shrink(s, &successor, 1);
     send_proposal(p);
     return true;
+}
+
+void partition_leave_demoted_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct partition_state *s = &p->state;
+    const struct replica_progress *best = NULL;
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
+        if (o->demotion < (best ? best->demotion : s->demotion) && o->log_end >= s->lease.early_end &&
+            !o->standing.silent && !o->disk_full && partition_state_in_isr(s, o->id))
+            best = o;
+    if (best)
+        (void)partition_hand_over_locked(p, best->id);
 }
 
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl)

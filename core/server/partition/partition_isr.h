@@ -26,6 +26,8 @@ void partition_review_held(struct partition *p, time_ms now, struct wake_list *w
 // Asks the controller to let another in-sync replica lead. False: this replica does not lead, `successor` is
 // not in the ISR, or a proposal is under way. A controller of an older release or of Kafka refuses.
 bool partition_hand_over_locked(struct partition *p, broker_id successor);
+// The same if this leader is demoted, and a better follower has all that was acknowledged.
+void partition_leave_demoted_locked(struct partition *p);
 // The controller did not apply the proposal made at `partition_epoch`, and never will.
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl);
 

@@ -9,6 +9,7 @@
 #include "core/metadata/demotion.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/liveness/failure_detector.h"
+#include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
 
@@ -19,6 +20,8 @@
 #define WITHIN_RACK_MS 10
 #define WITHOUT_RACKS_MS 120
 #define BETWEEN_RACKS_MS 300
+#define DETOUR_TRIPS 5
+#define RACK_DETOUR_TRIPS 20
 
 typedef struct kp_pace_report_replica row;
 
@@ -81,12 +84,11 @@ static void pair_samples(struct strbuf *samples, size_t from, broker_id self)
     size_t end = samples->len / sizeof *all;
     for (size_t i = from; i < end; i++)
         for (size_t k = from; k < end; k++)
-            if (k != i && all[k].id != self && !all[k].demoted &&
-                (all[i].others_ms == 0 || all[k].wait_ms < all[i].others_ms))
+            if (k != i && all[k].id != self && (all[i].others_ms == 0 || all[k].wait_ms < all[i].others_ms))
                 all[i].others_ms = all[k].wait_ms;
 }
 
-// Returns whether a timer still runs.
+// Returns whether there will be more to read without another append.
 static bool read_timers(struct reading *r, struct partition_state *s, time_ms now)
 {
     size_t from = r->samples.len / sizeof(struct sample);
@@ -105,10 +107,10 @@ static bool read_timers(struct reading *r, struct partition_state *s, time_ms no
         r, (struct sample){s->self, s->demotion != DEMOTION_NONE, copy_timer_read(&s->sync_timer, now), 0},
         true);
     pair_samples(&r->samples, from, s->self);
-    r->report->acks_early |= s->lease.early_end != 0 && s->isr_count > 1;
-    if (ack_lease_replicated(s) >= s->lease.early_end)
+    r->report->acks_early |= s->lease.early_end != 0;
+    if (s->high_watermark >= s->lease.early_end || s->lease.early_end > s->log_end)
         s->lease.early_end = 0;
-    return runs || s->sync_timer.end != 0;
+    return runs || s->sync_timer.end != 0 || s->lease.early_end != 0;
 }
 
 static void weigh(struct reading *r, struct partition *p)
@@ -134,20 +136,25 @@ static void read_partition(struct pace_meter *m, struct reading *r, struct parti
     bool leads = partition_may_locked(p, WORK_LEAD);
     if (leads)
         weigh(r, p);
+    if (leads && m->last.report.acks_early)
+        partition_leave_demoted_locked(p);
     p->meter.timed = leads && read_timers(r, &p->state, node_wall(m->broker->node));
     if (p->meter.timed)
         pace_meter_add(m, p);
     mutex_unlock(&p->lock);
 }
 
-// ---- the rows ----
-static int32_t distance_to(const struct broker *b, const struct image *image, broker_id id)
+// A full queue makes a steady round trip too. So one that has grown counts only while it explains the wait.
+static int32_t distance_to(const struct broker *b, const struct image *image, const row *r)
 {
     const struct image_broker *self = image_broker(image, b->settings.id);
-    int64_t ms = failure_detector_peer(b->detector, id).distance / 1000;
-    int32_t limit = self && self->rack.len > 0 ? WITHIN_RACK_MS : WITHOUT_RACKS_MS;
-    if (brokers_differ_in_rack(self, image_broker(image, id)))
+    struct peer_view peer = failure_detector_peer(b->detector, r->broker_id);
+    int64_t limit = self && self->rack.len > 0 ? WITHIN_RACK_MS : WITHOUT_RACKS_MS, trips = DETOUR_TRIPS;
+    if (brokers_differ_in_rack(self, image_broker(image, r->broker_id))) {
         limit = BETWEEN_RACKS_MS;
+        trips = RACK_DETOUR_TRIPS;
+    }
+    int64_t ms = (r->wait_ms <= trips * peer.distance / 1000 ? peer.distance : peer.nearest) / 1000;
     return ms <= limit ? (int32_t)ms : 0;
 }
 
@@ -189,7 +196,7 @@ static void sum_up(struct broker *b, struct window *w, const struct sample *samp
     }
     const struct image *image = broker_image(b);
     for (row *r = w->rows; r < w->rows + w->report.replicas_count; r++)
-        r->distance_ms = distance_to(b, image, r->broker_id);
+        r->distance_ms = distance_to(b, image, r);
     image_unref(image);
     for (size_t i = 0; i < count; i++) {
         const struct sample *s = &samples[i];

@@ -12,7 +12,7 @@
 
 #define ABOUT(ms) ((ms)*3 / 2)
 #define RETRY_MS 200 // the wait before one retry is up to 120 ms, and before two at least 240
-#define HUNG_MS 6000 // for a disk that answers nothing at all, and the controller's verdict
+#define HUNG_MS 5000 // for a disk that answers nothing at all
 
 #define AT(place) (1u << PLAN_CONTROLLER_##place)
 #define ELSEWHERE (AT(ON_LEADER) | AT(ON_THIRD) | AT(APART)) // than on the follower

@@ -21,6 +21,8 @@ static void reply(struct controller_op *op)
         controller_node_check_silence(op->node);
     if (op->committed && (misses || kp_tag_get_full_dirs(&in->unknown_tags, &full, 1) > 0))
         controller_node_check_fitness(op->node);
+    if (op->committed && !op->node->stopping && op->node->sessions.pace.due == 0)
+        controller_node_review_pace(op->node);
     REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }
 

@@ -21,6 +21,7 @@ struct machine {
     int32_t in_ms, out_ms; // added to the copies to it and from it
     int32_t distance_ms;
     broker_id bad_link;
+    bool mute; // its heartbeats are late
     struct kp_pace_report own;
 };
 
@@ -100,7 +101,8 @@ static int pass(int seconds)
         cluster_op(&k)->now += 1000000;
         for (broker_id id = 1; id <= brokers; id++) {
             before[id] = state_of(id);
-            report(id);
+            if (!machines[id].mute)
+                report(id);
         }
         if (demotions_observe(&k.c))
             demotions_decide(&k.c, &k.records);
@@ -228,6 +230,27 @@ static void a_heavy_load_is_moved_only_once(void **state)
     }
 }
 
+static void a_broker_whose_heartbeats_are_late_is_demoted_but_does_not_return(void **state)
+{
+    start(3);
+    (void)pass(1);
+    machines[1] = (struct machine){.in_ms = SLOW_MS, .mute = true};
+    assert_int_equal(seconds_until(1, DEMOTION_SLOW), 6);
+    machines[1].in_ms = 0;
+    (void)pass(60);
+    assert_int_equal(state_of(1), DEMOTION_SLOW);
+}
+
+static void the_loss_of_the_only_peer_to_compare_with_is_no_recovery(void **state)
+{
+    start(3);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(pass(10), 1);
+    cluster_gone(&k, brokers--);
+    (void)pass(60);
+    assert_int_equal(state_of(1), DEMOTION_SLOW);
+}
+
 static void a_fault_that_moves_later_is_followed(void **state)
 {
     start(3);
@@ -312,6 +335,8 @@ static void advising_ends_automatic_demotions_but_not_maintenance(void **state)
 TEST_GROUP("demotion")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_broker_whose_heartbeats_are_late_is_demoted_but_does_not_return, stop),
+        cmocka_unit_test_teardown(the_loss_of_the_only_peer_to_compare_with_is_no_recovery, stop),
         cmocka_unit_test(an_outlier_is_demoted_once_for_the_resource_that_is_slow),
         cmocka_unit_test_teardown(neither_distance_nor_a_hiccup_nor_a_harmless_disk_demotes, stop),
         cmocka_unit_test_teardown(if_most_are_slow_nobody_is_demoted, stop),
