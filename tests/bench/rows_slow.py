@@ -39,13 +39,13 @@ from delay_line import DelayLine
 RECOVERY_ROWS = [f'N10{resource}{role}' for role in ('', 'a') for resource in 'ldp']
 LASTING_ROWS = ['N11l', 'N11d', 'N11p', 'N12']
 ROWS = [*RECOVERY_ROWS, *LASTING_ROWS, 'N13', 'N14', 'N15']
-FIGURES = [('recovery_s', 'until p99 is within 3 times the usual, s', -1), ('usual_p99_ms', 'usual p99 ms', -1),
+FIGURES = [('until_usual_s', 'until p99 is within 3 times the usual, s', -1), ('usual_p99_ms', 'usual p99 ms', -1),
            ('fault_p50_ms', 'p50 ms under the fault', -1), ('fault_p99_ms', 'p99 ms under the fault', -1),
            ('p99_over_usual', 'p99 over the usual', -1), ('demotions', 'demotions', -1), ('verdicts', 'demotions and fencings', -1),
            ('slow_broker', 'health lists slow_broker (1 = yes)', 1), ('late_percent', '% of writes over 3 times the usual p99', -1),
            ('failed_logins', 'failed logins', -1), ('wave_s', 'until the last login, s', -1)]
 LIMITS = [*((f'{row}-{client}', key, f'{row}-{client} {kind}', limit)
-            for rows, key, floor, goal in ((RECOVERY_ROWS, 'recovery_s', 30, 10), (['N13'], 'pause_s', 10, 5), (['N14'], 'p99_over_usual', 10, 3))
+            for rows, key, floor, goal in ((RECOVERY_ROWS, 'until_usual_s', 30, 10), (['N13'], 'pause_s', 10, 5), (['N14'], 'p99_over_usual', 10, 3))
             for row in rows for client in ('librdkafka', 'java') for kind, limit in (('floor', floor), ('goal', goal))),
           *((row, 'verdicts', f'{row} {kind}', limit) for row in LASTING_ROWS[:3] for kind, limit in (('floor', 5), ('goal', 1))),
           ('N12', 'verdicts', 'N12 demotions and fencings', 0), ('N14', 'failed_logins', 'N14 failed logins', 0)]
@@ -150,7 +150,7 @@ def recovery(trial: Trial) -> None:
                        CAP_SECONDS)
         stop = min(writer.acked_until(), begun + seconds + WINDOW_SECONDS)
         last = {'fault_p99_ms': writer.quantile(0.99, stop - WINDOW_SECONDS, stop) * 1000} if stop > begun + 1 else {}
-        trial.record(writer, recovery_s=seconds, capped=int(seconds == CAP_SECONDS), **last)
+        trial.record(writer, until_usual_s=seconds, capped=int(seconds == CAP_SECONDS), **last)
     trial.record_verdicts()
 
 

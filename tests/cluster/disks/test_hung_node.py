@@ -194,3 +194,20 @@ def test_a_stalled_broker_closes_the_connections_of_blocked_and_running_loops(cl
             blocked.send_produce('t', wire.batch())
             for client in blocked, *idle:
                 assert select.select([client.socket], [], [], 20)[0] and client.socket.recv(1) == b''
+
+
+@pytest.mark.slow
+def test_a_demoted_leader_stays_until_a_follower_has_what_it_acknowledged(cluster, library):
+    brokers = trio(cluster, library, combined=False, settings={'kraft.log.dir.stall.timeout.ms': 600000})
+    brokers.create_topic('t', [[11, 12, 13]])
+    brokers.produce('t', wire.batch())
+    with hung(brokers[12], f'{brokers[12].data}/t-0'):
+        with hung(brokers[13], f'{brokers[13].data}/t-0'):
+            for _ in range(3):
+                brokers.produce('t', wire.batch(), acks=1)
+                time.sleep(0.7)  # until a heartbeat has told of it
+            done = kraft.admin(brokers[11].address, 'brokers', 'demote', '11', '--timeout', '3', check=False)
+            assert done.returncode == 1 and 'has yet to leave 1' in done.stderr
+            assert replicated.partitions(brokers[11], 't')[0].leader == 11
+        monitoring.until('the hand-over', lambda: replicated.partitions(brokers[11], 't')[0].leader == 13)
+    assert brokers.produce('t', wire.batch()) == 4

@@ -245,7 +245,7 @@ def test_the_replaced_commands_are_not_listed():
     def tool(*words):
         return subprocess.run([kraft.tool('kraft-admin'), *words], capture_output=True, text=True, check=True).stdout
     listed = re.findall(r'^  ([a-z][a-z-]*(?: [a-z-]+)?)(?:  |$)', tool('--help'), re.M)
-    assert 'undo' in listed and not set(REPLACED) & set(listed) and len(listed) < 111
+    assert 'undo' in listed and not set(REPLACED) & set(listed) and len(listed) < 112
     for command in REPLACED:
         assert tool(*command.split(), '--help').startswith(f'kraft-admin {command}: ')
 
