@@ -8,6 +8,8 @@
 #include "net/known_names.h"
 #include "net/world.h"
 
+#define STEPS_MAX 32 // a peer that needs more loses its precedence over new ones
+
 struct handshake_queue {
     struct list_node link; // in handshakes.queues
     const struct node_listener *listener;
@@ -77,6 +79,7 @@ static void step(struct node_conn *c)
     struct handshakes *h = &c->loop->handshakes;
     mono_us began = node_now(c->loop), cpu_before = thread_cpu_us();
     c->handshake.stage = HANDSHAKE_BEGUN;
+    c->handshake.steps += c->handshake.steps < STEPS_MAX;
     conn_read_now(c);
     mono_us took = refresh_now(c->loop) - began;
     if (h->rest_until + NET_HANDSHAKE_BURST_US < began)
@@ -89,7 +92,7 @@ static void serve_after_rest(struct node_loop *l)
     struct handshakes *h = &l->handshakes;
     mono_us now = node_now(l);
     if (!node_timer_running(&h->timer))
-        node_timer_start(l, &h->timer, h->rest_until > now ? (h->rest_until - now) / 1000 : 0);
+        node_timer_start(l, &h->timer, h->rest_until > now ? (h->rest_until - now + 999) / 1000 : 0);
 }
 
 static void serve_cb(struct node_timer *t)
@@ -122,7 +125,9 @@ bool handshakes_take(struct node_conn *c)
         return true;
     }
     struct handshake_queue *q = queue_of(c);
-    list_add_tail(c->handshake.stage == HANDSHAKE_NEW ? &q->fresh : &q->begun, &c->handshake.link);
+    list_add_tail(c->handshake.stage == HANDSHAKE_NEW || c->handshake.steps == STEPS_MAX ? &q->fresh
+                                                                                         : &q->begun,
+                  &c->handshake.link);
     hold_limits(c, true);
     serve_after_rest(c->loop);
     return true;

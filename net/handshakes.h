@@ -27,6 +27,7 @@ struct handshake {
     enum handshake_stage stage;
     const struct node_listener *listener; // that accepted it
     struct list_node link;                // in a queue, while it waits
+    uint8_t steps;                        // so far; saturates
 };
 
 void handshakes_init(struct handshakes *h);

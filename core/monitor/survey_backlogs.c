@@ -57,7 +57,9 @@ stats_request round_backlog_request(struct round *r, struct report *leader, cons
     list_backlogs(r, leader, now);
     for (struct backlog *b = leader->backlogs; b < leader->backlogs + leader->backlogs_count; b++) {
         const struct backlog *known = find(before, b->key);
-        if (known && known->end >= 0 && known->age_ms >= 0 &&
+        // A record with a timestamp of the future has no age yet that could be counted on.
+        if (known && known->end >= 0 &&
+            (known->age_ms > 0 || (known->age_ms == 0 && b->key.offset >= known->end)) &&
             (int64_t)(now - known->asked) / 1000 + MARGIN_MS < still_ms) {
             *b = *known;
             continue;

@@ -195,7 +195,7 @@ static void answer_requests(struct examination *e, bool with_standbys)
         if (r->with_standbys != with_standbys)
             continue;
         list_remove(n);
-        r->done(r, &e->list, e->of_cluster);
+        r->done(r, e->node->stopping ? NULL : &e->list, e->of_cluster);
     }
 }
 
