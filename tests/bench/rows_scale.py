@@ -73,13 +73,13 @@ def real_brokers(short: bool) -> Figures:
     return many | {'few_mb_per_s': few['idle_mb_per_s'], 'few_mib': few['broker_mib'], 'memory_growth': many['broker_mib'] / few['broker_mib']}
 
 
-def longest_idle_turn(node: kraft.Node) -> float:
-    """Of ten seconds, in which every periodic task runs; the median of three."""
+def longest_idle_turn(node: kraft.Node, times: int = 3) -> float:
+    """Of ten seconds, in which every periodic task runs; the median of several."""
     def once() -> float:
         with large.turns(node) as turns:
             time.sleep(10)
         return max(turns)
-    return statistics.median(once() for _ in range(3))
+    return statistics.median(once() for _ in range(times))
 
 
 def scripted_brokers(short: bool) -> Figures:
@@ -88,7 +88,7 @@ def scripted_brokers(short: bool) -> Figures:
         with large.Scripted(cluster, controllers, 100 if short else 500) as brokers:
             large.create_topics(controllers, range(20 * len(brokers.ids)), TOPIC_PARTITIONS)
             term = brokers.term
-            figures = {'turn_ms': longest_idle_turn(brokers.active())}
+            figures = {'turn_ms': longest_idle_turn(brokers.active(), 1)}
             with large.turns(brokers.active()) as turns, timed(figures, 'drain_plan_s'):
                 kraft.admin(f'{HOST}:{brokers.active().controller_port}', 'brokers', 'drain', str(brokers.ids[0]), '--dry-run', timeout=300)
             figures['plan_turn_ms'] = max(turns)

@@ -132,6 +132,7 @@ class Scripted:
         self.lines: dict[tuple[int, int, int], wire.Client] = {}  # by broker, controller and API
         self.waiting: set[tuple[int, int, int]] = set()
         self.selector, self.done = selectors.DefaultSelector(), threading.Event()
+        self.loops = {broker: selectors.EpollSelector() for broker in self.ids}
         self.thread = threading.Thread(target=self.run, daemon=True)
 
     def __enter__(self) -> 'Scripted':
@@ -139,7 +140,9 @@ class Scripted:
             kraft.wait_for('a registration', lambda broker=broker: any(self.register(broker, node) for node in self.controllers), 60, 0.1)
         for key, port in (((b, n.id, api), n.controller_port) for b in self.ids for n in self.controllers for api in (ROLL_CALL, BROKER_HEARTBEAT)):
             self.lines[key] = wire.Client(port)
-            self.selector.register(self.lines[key].socket, selectors.EVENT_READ, key)
+            self.loops[key[0]].register(self.lines[key].socket, selectors.EVENT_READ, key)
+        for broker, loop in self.loops.items():
+            self.selector.register(loop, selectors.EVENT_READ, broker)
         self.thread.start()
         kraft.wait_for('unfenced brokers', lambda: len(self.served) == len(self.ids), 60)
         return self
@@ -149,7 +152,8 @@ class Scripted:
         self.thread.join()
         for line in self.lines.values():
             line.close()
-        self.selector.close()
+        for selector in (self.selector, *self.loops.values()):
+            selector.close()
         self.address.close()
 
     def active(self) -> kraft.Node:
@@ -187,7 +191,7 @@ class Scripted:
         try:
             body = self.lines[key].receive().body
         except OSError:
-            self.selector.unregister(self.lines[key].socket)
+            self.loops[broker].unregister(self.lines[key].socket)
             self.lines.pop(key).close()
             return
         self.waiting.discard(key)
@@ -208,5 +212,7 @@ class Scripted:
                 self.due = time.monotonic() + HEARTBEAT_S
                 for broker in self.ids:
                     self.send(broker, self.leader, BROKER_HEARTBEAT)
-            for ready, _ in self.selector.select(0.02):
-                self.receive(*ready.data)
+            # A broker that answered one controller much sooner than another would seem to be cut off from that one.
+            for broker, _ in self.selector.select(0.02):
+                for line, _ in self.loops[broker.data].select(0):
+                    self.receive(*line.data)

@@ -55,7 +55,7 @@ def test_the_tools_read_the_replicas_in_pages(scripted):
     node = scripted.active()
     listed = json.loads(kraft.admin(f'{kraft.HOST}:{node.controller_port}', 'brokers', 'list', '--output', 'json').stdout)
     assert (len(listed), sum(broker['replicas'] for broker in listed)) == (120, 75_000)
-    monitoring.until('three pages', lambda: sum(monitoring.Metrics(node).values('kafka_network_requestmetrics_requests_total', request='DescribeReplicas')) == 3)
+    monitoring.until('3 pages', lambda: sum(monitoring.Metrics(node).values('kafka_network_requestmetrics_requests_total', request='DescribeReplicas')) == 3)
 
 
 def test_examinations_that_overlap_are_all_answered(scripted):
