@@ -98,25 +98,30 @@ bool leader_fitness_is_in_question(struct controller *c)
     return false;
 }
 
+// NULL for a broker that may be down: its silence says nothing about a link. The roll call forgets such a
+// broker after a while, and then only recent heartbeats show that it runs.
+static struct controller_session *link_end(struct controller *c, broker_id id)
+{
+    const struct image_broker *b = image_broker(c->image, id);
+    struct controller_session *s = b && !b->fenced ? session_of(c, b) : NULL;
+    if (!s || s->attendance == ATTENDANCE_PRESENT)
+        return s;
+    bool beats = s->contacted && c->now < s->heartbeat + (mono_us)c->opts->session_timeout_ms * 1000 / 2;
+    return s->attendance == ATTENDANCE_UNKNOWN && beats ? s : NULL;
+}
+
 // Covers everything that find_successor reads.
 static uint64_t digest_inputs(struct controller *c)
 {
     uint64_t digest = hash_u64((uint64_t)image_offset(c->image));
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         const struct controller_session *s = session_of(c, b);
-        digest = hash_bytes_seeded(&s->attendance, sizeof s->attendance, digest);
+        const int32_t standing[] = {(int32_t)s->attendance, link_end(c, b->id) != NULL};
+        digest = hash_bytes_seeded(standing, sizeof standing, digest);
         digest = hash_bytes_seeded(s->missed, s->missed_count * sizeof *s->missed, digest);
         digest = hash_bytes_seeded(s->full_dirs, s->full_dirs_count * sizeof *s->full_dirs, digest);
     }
     return digest;
-}
-
-// NULL for a broker that may be down: its silence says nothing about a link.
-static struct controller_session *link_end(struct controller *c, broker_id id)
-{
-    const struct image_broker *b = image_broker(c->image, id);
-    struct controller_session *s = b && !b->fenced ? session_of(c, b) : NULL;
-    return s && s->attendance != ATTENDANCE_ASKED && s->attendance != ATTENDANCE_MISSING ? s : NULL;
 }
 
 static void each_broken_link(struct controller *c,

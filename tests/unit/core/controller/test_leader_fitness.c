@@ -208,6 +208,9 @@ static void a_survey_visits_the_partitions_of_the_broker_at_fault_once(void **st
         assert_int_equal(leader_fitness_survey(cluster_op(&k)), 0);
         attend(&k, 3, ATTENDANCE_ASKED);
         assert_int_equal(leader_fitness_survey(cluster_op(&k)), 0);
+        attend(&k, 3, ATTENDANCE_UNKNOWN); // forgotten by the roll call
+        k.c.now += k.opts.session_timeout_ms * 1000ULL;
+        assert_int_equal(leader_fitness_survey(cluster_op(&k)), 0);
     }
     cluster_fini(&k);
 }
