@@ -79,7 +79,8 @@ static void step(struct node_conn *c)
     struct handshakes *h = &c->loop->handshakes;
     mono_us began = node_now(c->loop), cpu_before = thread_cpu_us();
     c->handshake.stage = HANDSHAKE_BEGUN;
-    c->handshake.steps += c->handshake.steps < STEPS_MAX;
+    if (c->handshake.steps < STEPS_MAX)
+        c->handshake.steps++;
     conn_read_now(c);
     mono_us took = refresh_now(c->loop) - began;
     if (h->rest_until + NET_HANDSHAKE_BURST_US < began)

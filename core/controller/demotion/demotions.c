@@ -86,7 +86,7 @@ enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controlle
     if (!kp_tag_get_pace(tags, &report, c->arena) || !is_valid(&report))
         return KP_DEMOTION_OFF;
     // A disk that blocks the heartbeats is reported only afterwards.
-    if (pace->reported != 0 && report.stalls > pace->report.stalls && report.hang == PACE_HANG_NONE)
+    if (pace->reported != 0 && report.stalls > pace->report.stalls)
         note_lapse(pace, STALL_WEIGHT, c->now);
     if (report.hang > pace->report.hang)
         c->sessions->pace.due = 0;
