@@ -358,7 +358,8 @@ def test_a_rack_restarts_together_where_every_partition_can_spare_it(cluster, ba
     admin(*check, 'a', '15', '1', status=2)
     command = [brokers.bootstrap, 'brokers', 'rolling-restart', '--by-rack', '--exec', 'test {id} = 11']
     assert [(row['step'], row['node']) for row in admin_json(*command, '--dry-run')] == [(1, 1), (2, 11), (2, 12), (3, 13), (4, 14), (5, 15)]
-    assert 'left: 11 12 15' in admin(*command, '11', '15', '12', status=1).stderr
+    said = admin(*command, '12', '15', '11', '--step-timeout', '1', status=1).stderr
+    assert 'node 11 has not stopped' in said and 'left: 11 12 15' in said  # the one whose command succeeded is awaited
 
     roll = Roll(background, brokers, tmp_path / 'asked', '--by-rack', '11', '13', '12')
     roll.wait_asked(2)

@@ -391,8 +391,9 @@ static int await(struct admin *a, struct roll *r, int (*check)(struct admin *a, 
     return status;
 }
 
-// Those that have started are awaited, whatever becomes of the others.
-static int run_commands(struct admin *a, struct roll *r)
+// Those that have started are awaited, whatever becomes of the others. The nodes whose command succeeds move
+// to the front of the step, and `end` past them.
+static int run_commands(struct admin *a, struct roll *r, int32_t *end)
 {
     static const struct view warning = {.line = "  warning: {message}"};
     for (int32_t i = r->done; i < r->step_end; i++)
@@ -408,9 +409,15 @@ static int run_commands(struct admin *a, struct roll *r)
     while (node < &r->nodes[r->step_end] &&
            (status = node_command_start(a, node->command, &node->facts, &node->pid)) == ADMIN_OK)
         node++;
-    for (const struct roll_node *started = &r->nodes[r->done]; started < node; started++)
-        if (node_command_wait(a, started->pid, &started->facts) != ADMIN_OK)
+    for (struct roll_node *started = &r->nodes[r->done]; started < node; started++) {
+        if (node_command_wait(a, started->pid, &started->facts) != ADMIN_OK) {
             status = ADMIN_REFUSED;
+            continue;
+        }
+        struct roll_node displaced = r->nodes[*end];
+        r->nodes[(*end)++] = *started;
+        *started = displaced;
+    }
     return status;
 }
 
@@ -420,9 +427,9 @@ static int restart_step(struct admin *a, struct roll *r)
     while (r->step_end < r->count && r->nodes[r->step_end].step == r->nodes[first].step)
         r->step_end++;
     int status = await(a, r, check_safe);
-    if (status == ADMIN_OK)
-        status = run_commands(a, r);
-    while (status == ADMIN_OK && r->done < r->step_end) {
+    int32_t end = first;
+    int commands = status == ADMIN_OK ? run_commands(a, r, &end) : status;
+    while (status == ADMIN_OK && r->done < end) {
         status = r->nodes[r->done].witness ? await(a, r, check_stopped) : ADMIN_OK;
         if (status == ADMIN_OK && (status = await(a, r, check_back)) == ADMIN_OK)
             r->done++;
@@ -431,7 +438,7 @@ static int restart_step(struct admin *a, struct roll *r)
         kclient_hangup(r->nodes[i].witness);
         json_decref(r->nodes[i].behind);
     }
-    return status;
+    return status == ADMIN_OK ? commands : status;
 }
 
 // The ids of the nodes that are not done, separated by blanks.
@@ -520,7 +527,8 @@ const struct admin_verb roll_verbs[] = {
       .purpose = "restart one node or rack at a time, each when that is safe",
       .options = options,
       .details = "{id}, {host} and {port} in the command are replaced. The command also gets $NODE_ID, "
-                 "$NODE_HOST, $NODE_PORT and $NODE_RACK.",
+                 "$NODE_HOST, $NODE_PORT and $NODE_RACK. It has no time limit. No step begins while a node "
+                 "of the plan is down; to go on without it, name the others.",
       .example = "kraft-admin brokers rolling-restart --exec 'ssh {host} sudo systemctl restart kraft'"},
      rolling_restart},
     {.run = NULL},
