@@ -66,6 +66,8 @@ static uint64_t first_slot(const struct history *h)
 static int64_t figure_at(const struct history *h, enum series_kind kind, const struct series *s,
                          uint64_t slot, unsigned figure)
 {
+    if (!s && kinds[kind].rates == 0 && h->slots[slot % HISTORY_SLOTS].partial)
+        return UNKNOWN;
     if (!s)
         return slot < h->full_until[kind] || (kind == OF_BROKER && figure >= kinds[kind].rates) ? UNKNOWN : 0;
     double value = (double)s->values[slot % HISTORY_SLOTS * kinds[kind].figures + figure];
@@ -377,6 +379,9 @@ static void join_plot(struct history *h, const plot *p)
         float value;
         memcpy(&value, &p->values[(size_t)p->values_count - count + i], sizeof value);
         value = value >= 0 ? value : UNKNOWN; // also if it is not a number
+        // A broker that is missing may have had the group then, or a part of it.
+        if (kinds[kind].rates == 0 && h->slots[i].partial && (value <= 0 || p->is_part))
+            value = UNKNOWN;
         if (!is_first && p->is_part && value >= 0 && s->values[i] >= 0)
             s->values[i] += value;
         else if (is_first || value > s->values[i])

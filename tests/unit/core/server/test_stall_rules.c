@@ -30,14 +30,15 @@ static enum stall_level dir_after(uint32_t small_s, uint32_t bulk_s, uint32_t ch
 {
     struct stall_limits l = stall_limits_of(30000, 250);
     uint32_t per_s = 1000 / l.tick_ms;
-    return stall_of_dir(&l, &(struct vfs_watch_ages){{small_s * per_s, bulk_s * per_s, check_s * per_s}});
+    return stall_of_dir(
+        &l, &(struct vfs_watch_ages){.ticks = {small_s * per_s, bulk_s * per_s, check_s * per_s}});
 }
 
 static void a_slow_disk_that_answers_checks_is_no_alarm(void **state)
 {
     assert_int_equal(dir_after(29, 119, 4), STALL_NONE);
-    assert_false(stall_wants_check(&(struct vfs_watch_ages){{1, 1, 0}}));
-    assert_true(stall_wants_check(&(struct vfs_watch_ages){{0, 2, 0}}));
+    assert_false(stall_wants_check(&(struct vfs_watch_ages){.ticks = {1, 1, 0}}));
+    assert_true(stall_wants_check(&(struct vfs_watch_ages){.ticks = {0, 2, 0}}));
 }
 
 static void a_disk_that_answers_no_check_is_suspected_and_then_hung(void **state)
@@ -59,8 +60,8 @@ static void a_loop_is_suspected_early_only_beside_a_late_call(void **state)
     assert_int_equal(stall_of_loop(&l, l.quick, true), STALL_SUSPECTED);
     assert_int_equal(stall_of_loop(&l, l.hung - 1, false), STALL_NONE);
     assert_int_equal(stall_of_loop(&l, l.hung, false), STALL_HUNG);
-    assert_true(stall_has_late_call(&l, &(struct vfs_watch_ages){{l.quick, 0, 0}}));
-    assert_false(stall_has_late_call(&l, &(struct vfs_watch_ages){{0, l.hung, 0}}));
+    assert_true(stall_has_late_call(&l, &(struct vfs_watch_ages){.ticks = {l.quick, 0, 0}}));
+    assert_false(stall_has_late_call(&l, &(struct vfs_watch_ages){.ticks = {0, l.hung, 0}}));
 }
 
 static void a_stalled_broker_asks_to_be_fenced_only_where_demotion_cannot_serve(void **state)
@@ -69,13 +70,13 @@ static void a_stalled_broker_asks_to_be_fenced_only_where_demotion_cannot_serve(
         struct stall_facts facts;
         enum stall_step step;
     } cases[] = {
-        {{STALL_SUSPECTED, true, KP_DEMOTION_YES, 3}, STALL_TURNS_AWAY},
-        {{STALL_SUSPECTED, true, KP_DEMOTION_NO, 2}, STALL_TURNS_AWAY},
-        {{STALL_SUSPECTED, false, KP_DEMOTION_YES, 2}, STALL_ASKS_FENCE},
-        {{STALL_SUSPECTED, false, KP_DEMOTION_OFF, 3}, STALL_ASKS_FENCE},
-        {{STALL_HUNG, true, KP_DEMOTION_YES, 3}, STALL_ASKS_FENCE},
-        {{STALL_HUNG, false, KP_DEMOTION_NO, 3}, STALL_WAITS},
-        {{STALL_HUNG, true, KP_DEMOTION_OFF, 0}, STALL_WAITS},
+        {{STALL_SUSPECTED, true, KP_DEMOTION_YES, 3, false}, STALL_TURNS_AWAY},
+        {{STALL_SUSPECTED, true, KP_DEMOTION_NO, 2, false}, STALL_TURNS_AWAY},
+        {{STALL_SUSPECTED, false, KP_DEMOTION_YES, 2, false}, STALL_ASKS_FENCE},
+        {{STALL_SUSPECTED, false, KP_DEMOTION_OFF, 3, false}, STALL_ASKS_FENCE},
+        {{STALL_HUNG, true, KP_DEMOTION_YES, 3, false}, STALL_ASKS_FENCE},
+        {{STALL_HUNG, false, KP_DEMOTION_NO, 3, false}, STALL_WAITS},
+        {{STALL_HUNG, true, KP_DEMOTION_OFF, 0, false}, STALL_WAITS},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         assert_int_equal(stall_step_of(&cases[i].facts), cases[i].step);
