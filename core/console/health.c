@@ -80,25 +80,37 @@ static json_t *problem_json(const struct finding *first, int64_t count, struct a
                      reply_string(slice_str(finding_command(first, arena))));
 }
 
+static json_t *problems_json(const struct problems *list)
+{
+    json_t *out = json_array();
+    for (const struct finding *first = list->first, *end; first; first = end) {
+        int64_t count = 0;
+        int sentences = 0;
+        for (end = first; end && end->type == first->type; end = end->next) {
+            count = add_known(count, end->count);
+            if (!problem_adds_up(end->type) && sentences++ < SENTENCES_MAX)
+                json_array_append_new(out, problem_json(end, end->count, list->arena));
+        }
+        if (sentences == 0 || sentences > SENTENCES_MAX)
+            json_array_append_new(out, problem_json(first, count, list->arena));
+    }
+    return out;
+}
+
+// Scripts read `problems`. The page prefers `problems_by_rack`, which exists while a rack is lost.
 json_t *health_problems(const struct view *v)
 {
     struct arena arena;
     arena_init(&arena);
     struct problems list = {.arena = &arena};
     examine(&list, v);
+    json_t *out = json_pack("{s:o}", "problems", problems_json(&list));
     fold_racks(&list, v);
-    json_t *out = json_array();
-    for (const struct finding *first = list.first, *end; first; first = end) {
-        int64_t count = 0;
-        int sentences = 0;
-        for (end = first; end && end->type == first->type; end = end->next) {
-            count = add_known(count, end->count);
-            if (!problem_adds_up(end->type) && sentences++ < SENTENCES_MAX)
-                json_array_append_new(out, problem_json(end, end->count, &arena));
-        }
-        if (sentences == 0 || sentences > SENTENCES_MAX)
-            json_array_append_new(out, problem_json(first, count, &arena));
-    }
+    const struct finding *f = list.first;
+    while (f && !finding_lost_rack(f))
+        f = f->next;
+    if (f)
+        json_object_set_new(out, "problems_by_rack", problems_json(&list));
     arena_fini(&arena);
     return out;
 }

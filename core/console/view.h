@@ -52,6 +52,6 @@ const replica_stats *view_replica(const struct view *v, broker_id broker, const 
 const replica_stats *view_partition(const struct view *v, const struct image_topic *t, partition_id index);
 bool view_is_unreachable(const struct view *v, const struct image_broker *b); // unfenced, but sent no report
 
-json_t *health_problems(const struct view *v); // the worst first
+json_t *health_problems(const struct view *v); // the overview's lists of them, the worst first
 
 #endif

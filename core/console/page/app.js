@@ -24,7 +24,8 @@ function showFailure(error) {
 const atLeast = (whole, part, format) => whole !== null ? format(whole) : part ? `≥ ${format(part)}` : '?';
 
 function drawSummary() {
-  const {problems, totals, quorum} = overview, [worst] = problems, tiered = totals.remote_size_reported !== null;
+  const problems = overview.problems_by_rack ?? overview.problems, [worst] = problems;
+  const {totals, quorum} = overview, tiered = totals.remote_size_reported !== null;
   const links = problems.map(problem => el('a', {href: `#${problem.table}`, title: `${problem.detail}\nNext: ${problem.next}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
   if (worst) showHealth(worst.severity, ...links, `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : []);

@@ -330,19 +330,25 @@ def test_a_lost_rack_is_one_problem(cluster):
     address = brokers[11].address
 
     def found(code, *args):
-        return [p for p in admin_json(address, 'health', *args, status=1)['problems'] if p['problem'] == code]
+        report = admin_json(address, 'health', *args, status=1)
+        return [(p['node'], p['count']) for p in report['problems'] if p['problem'] == code], *report['lost_racks']
     with kraft.frozen(brokers[13], brokers[14]):
-        assert [(p['rack'], p['nodes']) for p in found('broker_unreachable', '--timeout', '2')] == [('b', [13, 14])]
+        singles, rack = found('broker_unreachable', '--timeout', '2')
+        assert (singles, rack['rack'], rack['nodes']) == ([(13, 1), (14, 1)], 'b', [13, 14])
     for node_id in 12, 13, 14, 15:
         brokers[node_id].stop()
     kraft.wait_for('one broker', lambda: len(kraft.live_brokers(brokers[11].port)) == 1)
-    rack, *others = found('broker_down')
-    assert (rack['message'], rack['count']) == ('rack b is lost: brokers 13, 14 are down', 2)
-    assert [(p['node'], p['count']) for p in others] == [(12, 1), (15, 1)]
+    singles, rack = found('broker_down')
+    assert (rack['message'], rack['problem']) == ('rack b is lost: brokers 13, 14 are down', 'broker_down')
+    assert singles == [(12, 1), (13, 1), (14, 1), (15, 1)]
+    text = admin(address, 'health', status=1).stdout
+    assert text.count('rack b is lost') == 1 and [i for i in range(11, 16) if f'broker {i} is down' in text] == [12, 15]
     admin(address, *rack['next'].split("'kraft-admin ")[1].split("'")[0].split())
     listed = admin(address, 'brokers', 'list').stdout
     assert listed.count('rack b is lost') == 1 and 'Broker 12 is down' in listed and 'Broker 13' not in listed
     kraft.wait_for('the console', lambda: 'Rack b is lost' in monitoring.request(brokers[11].http_port, '/api/v1/overview').text, step=0.2)
+    kraft.wait_for('one entry for all', lambda: [p['message'] for p in monitoring.get(brokers[11], '/api/v1/overview')['problems']
+                                                 if p['problem'] == 'broker_down'] == ['4 brokers are down'], step=0.2)
 
 
 @pytest.mark.slow

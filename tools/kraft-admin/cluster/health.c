@@ -384,16 +384,35 @@ static void report_problems(struct health *h)
             "next", admin_text(slice_str(finding_next_step(f, arena))), "count", (json_int_t)f->count);
         if (f->subject.node >= 0)
             json_object_set_new(row, "node", json_integer(f->subject.node));
-        const struct lost_rack *rack = finding_lost_rack(f);
-        if (rack)
-            json_object_update_new(row,
-                                   json_pack("{s:o, s:o}", "rack", admin_text(rack->name), "nodes",
-                                             admin_numbers_json(rack->brokers.ids, rack->brokers.count)));
         if (f->subject.mirror.len > 0)
             json_object_set_new(row, "mirror", admin_text(f->subject.mirror));
         json_array_append_new(
             json_object_get(h->report, f->type->severity == SEVERITY_WARNING ? "warnings" : "problems"), row);
     }
+}
+
+// People see a lost rack in place of its brokers. Scripts get both.
+static void report_with_racks(struct health *h, struct racked_broker *brokers, size_t count)
+{
+    struct arena *arena = &h->a->arena;
+    if (h->a->json)
+        report_problems(h);
+    problems_fold_racks(&h->found, brokers, count);
+    if (!h->a->json)
+        report_problems(h);
+    json_t *rows = json_array();
+    for (const struct finding *f = h->found.first; f; f = f->next) {
+        const struct lost_rack *rack = finding_lost_rack(f);
+        if (rack)
+            json_array_append_new(rows, json_pack("{s:s, s:o, s:o, s:o, s:s}", "problem", f->type->code,
+                                                  "rack", admin_text(rack->name), "nodes",
+                                                  admin_numbers_json(rack->brokers.ids, rack->brokers.count),
+                                                  "message", admin_text(slice_str(finding_message(f, arena))),
+                                                  "next", finding_next_step(f, arena)));
+    }
+    if (json_array_size(rows) > 0)
+        json_object_set(h->report, "lost_racks", rows);
+    json_decref(rows);
 }
 
 // Fills h->report, or returns why the cluster cannot be asked.
@@ -439,8 +458,7 @@ static int survey(struct health *h)
         check_single_replicas(h, &m);
     if (h->has_kraft && m.topics_count > 0)
         check_groups(h);
-    problems_fold_racks(&h->found, brokers, (size_t)cluster.brokers_count);
-    report_problems(h);
+    report_with_racks(h, brokers, (size_t)cluster.brokers_count);
     json_object_set_new(h->report, "complete", json_boolean(!field_at(h->report, "not_checked", 0)));
     return ADMIN_OK;
 }
