@@ -83,18 +83,22 @@ static void resolve_offsets(struct trim *t)
     }
 }
 
-static void plan_offsets(struct trim *t)
+// "All records" becomes an offset first, or a repeated request would also delete what has arrived since.
+static int plan_offsets(struct trim *t)
 {
     if (t->time_ms >= 0 || t->dry_run) {
         resolve_offsets(t);
-        return;
+        return ADMIN_OK;
     }
+    if (t->offset < 0)
+        return offsets_of(t->a, &t->topic, OFFSET_LATEST, false, &t->rows);
     t->rows = arena_alloc(&t->a->arena, (size_t)t->topic.partitions_count * sizeof *t->rows + 1);
     for (int32_t i = 0; i < t->topic.partitions_count; i++) {
         node_id leader = t->topic.partitions[i].leader_id;
         t->rows[i] = (struct partition_offset){t->topic.partitions[i].partition_index, leader,
                                                leader < 0 ? KE_LEADER_NOT_AVAILABLE : KE_NONE, t->offset, -1};
     }
+    return ADMIN_OK;
 }
 
 static const void *build_trim(const struct kclient_part *part)
@@ -201,11 +205,12 @@ int topics_trim(struct admin *a)
         status = impact_check_protection(a, t.name, PROTECTED_FROM_TRIM);
     if (status != ADMIN_OK)
         return status;
-    plan_offsets(&t);
+    int planned = plan_offsets(&t);
     if (t.dry_run)
         impact_of_trim(a, &t.topic, t.rows);
     else
         status = trim_all(&t);
+    status = status == ADMIN_OK ? planned : status;
     int reported = report(&t, only >= 0);
     return status == ADMIN_OK ? reported : status;
 }
