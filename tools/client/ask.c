@@ -28,7 +28,7 @@
 
 struct asking {
     struct kclient *client;
-    const struct kclient_question *question;
+    const struct kclient_question *question, *next_question; // of this round and the next
     enum kclient_patience patience;
     struct kclient_item **open; // those that are not settled
     size_t count;
@@ -55,6 +55,7 @@ static bool may_pass(const struct asking *s, int16_t error)
     case KE_NOT_COORDINATOR:
     case KE_COORDINATOR_NOT_AVAILABLE:
     case KE_COORDINATOR_LOAD_IN_PROGRESS:
+    case KE_CONCURRENT_TRANSACTIONS:
         return true;
     default:
         return s->patience == KCLIENT_INSIST && kafka_error_is_retriable(error);
@@ -166,6 +167,17 @@ static int find_leaders(struct asking *s, const struct kclient_part *part, const
     return rc;
 }
 
+static void place_group(struct asking *s, const struct kclient_part *part, struct slice name, node_id node,
+                        int16_t error, struct slice message)
+{
+    if (error == KE_NONE)
+        place(part, name, 0, node, KE_COORDINATOR_NOT_AVAILABLE);
+    else
+        place(part, name, 0, -1, error);
+    if (error == KE_COORDINATOR_NOT_AVAILABLE && message.len > 0)
+        (void)err_set(&s->no_coordinator, ERR_AGAIN, SLICE_FMT, SLICE_ARG(message));
+}
+
 static int find_coordinators(struct asking *s, const struct kclient_part *part, struct slice *names,
                              int32_t count)
 {
@@ -177,12 +189,15 @@ static int find_coordinators(struct asking *s, const struct kclient_part *part, 
     int rc = call_any(s, KP_API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION, &q, &r);
     for (int32_t i = 0; rc == 0 && i < r.coordinators_count; i++) {
         const struct kp_find_coordinator_response_coordinator *found = &r.coordinators[i];
-        if (found->error_code == KE_NONE)
-            place(part, found->key, 0, found->node_id, KE_COORDINATOR_NOT_AVAILABLE);
-        else
-            place(part, found->key, 0, -1, found->error_code);
-        if (found->error_code == KE_COORDINATOR_NOT_AVAILABLE && found->error_message.len > 0)
-            (void)err_set(&s->no_coordinator, ERR_AGAIN, SLICE_FMT, SLICE_ARG(found->error_message));
+        place_group(s, part, found->key, found->node_id, found->error_code, found->error_message);
+    }
+    if (rc != ERR_UNSUPPORTED)
+        return rc;
+    for (int32_t i = 0; i < count; i++) { // Kafka before 3.0 takes one key
+        const struct kp_find_coordinator_request one = {.key = names[i], .key_type = q.key_type};
+        if ((rc = call_any(s, KP_API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION - 1, &one, &r)) != 0)
+            break;
+        place_group(s, part, names[i], r.node_id, r.error_code, r.error_message);
     }
     return rc;
 }
@@ -237,6 +252,7 @@ static size_t add_request(struct asking *s, size_t at, struct kclient_errands *e
     struct kclient_errand *e =
         kclient_errands_add(errands, first->node, s->question->api_key, s->question->build(&part));
     e->version = s->question->version;
+    e->extra_wait_ms = s->question->extra_wait_ms;
     e->data = arena_dup(&s->arena, &part, sizeof part);
     return (size_t)part.count;
 }
@@ -244,6 +260,10 @@ static size_t add_request(struct asking *s, size_t at, struct kclient_errands *e
 static void take_outcome(struct asking *s, const struct kclient_errand *e)
 {
     const struct kclient_part *part = e->data;
+    if (e->err == ERR_UNSUPPORTED && s->question->older) {
+        s->next_question = s->question->older;
+        return;
+    }
     if (e->response)
         s->question->take(part, e->response);
     if (e->err != 0)
@@ -322,6 +342,7 @@ int kclient_ask(struct kclient *c, const struct kclient_question *question, stru
 {
     struct asking s = {.client = c,
                        .question = question,
+                       .next_question = question,
                        .patience = retries.patience,
                        .count = count,
                        .items_max = question->items_max};
@@ -335,6 +356,11 @@ int kclient_ask(struct kclient *c, const struct kclient_question *question, stru
     for (int64_t since_ms = 0; s.count > 0;) {
         int32_t items_max = s.items_max;
         run_round(&s);
+        if (s.next_question != s.question) {
+            s.question = s.next_question;
+            s.items_max = s.question->items_max;
+            continue;
+        }
         if (s.items_max < items_max)
             continue;
         rc = explain(&s, items, count, err);

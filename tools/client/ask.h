@@ -42,6 +42,8 @@ struct kclient_question {
     const void *(*build)(const struct kclient_part *part);
     void (*take)(const struct kclient_part *part, const void *response); // calls kclient_answered
     const void *context;
+    int extra_wait_ms;                    // how long a node may hold a request
+    const struct kclient_question *older; // if set, takes over once a node lacks `version`
 };
 
 enum kclient_patience {

@@ -46,8 +46,10 @@ static void *run_lane(void *data)
             lost = err_set(&why, ERR_CANCELED, "no time was left to ask broker %d", e->node);
         e->err = lost;
         if (lost == 0 && e->request) {
+            l->broker->conn->opts.timeout_ms += e->extra_wait_ms;
             e->err = kclient_exchange(l->broker->conn, e->api_key, &e->version, e->request, &t->frame,
                                       &l->arena, &why);
+            l->broker->conn->opts.timeout_ms -= e->extra_wait_ms;
             lost = l->broker->conn->fd < 0 ? e->err : 0;
         }
         if (e->err != 0)

@@ -11,6 +11,7 @@ struct kclient_errand {
     int api_key;
     int version;         // -1 at first: the highest of both sides
     const void *request; // NULL: only connect
+    int extra_wait_ms;   // how long the broker may hold it
     void *data;          // the caller's
     int err;             // 0, or as of kclient_node and kclient_call
     const char *failure; // the message of `err`

@@ -9,7 +9,7 @@
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "tools/kraft-admin/backup/backup.h"
-#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/group_batch.h"
 
 #define OFFSET_FETCH_VERSION 8  // several groups, topics by name
 #define OFFSET_COMMIT_VERSION 8 // topics by name
@@ -23,13 +23,6 @@ static int list_groups(struct group_client *g, json_t **out)
     int status = err != 0 ? admin_failed(g->a, err) : group_list_all(g, &found);
     *out = json_incref(found);
     return status;
-}
-
-static void choose_group(struct group_client *g, const char *name)
-{
-    group_release(g);
-    g->id = name;
-    g->coordinator = -1;
 }
 
 // ---- backup
@@ -207,76 +200,117 @@ int positions_check(struct admin *a, const struct series *s)
 }
 
 // The offsets get no leader epoch, since the restored log has epochs of its own.
-static int commit_group(struct group_client *g, const struct series *s, const char *topic, const json_t *rows)
+static json_t *commit_request(const char *group, const char *topic, const json_t *rows)
 {
-    json_t *partitions = group_hold(g, json_array()), *row, *r;
+    json_t *partitions = json_array(), *row;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++)
         json_array_append_new(partitions,
                               json_pack("{s:I, s:I, s:O?}", "partitionIndex", field_number(row, "partition"),
                                         "committedOffset", field_number(row, "offset"), "committedMetadata",
                                         json_object_get(row, "metadata")));
+    return json_pack("{s:s, s:[{s:s, s:o}]}", "groupId", group, "topics", "name", topic, "partitions",
+                     partitions);
+}
+
+static bool lacks_topic(const struct group_entry *e)
+{
+    return e->error == KE_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+static int commit_groups(struct group_client *g, const struct series *s, const char *topic,
+                         struct group_batch batch)
+{
+    struct group_exchange *each = arena_alloc(&g->a->arena, (batch.count + 1) * sizeof *each);
+    struct group_batch left = batch;
     int64_t since_ms = 0;
-    int error;
-    do { // the coordinator may not know the topic yet
-        int status = group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION,
-                                json_pack("{s:s, s:[{s:s, s:O}]}", "groupId", g->id, "topics", "name", topic,
-                                          "partitions", partitions),
-                                &r);
+    do { // a coordinator may not know the topic yet
+        for (size_t i = 0; i < left.count; i++) {
+            const char *id = left.at[i]->id;
+            each[i] = (struct group_exchange){
+                id, left.at[i]->coordinator, commit_request(id, topic, json_object_get(s->groups, id)), NULL};
+        }
+        int status = group_call_each(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, each, left.count);
         if (status != ADMIN_OK)
             return status;
-        error = group_error(r);
-    } while (error == KE_UNKNOWN_TOPIC_OR_PARTITION && group_retry(g, &since_ms));
-    if (error == KE_UNKNOWN_MEMBER_ID)
-        return refuse_members(g->a, s, g->id);
-    return error == KE_NONE
-               ? ADMIN_OK
-               : backup_refusal(g->a, arena_printf(&g->a->arena, "group %s", g->id), error, SLICE_NULL);
+        for (size_t i = 0; i < left.count; i++) {
+            left.at[i]->error = group_error(each[i].response);
+            json_object_clear(each[i].response); // the retries must not add up
+        }
+        left = group_batch_where(g, left, lacks_topic);
+    } while (left.count > 0 && group_retry(g, &since_ms));
+    for (size_t i = 0; i < batch.count; i++) {
+        struct group_entry *e = batch.at[i];
+        if (e->error == KE_UNKNOWN_MEMBER_ID)
+            e->status = refuse_members(g->a, s, e->id);
+        else if (e->error != KE_NONE)
+            return backup_refusal(g->a, arena_printf(&g->a->arena, "group %s", e->id), e->error, SLICE_NULL);
+    }
+    return group_batch_status(batch, ADMIN_OK);
+}
+
+static json_t *chosen_groups(const struct admin *a, const struct series *s)
+{
+    json_t *names = json_array();
+    for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it))
+        if (!is_skipped(a, json_object_iter_key(it)))
+            json_array_append_new(names, json_string(json_object_iter_key(it)));
+    return names;
 }
 
 int positions_commit(struct admin *a, const struct series *s, const char *topic)
 {
     struct group_client g;
+    json_t *names = chosen_groups(a, s);
     int status = group_open(&g, a);
-    for (void *it = json_object_iter(s->groups); it && status == ADMIN_OK;
-         it = json_object_iter_next(s->groups, it)) {
-        choose_group(&g, json_object_iter_key(it));
-        if (!is_skipped(a, g.id))
-            status = commit_group(&g, s, topic, json_object_iter_value(it));
-    }
+    for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g))
+        status = commit_groups(&g, s, topic, group_batch_next(&g, names, &next));
+    json_decref(names);
     group_close(&g);
     return status;
 }
 
-static int find_offsets(struct group_client *g, const char *topic, bool *found)
+// Keeps the groups that have no offsets in the topic.
+static int keep_unrestored(struct group_client *g, const char *topic, struct group_batch *batch)
 {
-    json_t *r = NULL, *each;
-    int status = group_call(g, KP_API_OFFSET_FETCH, OFFSET_FETCH_VERSION,
-                            json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", g->id, "topics"), &r);
-    if (status != ADMIN_OK || group_error(r) == KE_GROUP_ID_NOT_FOUND)
-        return status;
-    const json_t *topics = json_object_get(json_array_get(json_object_get(r, "groups"), 0), "topics");
-    for (size_t i = 0; (each = json_array_get(topics, i)); i++)
-        *found |= strcmp(field_text(each, "name"), topic) == 0;
-    return group_check(g, r);
+    (void)group_batch_try_commits(g, *batch, COMMITS_PLAIN);
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->at[i]->error == KE_GROUP_ID_NOT_FOUND)
+            batch->at[i]->error = KE_NONE;
+    group_batch_check(g, *batch);
+    int status = group_batch_status(*batch, ADMIN_OK);
+    size_t kept = 0;
+    for (size_t i = 0; i < batch->count; i++) {
+        json_t *offsets = batch->at[i]->offsets;
+        void *it = json_object_iter(offsets);
+        while (it && strcmp(field_text(json_object_iter_value(it), "topic"), topic) != 0)
+            it = json_object_iter_next(offsets, it);
+        if (!it)
+            batch->at[kept++] = batch->at[i];
+    }
+    batch->count = kept;
+    return status;
 }
 
 int positions_catch_up(struct admin *a, const struct series *s, const char *topic, bool commits)
 {
     struct group_client g;
+    json_t *names = chosen_groups(a, s);
     int status = group_open(&g, a);
-    for (void *it = json_object_iter(s->groups); it && status == ADMIN_OK;
-         it = json_object_iter_next(s->groups, it)) {
-        bool found = false;
-        choose_group(&g, json_object_iter_key(it));
-        if (is_skipped(a, g.id) || (status = find_offsets(&g, topic, &found)) != ADMIN_OK || found)
-            continue;
-        if (!commits)
-            (void)admin_refused(a, "warning: %s was restored before, but group %s has no offsets in it",
-                                topic, g.id);
-        else if ((status = commit_group(&g, s, topic, json_object_iter_value(it))) == ADMIN_OK)
-            (void)admin_refused(a, "note: %s was restored before, and group %s has its offsets now", topic,
-                                g.id);
+    for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g)) {
+        struct group_batch batch = group_batch_next(&g, names, &next);
+        status = keep_unrestored(&g, topic, &batch);
+        if (status == ADMIN_OK && commits)
+            status = commit_groups(&g, s, topic, batch);
+        for (size_t i = 0; status == ADMIN_OK && i < batch.count; i++) {
+            if (commits)
+                (void)admin_refused(a, "note: %s was restored before, and group %s has its offsets now",
+                                    topic, batch.at[i]->id);
+            else
+                (void)admin_refused(a, "warning: %s was restored before, but group %s has no offsets in it",
+                                    topic, batch.at[i]->id);
+        }
     }
+    json_decref(names);
     group_close(&g);
     return status;
 }

@@ -230,9 +230,45 @@ static void take_commits(const struct kclient_part *part, const void *response)
     }
 }
 
+// Kafka before 3.0 takes one group.
+static const void *build_single_fetch(const struct kclient_part *part)
+{
+    const struct kp_offset_fetch_request q = {.group_id = part->items[0]->name, .topics_count = -1};
+    return arena_dup(part->arena, &q, sizeof q);
+}
+
+static void take_single_commits(const struct kclient_part *part, const void *response)
+{
+    const struct kp_offset_fetch_response *r = response;
+    struct kclient_item *item = kclient_answered(part, part->items[0]->name, 0, r->error_code);
+    json_object_clear(((struct group_entry *)item->data)->offsets);
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        for (int32_t k = 0; k < r->topics[i].partitions_count; k++) {
+            const struct kp_offset_fetch_response_offset_fetch_response_partition *old =
+                &r->topics[i].partitions[k];
+            struct kp_offset_fetch_response_offset_fetch_response_partitions p = {
+                .partition_index = old->partition_index,
+                .committed_offset = old->committed_offset,
+                .committed_leader_epoch = old->committed_leader_epoch,
+                .error_code = old->error_code};
+            const struct kp_offset_fetch_response_offset_fetch_response_topics t = {
+                .name = r->topics[i].name, .partitions = &p, .partitions_count = 1};
+            take_topic(part, item, &t);
+        }
+    }
+}
+
 int group_batch_try_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail)
 {
+    const struct kclient_question single = {.route = KCLIENT_TO_COORDINATOR,
+                                            .api_key = KP_API_OFFSET_FETCH,
+                                            .version = OFFSET_FETCH_VERSION - 1,
+                                            .items_max = 1,
+                                            .build = build_single_fetch,
+                                            .take = take_single_commits,
+                                            .context = &detail};
     const struct kclient_question question = {.api_key = KP_API_OFFSET_FETCH,
+                                              .older = &single,
                                               .version = OFFSET_FETCH_VERSION,
                                               .build = build_fetch,
                                               .take = take_commits,

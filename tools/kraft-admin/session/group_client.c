@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds a group's coordinator and exchanges messages in their JSON form.
+// Exchanges messages about groups in their JSON form.
 #include "tools/kraft-admin/session/group_client.h"
 
 #include <time.h>
@@ -9,7 +9,6 @@
 #include "core/protocol/json.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 
-#define FIND_COORDINATOR_VERSION 3
 #define LIST_DIAL_MS 3000
 #define EMBEDDED_VERSION_BYTES 2 // in front of a subscription or assignment; later versions extend version 0
 
@@ -102,16 +101,11 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
     arena_init(&arena);
     void *q = arena_zalloc(&arena, asked->size), *r = arena_zalloc(&arena, answered->size);
     int rc = kp_message_from_json(asked, q, request, version, KP_JSON_LOOSE, &arena, &a->err);
-    if (rc == 0 && node >= 0 && g->add_tags)
-        g->add_tags(q, &arena);
     if (rc == 0)
         rc =
             node < 0 ? kclient_any(a->client, &conn, &a->err) : kclient_node(a->client, node, &conn, &a->err);
-    if (rc == 0) {
-        conn->opts.timeout_ms += node < 0 ? 0 : g->extra_wait_ms;
+    if (rc == 0)
         rc = kclient_call(conn, api_key, version, q, r, &arena, &a->err);
-        conn->opts.timeout_ms = a->client->opts.timeout_ms;
-    }
     *response = rc ? NULL : group_hold(g, kp_message_to_json(answered, r, version));
     arena_fini(&arena);
     json_decref(request);
@@ -141,44 +135,102 @@ int group_check(struct group_client *g, json_t *response)
     return error ? admin_refusal(g->a, slice_str(g->id), error, slice_str(message)) : ADMIN_OK;
 }
 
-static int try_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+struct pending {
+    void *request;
+    json_t *response; // the last one
+};
+
+static const void *build_pending(const struct kclient_part *part)
 {
+    return ((const struct pending *)part->items[0]->data)->request;
+}
+
+static void take_pending(const struct kclient_part *part, const void *response)
+{
+    const struct kclient_question *question = part->context;
+    struct pending *p = part->items[0]->data;
+    json_decref(p->response);
+    p->response =
+        kp_message_to_json(kp_message_of_api(question->api_key, KP_RESPONSE), response, question->version);
+    int error = group_error(p->response);
+    bool may_pass = error == KE_NOT_COORDINATOR || error == KE_COORDINATOR_NOT_AVAILABLE ||
+                    error == KE_COORDINATOR_LOAD_IN_PROGRESS || error == KE_REQUEST_TIMED_OUT ||
+                    error == KE_CONCURRENT_TRANSACTIONS;
+    (void)kclient_answered(part, part->items[0]->name, 0, (int16_t)(may_pass ? error : KE_NONE));
+}
+
+// A refusal to name the coordinator stands in for its response.
+static void end_exchange(struct group_client *g, const struct kclient_item *item, int rc,
+                         struct group_exchange *x)
+{
+    json_t *last = ((const struct pending *)item->data)->response;
+    const char *message = field_text(find_failure(last), "errorMessage");
+    if (rc == ERR_AGAIN && *message && group_error(last) == item->error)
+        (void)err_set(&g->a->err, rc, "%s: %s", kafka_error_name(item->error), message);
+    x->coordinator = item->node >= 0 && (item->err == 0 || item->err == ERR_UNSUPPORTED) ? item->node : -1;
+    x->response = NULL;
+    if (rc == 0)
+        x->response =
+            group_hold(g, item->node < 0 ? json_pack("{s:i}", "errorCode", item->error) : json_incref(last));
+    g->a->was_repeated |= item->attempts > 1;
+    json_decref(last);
+    json_decref(x->request);
+}
+
+static int call_each(struct group_client *g, int api_key, int version, struct group_exchange *each,
+                     size_t count)
+{
+    const struct kp_message_type *type = kp_message_of_api(api_key, KP_REQUEST);
+    const struct kclient_question question = {.route = g->transactional ? KCLIENT_TO_TXN_COORDINATOR
+                                                                        : KCLIENT_TO_COORDINATOR,
+                                              .api_key = api_key,
+                                              .version = version,
+                                              .items_max = 1,
+                                              .build = build_pending,
+                                              .take = take_pending,
+                                              .context = &question,
+                                              .extra_wait_ms = g->extra_wait_ms};
+    struct arena arena = {0};
+    struct kclient_item *items = arena_alloc(&arena, (count + 1) * sizeof *items);
     int rc = 0;
-    if (g->coordinator < 0) {
-        rc = group_call_node(g, -1, KP_API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION,
-                             json_pack("{s:s, s:i}", "key", g->id, "keyType", g->transactional), response);
-        if (rc == 0 && group_error(*response) == KE_NONE)
-            g->coordinator = (node_id)field_number(*response, "nodeId");
+    for (size_t i = 0; i < count; i++) {
+        const struct pending p = {.request = arena_zalloc(&arena, type->size)};
+        items[i] =
+            (struct kclient_item){.name = slice_str(each[i].id),
+                                  .node = each[i].coordinator < 0 ? KCLIENT_LOOK_UP : each[i].coordinator,
+                                  .data = arena_dup(&arena, &p, sizeof p)};
+        if (rc == 0)
+            rc = kp_message_from_json(type, p.request, each[i].request, version, KP_JSON_LOOSE, &arena,
+                                      &g->a->err);
+        if (rc == 0 && g->add_tags)
+            g->add_tags(p.request, &arena);
     }
-    if (g->coordinator >= 0)
-        rc = group_call_node(g, g->coordinator, api_key, version, json_incref(request), response);
-    int error = group_error(*response);
-    if (error == KE_NOT_COORDINATOR || error == KE_COORDINATOR_NOT_AVAILABLE ||
-        error == KE_COORDINATOR_LOAD_IN_PROGRESS || error == KE_REQUEST_TIMED_OUT ||
-        error == KE_CONCURRENT_TRANSACTIONS) {
-        const char *message = field_text(find_failure(*response), "errorMessage");
-        return err_set(&g->a->err, ERR_AGAIN, "%s: %s", kafka_error_name(error),
-                       *message ? message : kafka_error_text(error));
+    for (bool asks = rc == 0; asks;) {
+        rc = kclient_ask(g->a->client, &question, items, count, group_retries(g, KCLIENT_INSIST), &g->a->err);
+        asks = group_goes_on(g, rc);
+        for (size_t i = 0; asks && i < count; i++)
+            items[i].node = KCLIENT_LOOK_UP;
     }
+    g->a->was_repeated = false;
+    for (size_t i = 0; i < count; i++)
+        end_exchange(g, &items[i], rc, &each[i]);
+    arena_fini(&arena);
     return rc;
+}
+
+int group_call_each(struct group_client *g, int api_key, int version, struct group_exchange *each,
+                    size_t count)
+{
+    int rc = call_each(g, api_key, version, each, count);
+    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
 }
 
 static int call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
 {
-    int64_t since = 0;
-    size_t held = json_array_size(g->held);
-    int rc;
-    while ((rc = try_call(g, api_key, version, request, response)) != 0) {
-        if (rc != ERR_UNSUPPORTED)
-            g->coordinator = -1;
-        *response = NULL;
-        while (json_array_size(g->held) > held) // an outage may be long
-            json_array_remove(g->held, held);
-        if (kclient_failure_lasts(rc) || !group_retry(g, &since))
-            break;
-    }
-    json_decref(request);
-    g->a->was_repeated = since != 0;
+    struct group_exchange one = {g->id, g->coordinator, request, NULL};
+    int rc = call_each(g, api_key, version, &one, 1);
+    g->coordinator = one.coordinator;
+    *response = one.response;
     return rc;
 }
 

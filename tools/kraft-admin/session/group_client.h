@@ -47,6 +47,15 @@ int group_call(struct group_client *g, int api_key, int version, json_t *request
 // The same, but succeeds without a response if the coordinator does not have the API.
 int group_call_if_served(struct group_client *g, int api_key, int version, json_t *request,
                          json_t **response);
+// One request of an API that takes a single group.
+struct group_exchange {
+    const char *id;
+    node_id coordinator; // negative until it is found
+    json_t *request, *response;
+};
+// group_call for several groups, whose coordinators are asked at once.
+int group_call_each(struct group_client *g, int api_key, int version, struct group_exchange *each,
+                    size_t count);
 int group_error(json_t *response);                         // its first error code at any depth, or KE_NONE
 int group_check(struct group_client *g, json_t *response); // reports that error
 // Asks every broker, and lets `take` fill one object from the responses. Begins with group_release.
