@@ -5,13 +5,16 @@ import struct
 
 import group_wire
 import kraft
+import messages
 import monitoring
 import pytest
 import releases
 import replicated
 import wire
+from fake_kafka import FakeKafka
 
 FIRST_TIME = 1700000000000
+NOT_LEADER_OR_FOLLOWER = 6
 ASKED = ['Metadata', 'FindCoordinator', 'ListGroups', 'DescribeGroups', 'ConsumerGroupDescribe', 'OffsetFetch', 'ListOffsets',
          'DescribeConfigs', 'DeleteGroups', 'DescribeHistory']
 SETTINGS = {'kraft.http.console': 'off', 'offsets.topic.num.partitions': 3, 'log.retention.ms': -1}
@@ -117,3 +120,67 @@ def test_commands_outlast_a_dead_leader_and_coordinator(cluster, background):
     assert [row['end_offset'] for row in offsets] == [10] * 3 and [row['start_offset'] for row in trimmed] == [1] * 3
     assert [group['lag'] for group in listed[:3]] == [group['lag'] for group in described] == [30, 27, 24]
     assert len(deleted) == 3
+
+
+def test_previews_ask_for_many_topics_together(cluster):
+    """Topic N has N records, and every second one keeps them whatever the default."""
+    brokers = replicated.Brokers([monitoring.single(cluster, SETTINGS)])
+    lines = ['topics delete --regex u.* --dry-run', 'configs alter --all-brokers --set log.retention.ms=1000 --dry-run']
+    counts = []
+    for numbers in range(1, 3), range(3, 9):
+        for n in numbers:
+            brokers.create_topic(f'u{n}', [[1]] * n, {'retention.ms': '-1'} if n % 2 else None)
+            brokers.produce(f'u{n}', wire.batch([b'x'] * n, time=FIRST_TIME), n - 1)
+        counts.append([requests(brokers, line, ['Metadata', 'ListOffsets', 'DescribeConfigs', 'DescribeLogDirs']) for line in lines])
+    assert counts[1] == counts[0]
+    assert [(row['records'], row['destroys'][0]['records']) for row in ask(brokers.bootstrap, lines[0])] == [(n, n) for n in range(1, 9)]
+    assert sorted(row['records'] for row in ask(brokers.bootstrap, lines[1])['destroys']) == [2, 4, 6, 8]
+
+
+def test_a_restore_finds_all_coordinators_together(cluster, tmp_path):
+    brokers = replicated.Brokers([monitoring.single(cluster, SETTINGS)])
+    fill(brokers, [[1]], 10)
+    commit(brokers, range(10), 1)
+    ask(brokers.bootstrap, f'backup create {tmp_path}/b t')
+    assert requests(brokers, f'backup restore {tmp_path}/b t --as u', ['FindCoordinator']) == 1
+    assert [[row['committed_offset'] for row in group['partitions']] for group in ask(brokers.bootstrap, 'groups describe g*')] == [
+        [number] * 2 for number in range(10)]
+
+
+@pytest.fixture
+def old_kafka():
+    """Has the versions of Kafka 2.5, and a partition that ends at offset 9."""
+    server = FakeKafka()
+    versions = {'ApiVersions': 3, 'Metadata': 9, 'FindCoordinator': 3, 'DescribeGroups': 5, 'OffsetFetch': 7,
+                'ListOffsets': 5, 'DeleteRecords': 1}
+    node = {'nodeId': 1, 'host': kraft.HOST, 'port': server.port}
+    server.answers = {
+        'ApiVersions': {'apiKeys': [{'apiKey': messages.apis()[name]['key'], 'maxVersion': v} for name, v in versions.items()]},
+        'Metadata': {'brokers': [node], **of_partition(leaderId=1, replicaNodes=[1], isrNodes=[1])},
+        'FindCoordinator': node,
+        'DescribeGroups': lambda q: {'groups': [{'groupId': name, 'groupState': 'Empty'} for name in q['groups']]},
+        'OffsetFetch': lambda q: of_partition(committedOffset=len(q['groupId'])),
+        'ListOffsets': lambda q: of_partition(offset=0 if q['topics'][0]['partitions'][0]['timestamp'] == -2 else 9)}
+    yield server
+    server.close()
+
+
+def of_partition(**fields):
+    return {'topics': [{'name': 't', 'partitions': [{'partitionIndex': 0, **fields}]}]}
+
+
+def test_groups_on_a_kafka_that_takes_one_in_each_request(old_kafka):
+    assert [group['lag'] for group in ask(old_kafka.address, 'groups describe a bb')] == [8, 7]
+    assert ask(old_kafka.address, 'groups reset-offsets bb --all-topics --shift-by 1 --dry-run')['partitions'][0]['new_offset'] == 3
+
+
+def test_a_repeated_trim_spares_what_was_written_since_the_first(old_kafka):
+    offsets = []
+
+    def trim(request):
+        offsets.append(request['topics'][0]['partitions'][0]['offset'])
+        old_kafka.answers['ListOffsets'] = of_partition(offset=20)
+        return of_partition(lowWatermark=9, errorCode=NOT_LEADER_OR_FOLLOWER if len(offsets) == 1 else wire.NONE)
+    old_kafka.answers['DeleteRecords'] = trim
+    ask(old_kafka.address, 'topics trim t -p 0 --before -1')
+    assert offsets == [9, 9]

@@ -292,3 +292,17 @@ def test_a_reversal_ends_only_when_the_old_source_has_revoked_a_right(east, west
     east[1].link.before[DESCRIBE_ACLS] = lambda: time.sleep(2)
     assert 'warning' not in east.admin('mirror', 'reverse', 'revoked', '--address', east[1].link.address).stderr
     assert 'User:eve' not in west.admin('acls', 'list').stdout
+
+
+def test_each_of_several_topics_gets_its_own_cut(east, west):
+    names = ['several', 'several-b', 'several-c']
+    for count, name in enumerate(names[1:], 2):
+        east.create_topic(name, [[1]] * count)
+        write(east, name, b'both', 1)
+    mirrored(east, west, 'several')
+    for name in names:
+        wait_equal(east, west, name)
+    west.admin('mirror', 'promote', '--force', 'several')
+    for count, name in enumerate(names, 1):
+        write(east, name, b'tail', count)
+    assert cuts(west, 'several', '--dry-run') == [(1, 1), (1, 2), (1, 3)]

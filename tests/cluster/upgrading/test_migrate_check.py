@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import threading
 from pathlib import Path
 
 import pytest
@@ -110,6 +111,17 @@ def test_the_steps_follow_the_layout(imitate, brokers, voters, dynamic, layout, 
     assert (report['ready'], report['layout'], report['quorum']) == (True, layout, 'dynamic' if dynamic else 'static')
     assert not found(report, 'warning')
     assert re.search(steps, ' '.join(report['steps']))
+
+
+def test_the_brokers_are_asked_at_once(imitate):
+    cluster, both = imitate([4, 5], [1]), threading.Barrier(2)
+    usual = cluster.answers()
+
+    def list_groups(_):
+        both.wait(20)
+        return {}
+    cluster.answers = lambda: usual | {'ListGroups': list_groups}
+    assert cluster.report()['ready']
 
 
 def test_everything_in_the_way_is_named_at_once(imitate):

@@ -404,15 +404,18 @@ static void plan_topics(struct apply *p, void *entries, size_t count)
     }
     json_decref(shapes);
     json_decref(configs);
+    json_t *pruned = json_array();
     for (int32_t i = 0; p->prune[APPLY_TOPICS] && i < r.topics_count; i++) {
         const char *name = apply_string(p->a, r.topics[i].name);
         if (r.topics[i].is_internal || strncmp(name, "__", 2) == 0 || apply_is_declared(p, "topic", name))
             continue;
         apply_add_change(p, "delete", "topic", name, "with all its records");
         apply_add_step(p, (struct apply_step){.send = send_delete, .request = name, .validates = true});
-        if (p->assesses)
-            impact_of_deletion(p->a, name, NULL);
+        json_array_append_new(pruned, admin_text(r.topics[i].name));
     }
+    if (p->assesses)
+        impact_of_deletions(p->a, pruned, NULL);
+    json_decref(pruned);
 }
 
 // ---- exporting

@@ -26,6 +26,8 @@
 #define LEVEL_OF_KAFKA_3_7 19 // the highest metadata.version that a release supports names it
 #define LEVEL_OF_KAFKA_4_0 25
 #define TOPICS_PER_REQUEST 200
+#define BROKERS_AT_ONCE 64     // whose responses are in memory together
+#define API_VERSIONS_VERSION 4 // at most
 #define ENDPOINT_TYPE_CONTROLLERS 2
 
 static const struct finding_kind incomplete = {
@@ -113,7 +115,7 @@ static struct migrate_node *obtain_node(struct survey *s, node_id id)
     return &c->nodes[c->count++];
 }
 
-// These two return whether there is an answer to judge.
+// These three return whether there is an answer to judge.
 static bool call(struct survey *s, struct kclient_conn *conn, const char *subject, int api_key, int limit,
                  const void *request, void *response)
 {
@@ -122,6 +124,14 @@ static bool call(struct survey *s, struct kclient_conn *conn, const char *subjec
     if (rc)
         findings_add(s->f, &incomplete, subject, "%s failed: %s", kp_api_find(api_key)->name, s->a->err.text);
     return rc == 0;
+}
+
+static bool answered(struct survey *s, const struct kclient_errand *e, const char *subject, void *response)
+{
+    if (admin_answer(s->a, e, response) == 0)
+        return true;
+    findings_add(s->f, &incomplete, subject, "%s failed: %s", kp_api_find(e->api_key)->name, e->failure);
+    return false;
 }
 
 static bool succeeded(struct survey *s, const char *subject, int api_key, int error_code)
@@ -167,16 +177,11 @@ static void check_release(struct survey *s, struct migrate_node *n, int16_t leve
                      "Like Kafka 4.0, Kraft does not serve the protocol versions of clients before 2.1");
 }
 
-static void check_versions(struct survey *s, struct kclient_conn *conn, struct migrate_node *n,
+static void check_versions(struct survey *s, const struct kclient_errand *e, struct migrate_node *n,
                            const char *subject)
 {
-    struct kp_api_versions_request q;
     struct kp_api_versions_response r;
-    kp_api_versions_request_init(&q);
-    q.client_software_name = SLICE_LIT("kraft-admin");
-    q.client_software_version = SLICE_LIT(KRAFT_VERSION);
-    if (!call(s, conn, subject, KP_API_API_VERSIONS, 4, &q, &r) ||
-        !succeeded(s, subject, KP_API_API_VERSIONS, r.error_code))
+    if (!answered(s, e, subject, &r) || !succeeded(s, subject, KP_API_API_VERSIONS, r.error_code))
         return;
     int16_t level = 0;
     for (int32_t i = 0; i < r.supported_features_count; i++)
@@ -212,41 +217,20 @@ static void review_node_config(struct survey *s, struct migrate_node *n, const c
     n->config_read = true;
 }
 
-static void check_node_config(struct survey *s, struct kclient_conn *conn, struct migrate_node *n,
+static void check_node_config(struct survey *s, const struct kclient_errand *e, struct migrate_node *n,
                               const char *subject)
 {
-    struct kp_describe_configs_request q;
     struct kp_describe_configs_response r;
-    struct kp_describe_configs_request_describe_configs_resource resource = {
-        .resource_type = CONFIG_KIND_BROKER,
-        .resource_name = slice_str(arena_printf(&s->scratch, "%d", n->id)),
-        .configuration_keys_count = -1};
-    kp_describe_configs_request_init(&q);
-    q.resources = &resource;
-    q.resources_count = 1;
-    if (call(s, conn, subject, KP_API_DESCRIBE_CONFIGS, -1, &q, &r) &&
+    if (answered(s, e, subject, &r) &&
         succeeded(s, subject, KP_API_DESCRIBE_CONFIGS,
                   r.results_count == 1 ? r.results[0].error_code : KE_UNKNOWN_SERVER_ERROR))
         review_node_config(s, n, subject, &r.results[0]);
 }
 
-static void check_node(struct survey *s, struct kclient_conn *conn, struct migrate_node *n,
-                       const char *subject)
+static void check_groups(struct survey *s, const struct kclient_errand *e, const char *subject)
 {
-    n->kraft = kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0 ||
-               kclient_version(conn, KP_API_ROLL_CALL, -1) >= 0;
-    if (!n->kraft)
-        check_node_config(s, conn, n, subject);
-    check_versions(s, conn, n, subject);
-}
-
-static void check_groups(struct survey *s, struct kclient_conn *conn, const char *subject)
-{
-    struct kp_list_groups_request q;
     struct kp_list_groups_response r;
-    kp_list_groups_request_init(&q);
-    if (!call(s, conn, subject, KP_API_LIST_GROUPS, -1, &q, &r) ||
-        !succeeded(s, subject, KP_API_LIST_GROUPS, r.error_code))
+    if (!answered(s, e, subject, &r) || !succeeded(s, subject, KP_API_LIST_GROUPS, r.error_code))
         return;
     for (int32_t i = 0; i < r.groups_count; i++) {
         const char *name = text_of(s, r.groups[i].group_id);
@@ -255,14 +239,10 @@ static void check_groups(struct survey *s, struct kclient_conn *conn, const char
     }
 }
 
-static void check_log_dirs(struct survey *s, struct kclient_conn *conn, const char *subject)
+static void check_log_dirs(struct survey *s, const struct kclient_errand *e, const char *subject)
 {
-    struct kp_describe_log_dirs_request q;
     struct kp_describe_log_dirs_response r;
-    kp_describe_log_dirs_request_init(&q);
-    q.topics_count = -1;
-    if (!call(s, conn, subject, KP_API_DESCRIBE_LOG_DIRS, -1, &q, &r) ||
-        !succeeded(s, subject, KP_API_DESCRIBE_LOG_DIRS, r.error_code))
+    if (!answered(s, e, subject, &r) || !succeeded(s, subject, KP_API_DESCRIBE_LOG_DIRS, r.error_code))
         return;
     for (int32_t i = 0; i < r.results_count; i++) {
         const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir = &r.results[i];
@@ -279,17 +259,66 @@ static void check_log_dirs(struct survey *s, struct kclient_conn *conn, const ch
     }
 }
 
-static void check_broker(struct survey *s, struct migrate_node *n)
+// In the order in which their answers must be judged.
+static void add_questions(struct survey *s, struct kclient_errands *errands, const struct kclient_conn *conn,
+                          struct migrate_node *n)
 {
-    struct kclient_conn *conn;
-    const char *subject = node_name(s, n->id);
-    if (kclient_node(s->a->client, n->id, &conn, &s->a->err) != 0) {
-        findings_add(s->f, &incomplete, subject, "A broker cannot be reached: %s", s->a->err.text);
+    static const struct kp_list_groups_request groups = {0};
+    static const struct kp_describe_log_dirs_request dirs = {.topics_count = -1};
+    const struct kp_describe_configs_request_describe_configs_resource resource = {
+        .resource_type = CONFIG_KIND_BROKER,
+        .resource_name = slice_str(arena_printf(&s->scratch, "%d", n->id)),
+        .configuration_keys_count = -1};
+    const struct kp_describe_configs_request configs = {
+        .resources = arena_dup(&s->scratch, &resource, sizeof resource), .resources_count = 1};
+    struct kp_api_versions_request *versions = arena_alloc(&s->scratch, sizeof *versions);
+    kp_api_versions_request_init(versions);
+    versions->client_software_name = SLICE_LIT("kraft-admin");
+    versions->client_software_version = SLICE_LIT(KRAFT_VERSION);
+    n->kraft = kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0 ||
+               kclient_version(conn, KP_API_ROLL_CALL, -1) >= 0;
+    if (!n->kraft)
+        (void)kclient_errands_add(errands, n->id, KP_API_DESCRIBE_CONFIGS,
+                                  arena_dup(&s->scratch, &configs, sizeof configs));
+    kclient_errands_add(errands, n->id, KP_API_API_VERSIONS, versions)->version =
+        kclient_version(conn, KP_API_API_VERSIONS, API_VERSIONS_VERSION);
+    if (!n->broker)
         return;
+    (void)kclient_errands_add(errands, n->id, KP_API_LIST_GROUPS, &groups);
+    (void)kclient_errands_add(errands, n->id, KP_API_DESCRIBE_LOG_DIRS, &dirs);
+}
+
+static void check_answer(struct survey *s, const struct kclient_errand *e, struct migrate_node *n)
+{
+    const char *subject = node_name(s, n->id);
+    if (e->api_key == KP_API_DESCRIBE_CONFIGS)
+        check_node_config(s, e, n, subject);
+    else if (e->api_key == KP_API_API_VERSIONS)
+        check_versions(s, e, n, subject);
+    else if (e->api_key == KP_API_LIST_GROUPS)
+        check_groups(s, e, subject);
+    else
+        check_log_dirs(s, e, subject);
+}
+
+static void check_brokers(struct survey *s, unsigned first)
+{
+    struct kclient_errands errands = {.arena = &s->scratch};
+    for (unsigned i = first; i < s->c->count && i < first + BROKERS_AT_ONCE; i++) {
+        struct migrate_node *n = &s->c->nodes[i];
+        struct kclient_conn *conn;
+        if (kclient_node(s->a->client, n->id, &conn, &s->a->err) == 0)
+            add_questions(s, &errands, conn, n);
+        else
+            findings_add(s->f, &incomplete, node_name(s, n->id), "A broker cannot be reached: %s",
+                         s->a->err.text);
     }
-    check_node(s, conn, n, subject);
-    check_groups(s, conn, subject);
-    check_log_dirs(s, conn, subject);
+    struct migrate_node *n = &s->c->nodes[first];
+    for (const struct kclient_errand *e = kclient_errands_run(s->a->client, &errands); e; e = e->next) {
+        while (n->id != e->node)
+            n++;
+        check_answer(s, e, n);
+    }
 }
 
 // A controller lists all controllers. It is the one whose port was dialed, if the hosts do not tell.
@@ -330,8 +359,14 @@ static void check_controller(struct survey *s, const char *address)
         return;
     }
     struct migrate_node *n = identify_controller(s, conn, address);
+    struct kclient_errands errands = {.arena = &s->scratch};
     if (n && !n->broker)
-        check_node(s, conn, n, node_name(s, n->id));
+        add_questions(s, &errands, conn, n);
+    for (struct kclient_errand *e = errands.first; n && e; e = e->next) { // the client knows only brokers
+        e->response = arena_zalloc(&s->scratch, kp_message_of_api(e->api_key, KP_RESPONSE)->size);
+        if (call(s, conn, node_name(s, n->id), e->api_key, e->version, e->request, e->response))
+            check_answer(s, e, n);
+    }
     kclient_hangup(conn);
 }
 
@@ -473,8 +508,8 @@ static void check_all(struct survey *s, const struct kp_metadata_response *m)
     qsort(s->c->nodes, s->c->count, sizeof *s->c->nodes, compare_nodes);
     s->a->client->dial_ms = s->a->timeout_ms; // silent brokers are waited for once, and together
     (void)admin_ask_listed(s->a, m, KP_API_API_VERSIONS, NULL);
-    for (unsigned i = 0; i < s->c->count; i++) {
-        check_broker(s, &s->c->nodes[i]);
+    for (unsigned i = 0; i < s->c->count; i += BROKERS_AT_ONCE) {
+        check_brokers(s, i);
         forget_responses(s);
     }
     s->a->client->dial_ms = 0;

@@ -21,6 +21,7 @@
 
 #define OFFSET_LOCAL_START (-4) // timestamps of ListOffsets
 #define OFFSET_LAST_UPLOADED (-5)
+#define BATCH_TOPICS 200 // whose offsets and configs are read together
 
 typedef struct kp_describe_configs_response_describe_configs_result topic_configs;
 typedef struct kp_describe_configs_response_describe_configs_resource_result topic_config;
@@ -31,7 +32,7 @@ struct original {
     const listed_topic *listed;
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
     struct log_search *searches;                     // in the order of `listed`
-    topic_configs configs;
+    topic_configs configs, copy_configs;
 };
 
 void plan_say(struct planner *p, const char *list, const char *fmt, ...)
@@ -51,8 +52,14 @@ static json_t *add_row(struct planner *p, const char *list, struct slice topic, 
 
 // ---- configs
 
-static int read_configs(struct admin *a, struct slice topic, topic_configs *out)
+static int read_configs(struct admin *a, const struct kp_describe_configs_response *batch, struct slice topic,
+                        topic_configs *out)
 {
+    const topic_configs *known = configs_find_topic(batch, topic);
+    if (known) {
+        *out = *known;
+        return ADMIN_OK;
+    }
     struct kp_describe_configs_response r;
     int status = configs_fetch(a, CONFIG_RESOURCE_TOPIC, topic, false, &r);
     if (status == ADMIN_OK)
@@ -160,12 +167,11 @@ static bool is_taken_over(const struct planner *p, const struct seen_row *row, c
 }
 
 // Until the promotion, this cluster still takes what has changed there.
-static int plan_configs(struct planner *p, const struct original *o, bool promoted)
+static void plan_configs(struct planner *p, const struct original *o, bool promoted)
 {
     const struct seen_row *row = hmap_get(&p->seen[COPIED_TOPIC], o->copy->name);
-    topic_configs own;
-    int status = read_configs(p->here, o->copy->name, &own);
-    for (int32_t i = 0; status == ADMIN_OK && i < own.configs_count; i++) {
+    const topic_configs own = o->copy_configs;
+    for (int32_t i = 0; i < own.configs_count; i++) {
         const topic_config *here = &own.configs[i], *there = find_config(&o->configs, here->name);
         struct slice next =
             there && !slice_equal(there->value, here->value) ? next_value(p, there, here) : SLICE_NULL;
@@ -189,7 +195,6 @@ static int plan_configs(struct planner *p, const struct original *o, bool promot
                  (promoted || is_as_seen(there, seen.source) || !is_as_seen(here, seen.local)))
             plan_difference(p, o, &own, here, there);
     }
-    return status;
 }
 
 // ---- records
@@ -426,22 +431,17 @@ static bool follows(const struct planner *p, const mirror_topic_report *copy)
            mirror_sum_of_topic(back).waiting == 0;
 }
 
-static int plan_topic(struct planner *p, const mirror_topic_report *copy, const listed_topic *listed)
+static void plan_topic(struct planner *p, struct original o)
 {
-    struct original o = {.copy = copy, .listed = listed};
+    const mirror_topic_report *copy = o.copy;
+    const listed_topic *listed = o.listed;
     bool promoted = mirror_report_is_promoted(p->ours, copy);
     if (promoted && listed->partitions_count > copy->partitions_count) {
         plan_say(p, "obstacles",
                  SLICE_FMT " has %d partitions at the source; add as many here with 'topics alter'",
                  SLICE_ARG(copy->name), listed->partitions_count);
-        return ADMIN_OK;
+        return;
     }
-    int status = offsets_of(p->source, listed, OFFSET_EARLIEST, false, &o.starts);
-    if (status != ADMIN_OK ||
-        (status = offsets_of(p->source, listed, OFFSET_LATEST, false, &o.ends)) != ADMIN_OK ||
-        (promoted && (status = offsets_of(p->source, listed, OFFSET_LATEST, true, &o.stable)) != ADMIN_OK) ||
-        (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
-        return status;
     if (promoted)
         compare_logs(p, &o);
     for (int32_t at = 0; at < listed->partitions_count; at++) {
@@ -452,7 +452,32 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
         else if (index >= 0 && index < copy->partitions_count)
             plan_partition(p, &o, at, promoted);
     }
-    return plan_configs(p, &o, promoted);
+    plan_configs(p, &o, promoted);
+}
+
+static int plan_topics(struct planner *p, const listed_topic *topics, size_t count)
+{
+    struct partition_offset *starts, *ends, *stable;
+    struct kp_describe_configs_response there, here;
+    int status = offsets_of_all(p->source, topics, count, OFFSET_EARLIEST, false, &starts);
+    if (status != ADMIN_OK ||
+        (status = offsets_of_all(p->source, topics, count, OFFSET_LATEST, false, &ends)) != ADMIN_OK ||
+        (status = offsets_of_all(p->source, topics, count, OFFSET_LATEST, true, &stable)) != ADMIN_OK)
+        return status;
+    configs_fetch_topics(p->source, topics, count, &there);
+    configs_fetch_topics(p->here, topics, count, &here);
+    for (size_t i = 0, at = 0; i < count; at += (size_t)topics[i++].partitions_count) {
+        struct original o = {.copy = mirror_find_topic(p->ours, topics[i].name),
+                             .listed = &topics[i],
+                             .starts = starts + at,
+                             .ends = ends + at,
+                             .stable = stable + at};
+        if ((status = read_configs(p->source, &there, topics[i].name, &o.configs)) != ADMIN_OK ||
+            (status = read_configs(p->here, &here, topics[i].name, &o.copy_configs)) != ADMIN_OK)
+            break;
+        plan_topic(p, o);
+    }
+    return status;
 }
 
 static bool has_copy(const mirrors_report *here, const listed_topic *listed)
@@ -533,6 +558,8 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     int status = read_sites(&p);
     if (status == ADMIN_OK)
         plan_unshared(&p);
+    listed_topic batch[BATCH_TOPICS];
+    size_t count = 0;
     for (int32_t i = 0; status == ADMIN_OK && i < p.all.topics_count; i++) {
         const mirror_topic_report *copy = mirror_find_topic(ours, p.all.topics[i].name);
         if (!copy || !uuid_equal(copy->source_topic_id, p.all.topics[i].topic_id) || follows(&p, copy))
@@ -547,8 +574,14 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
             continue;
         }
         json_array_append_new(json_object_get(p.plan, "topics"), admin_text(copy->name));
-        status = plan_topic(&p, copy, &p.all.topics[i]);
+        batch[count++] = p.all.topics[i];
+        if (count == BATCH_TOPICS) {
+            status = plan_topics(&p, batch, count);
+            count = 0;
+        }
     }
+    if (count > 0)
+        status = plan_topics(&p, batch, count);
     admin_sort(json_object_get(p.plan, "topics"), NULL);
     admin_sort(json_object_get(p.plan, "cuts"), "topic");
     admin_sort(json_object_get(p.plan, "starts"), "topic");

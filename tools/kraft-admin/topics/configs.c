@@ -141,6 +141,31 @@ static int own_configs(struct admin *a, int8_t type, int source, struct slice na
     return status;
 }
 
+void configs_fetch_topics(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topics,
+                          size_t count, struct kp_describe_configs_response *r)
+{
+    struct kp_describe_configs_request q = {.resources =
+                                                arena_alloc(&a->arena, (count + 1) * sizeof *q.resources),
+                                            .resources_count = (int32_t)count};
+    for (size_t i = 0; i < count; i++)
+        q.resources[i] = (struct kp_describe_configs_request_describe_configs_resource){
+            .resource_type = CONFIG_RESOURCE_TOPIC,
+            .resource_name = topics[i].name,
+            .configuration_keys_count = -1};
+    if (count == 0 || admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, r) != 0)
+        *r = (struct kp_describe_configs_response){0};
+}
+
+const struct kp_describe_configs_response_describe_configs_result *
+configs_find_topic(const struct kp_describe_configs_response *r, struct slice topic)
+{
+    for (int32_t i = 0; i < r->results_count; i++)
+        if (r->results[i].resource_type == CONFIG_RESOURCE_TOPIC && r->results[i].error_code == KE_NONE &&
+            slice_equal(r->results[i].resource_name, topic))
+            return &r->results[i];
+    return NULL;
+}
+
 void configs_read_ahead(struct admin *a, json_t *topics)
 {
     struct arena scratch = {0};

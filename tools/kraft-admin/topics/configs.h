@@ -43,6 +43,12 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
 // A value for display. Unless the output is JSON, a large time or size gets units: "604800000 (7 d)".
 json_t *configs_value_json(struct admin *a, struct slice name, struct slice value);
 
+// All configs of some topics, in one request. Prints nothing; after a failure the response is empty.
+void configs_fetch_topics(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topics,
+                          size_t count, struct kp_describe_configs_response *r);
+// NULL if the response lacks the topic, or has an error for it.
+const struct kp_describe_configs_response_describe_configs_result *
+configs_find_topic(const struct kp_describe_configs_response *r, struct slice topic);
 // Reads the own configs of many topics in few requests. `topics` has a null under each name, which becomes an
 // object unless that topic fails. Prints nothing.
 void configs_read_ahead(struct admin *a, json_t *topics);

@@ -17,12 +17,14 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
+#include "core/protocol/gen/metadata_request.h"
 #include "storage/aside/cutoff.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"
 
 #define FACT_TIMEOUT_MS 5000
+#define BATCH_TOPICS 50 // whose answers from all brokers are in memory together
 
 typedef struct kp_metadata_response_metadata_response_topic listed_topic;
 typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;
@@ -33,6 +35,20 @@ struct survey {
     struct kp_metadata_response metadata; // empty if it cannot be read
     bool *silent;                         // for each of its brokers: it has failed, and is not asked again
     bool lacks_inventory;                 // the same for the controller
+};
+
+// Topics whose facts are fetched together. A change has the partitions of its topic, in the same order.
+struct batch {
+    listed_topic topics[BATCH_TOPICS];
+    struct impact_change changes[BATCH_TOPICS];
+    json_t *rows[BATCH_TOPICS]; // as for impact_report_add
+    size_t count;
+};
+
+// Consecutive errands.
+struct span {
+    const struct kclient_errand *first;
+    int32_t count;
 };
 
 // Begins a survey that needs no metadata.
@@ -85,14 +101,19 @@ static bool has_replica_on(const listed_topic *t, broker_id id)
     return false;
 }
 
-static const struct kclient_errand *ask_holders(struct survey *s, const listed_topic *t, int api,
-                                                const void *request)
+static struct span add_for_holders(struct survey *s, struct kclient_errands *errands, const listed_topic *t,
+                                   int api, const void *request)
 {
-    struct kclient_errands errands = {.arena = &s->a->arena};
-    for (int32_t b = 0; b < s->metadata.brokers_count; b++)
-        if (has_replica_on(t, s->metadata.brokers[b].node_id))
-            add_errand(s, &errands, b, api, request);
-    return run_errands(s, &errands);
+    struct span span = {0};
+    request = arena_dup(errands->arena, request, kp_message_of_api(api, KP_REQUEST)->size);
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+        if (s->silent[b] || !has_replica_on(t, s->metadata.brokers[b].node_id))
+            continue;
+        add_errand(s, errands, b, api, request);
+        if (span.count++ == 0)
+            span.first = errands->last;
+    }
+    return span;
 }
 
 // ---- offsets and sizes
@@ -121,32 +142,46 @@ static void note_size(struct impact_change *c, partition_id index, int64_t bytes
         c->partitions[i].bytes = bytes;
 }
 
-static void fetch_sizes(struct survey *s, const listed_topic *t, struct impact_change *c)
+static void note_sizes(const struct kp_describe_log_dirs_response *r, struct impact_change *c)
 {
-    int32_t *indexes = arena_alloc(&s->a->arena, (size_t)c->partitions_count * sizeof *indexes + 1);
-    for (int32_t i = 0; i < c->partitions_count; i++)
-        indexes[i] = c->partitions[i].index;
-    struct kp_describe_log_dirs_request_describable_log_dir_topic wanted = {
-        .topic = t->name, .partitions = indexes, .partitions_count = c->partitions_count};
-    const struct kp_describe_log_dirs_request q = {.topics = &wanted, .topics_count = 1};
-    for (const struct kclient_errand *e = ask_holders(s, t, KP_API_DESCRIBE_LOG_DIRS, &q); e; e = e->next) {
-        struct kp_describe_log_dirs_response r;
-        if (admin_answer(s->a, e, &r) != 0)
-            continue;
-        for (int32_t d = 0; d < r.results_count; d++)
-            for (int32_t i = 0; i < r.results[d].topics_count; i++) {
-                const struct kp_describe_log_dirs_response_describe_log_dirs_topic *found =
-                    &r.results[d].topics[i];
-                for (int32_t k = 0; slice_equal(found->name, t->name) && k < found->partitions_count; k++)
-                    note_size(c, found->partitions[k].partition_index, found->partitions[k].partition_size);
-            }
-    }
+    for (int32_t d = 0; d < r->results_count; d++)
+        for (int32_t i = 0; i < r->results[d].topics_count; i++) {
+            const struct kp_describe_log_dirs_response_describe_log_dirs_topic *found =
+                &r->results[d].topics[i];
+            for (int32_t k = 0; slice_equal(found->name, c->subject) && k < found->partitions_count; k++)
+                note_size(c, found->partitions[k].partition_index, found->partitions[k].partition_size);
+        }
 }
 
-static void fetch_segments(struct survey *s, const listed_topic *t, struct impact_change *c)
+static void fetch_sizes(struct survey *s, const listed_topic *topics, struct impact_change *const *changes,
+                        size_t count)
 {
-    const struct kp_manage_set_aside_request q = {.segments_of = t->name};
-    for (const struct kclient_errand *e = ask_holders(s, t, KP_API_MANAGE_SET_ASIDE, &q); e; e = e->next) {
+    struct kclient_errands errands = {.arena = &s->a->arena};
+    struct kp_describe_log_dirs_request_describable_log_dir_topic wanted[BATCH_TOPICS] = {0};
+    const struct kp_describe_log_dirs_request q = {.topics = wanted, .topics_count = (int32_t)count};
+    for (size_t t = 0; t < count; t++) {
+        wanted[t].topic = topics[t].name;
+        wanted[t].partitions_count = changes[t]->partitions_count;
+        wanted[t].partitions =
+            arena_alloc(errands.arena, ((size_t)wanted[t].partitions_count + 1) * sizeof(int32_t));
+        for (int32_t i = 0; i < wanted[t].partitions_count; i++)
+            wanted[t].partitions[i] = changes[t]->partitions[i].index;
+    }
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+        size_t t = 0;
+        while (t < count && !has_replica_on(&topics[t], s->metadata.brokers[b].node_id))
+            t++;
+        if (t < count)
+            add_errand(s, &errands, b, KP_API_DESCRIBE_LOG_DIRS, &q);
+    }
+    for (const struct kclient_errand *e = run_errands(s, &errands); e; e = e->next)
+        for (size_t t = 0; e->response && t < count; t++)
+            note_sizes(e->response, changes[t]);
+}
+
+static void take_segments(struct survey *s, struct span span, struct impact_change *c)
+{
+    for (const struct kclient_errand *e = span.first; span.count-- > 0; e = e->next) {
         struct kp_manage_set_aside_response r;
         if (admin_answer(s->a, e, &r) != 0)
             continue;
@@ -171,14 +206,13 @@ static listed_topic without_silent_leaders(const struct survey *s, const listed_
     return copy;
 }
 
-static struct impact_readers fetch_readers(struct survey *s, const listed_topic *t)
+static struct impact_readers take_readers(struct survey *s, struct span span, const listed_topic *t)
 {
-    const struct kp_describe_clients_request q = {.topic = t->name};
     struct strbuf ids = {0};
     bool complete = s->metadata.brokers_count > 0;
     for (int32_t b = 0; b < s->metadata.brokers_count; b++)
         complete &= !s->silent[b] || !has_replica_on(t, s->metadata.brokers[b].node_id);
-    for (const struct kclient_errand *e = ask_holders(s, t, KP_API_DESCRIBE_CLIENTS, &q); e; e = e->next) {
+    for (const struct kclient_errand *e = span.first; span.count-- > 0; e = e->next) {
         struct kp_describe_clients_response r;
         bool told = admin_answer(s->a, e, &r) == 0 && r.error_code == KE_NONE && r.readers_count >= 0;
         complete &= told && !r.readers_partial;
@@ -208,29 +242,75 @@ static struct impact_undo fetch_undo(struct admin *a, struct slice topic)
     return (struct impact_undo){.ms = lacks ? 0 : IMPACT_UNKNOWN};
 }
 
-// The change has the partitions of `t`, in the same order.
-static void fetch_and_report(struct survey *s, const listed_topic *t, struct impact_change *c, json_t *row)
+// Of the topics that ask for `place`. Those with the same timestamp share their requests.
+static void fetch_offsets(struct survey *s, struct batch *b, int place, int64_t now_ms)
 {
-    int64_t timestamps[IMPACT_PLACES];
-    int places = impact_questions(c, group_wall_ms(), timestamps);
-    if (places > 0 && t->partitions_count > 0) {
-        fetch_sizes(s, t, c);
-        const listed_topic reachable = without_silent_leaders(s, t);
-        for (int place = 0; place < places; place++) {
-            struct partition_offset *found = NULL;
-            (void)offsets_try(s->a, &reachable, timestamps[place], false, &found);
-            for (int32_t i = 0; i < t->partitions_count; i++)
-                if (found[i].error == KE_NONE)
-                    c->partitions[i].offsets[place] = found[i].offset;
+    bool done[BATCH_TOPICS] = {false};
+    for (;;) {
+        listed_topic topics[BATCH_TOPICS];
+        struct impact_change *changes[BATCH_TOPICS];
+        int64_t timestamps[IMPACT_PLACES], timestamp = 0;
+        size_t count = 0;
+        for (size_t t = 0; t < b->count; t++) {
+            if (done[t] || b->topics[t].partitions_count == 0 ||
+                impact_questions(&b->changes[t], now_ms, timestamps) <= place ||
+                (count > 0 && timestamps[place] != timestamp))
+                continue;
+            done[t] = true;
+            timestamp = timestamps[place];
+            topics[count] = b->topics[t];
+            changes[count++] = &b->changes[t];
         }
+        if (count == 0)
+            return;
+        if (place == 0) // also finds the silent brokers
+            fetch_sizes(s, topics, changes, count);
+        for (size_t t = 0; t < count; t++)
+            topics[t] = without_silent_leaders(s, &topics[t]);
+        const struct partition_offset *found = offsets_try_all(s->a, topics, count, timestamp);
+        for (size_t t = 0; t < count; t++)
+            for (int32_t i = 0; i < topics[t].partitions_count; i++, found++)
+                if (found->error == KE_NONE)
+                    changes[t]->partitions[i].offsets[place] = found->offset;
     }
-    if (impact_wants_segments(c))
-        fetch_segments(s, t, c);
-    if (impact_wants_undo(c))
-        c->undo = fetch_undo(s->a, t->name);
-    if (impact_wants_readers(c))
-        c->readers = fetch_readers(s, t);
-    impact_report_add(s->a, c, row);
+}
+
+// The APIs for segments, readers and the history take one topic.
+static void fetch_and_report(struct survey *s, struct batch *b)
+{
+    struct kclient_errands errands = {.arena = &s->a->arena};
+    struct span segments[BATCH_TOPICS] = {0}, readers[BATCH_TOPICS] = {0};
+    for (int place = 0; place < IMPACT_PLACES; place++)
+        fetch_offsets(s, b, place, group_wall_ms());
+    for (size_t i = 0; i < b->count; i++) {
+        const listed_topic *t = &b->topics[i];
+        if (impact_wants_segments(&b->changes[i]))
+            segments[i] = add_for_holders(s, &errands, t, KP_API_MANAGE_SET_ASIDE,
+                                          &(struct kp_manage_set_aside_request){.segments_of = t->name});
+        if (impact_wants_readers(&b->changes[i]))
+            readers[i] = add_for_holders(s, &errands, t, KP_API_DESCRIBE_CLIENTS,
+                                         &(struct kp_describe_clients_request){.topic = t->name});
+    }
+    (void)run_errands(s, &errands);
+    for (size_t i = 0; i < b->count; i++) {
+        struct impact_change *c = &b->changes[i];
+        take_segments(s, segments[i], c);
+        if (impact_wants_undo(c))
+            c->undo = fetch_undo(s->a, c->subject);
+        if (impact_wants_readers(c))
+            c->readers = take_readers(s, readers[i], &b->topics[i]);
+        impact_report_add(s->a, c, b->rows[i]);
+    }
+}
+
+static struct impact_change *add_topic(struct survey *s, struct batch *b, const listed_topic *t,
+                                       struct impact_change change, json_t *row)
+{
+    list_partitions(s, t, &change);
+    b->topics[b->count] = *t;
+    b->rows[b->count] = row;
+    b->changes[b->count] = change;
+    return &b->changes[b->count++];
 }
 
 // ---- configs
@@ -266,27 +346,35 @@ static bool needs_broker_keys(const struct config_edits *edits)
 }
 
 static void ask_for_configs(struct survey *s, struct kclient_errands *errands, int32_t broker,
-                            const listed_topic *t, const struct config_edits *edits)
+                            const struct batch *b, const struct config_edits *edits)
 {
     // These are not among the synonyms of a topic's keys; the last two only on Apache Kafka.
     struct slice broker_keys[] = {SLICE_LIT(CLEANUP_PAUSED_KEY), SLICE_LIT("log.retention.minutes"),
                                   SLICE_LIT("log.retention.hours")};
-    struct kp_describe_configs_request_describe_configs_resource resources[] = {
-        {.resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = t->name, .configuration_keys_count = -1},
-        {.resource_type = CONFIG_RESOURCE_BROKER,
-         .resource_name = slice_str(arena_printf(&s->a->arena, "%d", s->metadata.brokers[broker].node_id)),
-         .configuration_keys = arena_dup(errands->arena, broker_keys, sizeof broker_keys),
-         .configuration_keys_count = sizeof broker_keys / sizeof *broker_keys}};
-    const struct kp_describe_configs_request q = {.resources =
-                                                      arena_dup(errands->arena, resources, sizeof resources),
-                                                  .resources_count = needs_broker_keys(edits) ? 2 : 1,
-                                                  .include_synonyms = true};
+    broker_id id = s->metadata.brokers[broker].node_id;
+    struct kp_describe_configs_request q = {
+        .resources = arena_alloc(errands->arena, (b->count + 1) * sizeof *q.resources),
+        .include_synonyms = true};
+    for (const listed_topic *t = b->topics; t < b->topics + b->count; t++)
+        if (has_replica_on(t, id))
+            q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
+                .resource_type = CONFIG_RESOURCE_TOPIC,
+                .resource_name = t->name,
+                .configuration_keys_count = -1};
+    if (q.resources_count == 0)
+        return;
+    if (needs_broker_keys(edits))
+        q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
+            .resource_type = CONFIG_RESOURCE_BROKER,
+            .resource_name = slice_str(arena_printf(errands->arena, "%d", id)),
+            .configuration_keys = arena_dup(errands->arena, broker_keys, sizeof broker_keys),
+            .configuration_keys_count = sizeof broker_keys / sizeof *broker_keys};
     add_errand(s, errands, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(errands->arena, &q, sizeof q));
 }
 
 // Adds what the edits change on one broker. False if it does not tell.
 static bool compare_on(struct survey *s, const struct kclient_errand *e, const struct config_edits *edits,
-                       struct cleanup_change *change)
+                       struct slice topic, struct cleanup_change *change)
 {
     struct kp_describe_configs_response r;
     if (admin_answer(s->a, e, &r) != 0)
@@ -294,6 +382,9 @@ static bool compare_on(struct survey *s, const struct kclient_errand *e, const s
     struct strbuf settings = {0};
     bool told = false;
     for (int32_t i = 0; i < r.results_count; i++) {
+        if (r.results[i].resource_type == CONFIG_RESOURCE_TOPIC &&
+            !slice_equal(r.results[i].resource_name, topic))
+            continue;
         told |= r.results[i].resource_type == CONFIG_RESOURCE_TOPIC && r.results[i].error_code == KE_NONE;
         add_synonyms(&settings, &r.results[i]);
     }
@@ -323,25 +414,34 @@ static void fetch_uncounted(struct survey *s, struct impact_change *c)
 }
 
 // `only` is the broker whose own defaults change, or else negative.
-static void report_configs(struct survey *s, const listed_topic *t, const struct config_edits *edits,
-                           int64_t only)
+static void report_configs(struct survey *s, const struct config_edits *edits, int64_t only)
 {
-    struct impact_change c = {.kind = IMPACT_CONFIGS};
-    struct kclient_errands errands = {.arena = &s->a->arena};
-    bool told = false;
-    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
-        broker_id id = s->metadata.brokers[b].node_id;
-        if ((only < 0 || id == only) && has_replica_on(t, id))
-            ask_for_configs(s, &errands, b, t, edits);
+    struct arena kept = s->a->arena; // the answers about thousands of topics must not add up
+    arena_init(&s->a->arena);
+    for (int32_t next = 0; next < s->metadata.topics_count; arena_reset(&s->a->arena)) {
+        struct batch b = {0};
+        struct kclient_errands errands = {.arena = &s->a->arena};
+        for (; next < s->metadata.topics_count && b.count < BATCH_TOPICS; next++)
+            if (only < 0 || has_replica_on(&s->metadata.topics[next], (broker_id)only))
+                (void)add_topic(s, &b, &s->metadata.topics[next],
+                                (struct impact_change){.kind = IMPACT_CONFIGS}, NULL);
+        for (int32_t i = 0; i < s->metadata.brokers_count; i++)
+            if (only < 0 || s->metadata.brokers[i].node_id == only)
+                ask_for_configs(s, &errands, i, &b, edits);
+        (void)run_errands(s, &errands);
+        for (struct impact_change *c = b.changes; c < b.changes + b.count; c++) {
+            bool told = false;
+            for (const struct kclient_errand *e = errands.first; e; e = e->next)
+                told |= compare_on(s, e, edits, c->subject, &c->cleanup);
+            c->cleanup.unknown = !told;
+            c->cleanup.min_isr.alone = cleanup_change_is_only_min_isr(edits);
+            if (c->cleanup.min_isr.after > 0)
+                fetch_uncounted(s, c);
+        }
+        fetch_and_report(s, &b);
     }
-    for (const struct kclient_errand *e = run_errands(s, &errands); e; e = e->next)
-        told |= compare_on(s, e, edits, &c.cleanup);
-    c.cleanup.unknown = !told;
-    c.cleanup.min_isr.alone = cleanup_change_is_only_min_isr(edits);
-    list_partitions(s, t, &c);
-    if (c.cleanup.min_isr.after > 0)
-        fetch_uncounted(s, &c);
-    fetch_and_report(s, t, &c, NULL);
+    arena_fini(&s->a->arena);
+    s->a->arena = kept;
 }
 
 // ---- the limit of cutoff files
@@ -501,15 +601,8 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
             NULL);
     if (reaches_cutoffs)
         report_cutoffs(&s, &edits, only);
-    struct arena kept = a->arena; // the answers about thousands of topics must not add up
-    arena_init(&a->arena);
-    for (int32_t i = 0; reaches_topics && i < s.metadata.topics_count; i++) {
-        if (only < 0 || has_replica_on(&s.metadata.topics[i], (broker_id)only))
-            report_configs(&s, &s.metadata.topics[i], &edits, only);
-        arena_reset(&a->arena);
-    }
-    arena_fini(&a->arena);
-    a->arena = kept;
+    if (reaches_topics)
+        report_configs(&s, &edits, only);
     survey_end(&s);
 }
 
@@ -518,7 +611,7 @@ void impact_of_resuming(struct admin *a, const char *topic)
     const struct config_edits edits = {.layer = CONFIG_SOURCE_TOPIC, .lifts_hold = true};
     struct survey s;
     if (survey_begin(&s, a, topic))
-        report_configs(&s, s.metadata.topics, &edits, -1);
+        report_configs(&s, &edits, -1);
     else
         impact_report_add(
             a, &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true}, NULL);
@@ -575,31 +668,56 @@ json_t *impact_undo_of_reset(struct admin *a, bool share, int64_t replaced)
     return undo_outlook_of_reset(undo, replaced);
 }
 
-void impact_of_deletion(struct admin *a, const char *topic, json_t *row)
+static void report_deletions(struct admin *a, const json_t *names, const json_t *rows, size_t first)
 {
-    struct impact_partition unknown = impact_partition(0, 0);
-    struct impact_change c = {IMPACT_DELETE_TOPIC, slice_str(topic), .partitions = &unknown,
-                              .partitions_count = 1, .undo.ms = IMPACT_UNKNOWN};
+    struct kp_metadata_request q = {.topics = arena_zalloc(&a->arena, BATCH_TOPICS * sizeof *q.topics)};
+    struct batch b = {0};
     struct survey s;
-    if (survey_begin(&s, a, topic)) {
-        list_partitions(&s, s.metadata.topics, &c);
-        fetch_and_report(&s, s.metadata.topics, &c, row);
-    } else {
-        impact_report_add(a, &c, row);
+    for (size_t i = first; i < json_array_size(names) && q.topics_count < BATCH_TOPICS; i++)
+        q.topics[q.topics_count++].name = slice_str(json_string_value(json_array_get(names, i)));
+    survey_mute(&s, a);
+    if (admin_call(a, KP_API_METADATA, &q, &s.metadata) != 0)
+        s.metadata = (struct kp_metadata_response){0};
+    s.silent = arena_zalloc(&a->arena, ((size_t)s.metadata.brokers_count + 1) * sizeof *s.silent);
+    for (int32_t i = 0; i < q.topics_count; i++) {
+        struct impact_partition unknown = impact_partition(0, 0);
+        struct impact_change c = {IMPACT_DELETE_TOPIC, q.topics[i].name, .partitions = &unknown,
+                                  .partitions_count = 1, .undo.ms = IMPACT_UNKNOWN};
+        json_t *row = json_array_get(rows, first + (size_t)i);
+        int32_t at = 0;
+        while (at < s.metadata.topics_count && !slice_equal(s.metadata.topics[at].name, c.subject))
+            at++;
+        if (at < s.metadata.topics_count && s.metadata.topics[at].error_code == KE_NONE)
+            (void)add_topic(&s, &b, &s.metadata.topics[at], c, row);
+        else
+            impact_report_add(a, &c, row);
     }
+    fetch_and_report(&s, &b);
     survey_end(&s);
+}
+
+void impact_of_deletions(struct admin *a, const json_t *names, const json_t *rows)
+{
+    struct arena kept = a->arena;
+    arena_init(&a->arena);
+    for (size_t first = 0; first < json_array_size(names); first += BATCH_TOPICS) {
+        report_deletions(a, names, rows, first);
+        arena_reset(&a->arena);
+    }
+    arena_fini(&a->arena);
+    a->arena = kept;
 }
 
 void impact_of_trim(struct admin *a, const listed_topic *topic, const struct partition_offset *cuts)
 {
-    struct impact_change c = {.kind = IMPACT_TRIM};
+    struct batch b = {0};
     struct survey s;
     (void)survey_begin(&s, a, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(topic->name)));
-    list_partitions(&s, topic, &c);
-    for (int32_t i = 0; i < c.partitions_count; i++)
+    struct impact_change *c = add_topic(&s, &b, topic, (struct impact_change){.kind = IMPACT_TRIM}, NULL);
+    for (int32_t i = 0; i < c->partitions_count; i++)
         if (cuts[i].error == KE_NONE)
-            c.partitions[i].offsets[IMPACT_CUT] = cuts[i].offset;
-    fetch_and_report(&s, topic, &c, NULL);
+            c->partitions[i].offsets[IMPACT_CUT] = cuts[i].offset;
+    fetch_and_report(&s, &b);
     survey_end(&s);
 }
 
@@ -621,7 +739,7 @@ void impact_of_replicas(struct admin *a, const char *topic, partition_id only, i
                 impact_partition(p->partition_index, p->replicas_count - p->removing_count);
     }
     if (listed)
-        fetch_sizes(&s, s.metadata.topics, &c);
+        fetch_sizes(&s, s.metadata.topics, (struct impact_change *[]){&c}, 1);
     impact_report_add(a, &c, NULL);
     survey_end(&s);
 }

@@ -20,8 +20,8 @@ void impact_of_resuming(struct admin *a, const char *topic);
 // Refuses a deletion or a trim of a protected topic as the cluster would, whose APIs for those have no dry
 // run. ADMIN_OK also if the topic's configs cannot be read. Only this function prints.
 int impact_check_protection(struct admin *a, const char *topic, enum protected_from change);
-// `row` as for impact_report_add.
-void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
+// Of an array of topic names. `rows` is NULL, or has a row for each as for impact_report_add.
+void impact_of_deletions(struct admin *a, const json_t *names, const json_t *rows);
 // `change` is of the kind IMPACT_OFFSETS or IMPACT_DELETE_GROUP. *known starts as NULL, and spares the next
 // groups a request while the arena lasts.
 void impact_of_offsets(struct admin *a, struct impact_change change, const struct impact_undo **known,

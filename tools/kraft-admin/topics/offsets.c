@@ -8,15 +8,19 @@
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 
-static int list_offsets(struct admin *a, const topic_metadata *topic, struct kclient_offset_query query,
-                        enum kclient_patience patience, struct partition_offset **out)
+static int list_offsets(struct admin *a, const topic_metadata *topics, size_t topics_count,
+                        struct kclient_offset_query query, enum kclient_patience patience,
+                        struct partition_offset **out)
 {
-    size_t count = (size_t)topic->partitions_count;
-    struct kclient_offset *rows = arena_zalloc(&a->arena, (count + 1) * sizeof *rows);
-    for (size_t i = 0; i < count; i++)
-        rows[i].item = (struct kclient_item){.name = topic->name,
-                                             .partition = topic->partitions[i].partition_index,
-                                             .node = topic->partitions[i].leader_id};
+    size_t count = 0;
+    for (size_t i = 0; i < topics_count; i++)
+        count += (size_t)topics[i].partitions_count;
+    struct kclient_offset *rows = arena_zalloc(&a->arena, (count + 1) * sizeof *rows), *row = rows;
+    for (const topic_metadata *t = topics; t < topics + topics_count; t++)
+        for (int32_t i = 0; i < t->partitions_count; i++, row++)
+            row->item = (struct kclient_item){.name = t->name,
+                                              .partition = t->partitions[i].partition_index,
+                                              .node = t->partitions[i].leader_id};
     int rc = kclient_list_offsets(a->client, query, rows, count, admin_retries(a, patience), &a->err);
     *out = arena_alloc(&a->arena, (count + 1) * sizeof **out);
     for (size_t i = 0; i < count; i++) {
@@ -32,14 +36,29 @@ static int list_offsets(struct admin *a, const topic_metadata *topic, struct kcl
 int offsets_try(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
                 struct partition_offset **out)
 {
-    return list_offsets(a, topic, (struct kclient_offset_query){timestamp, read_committed, false},
+    return list_offsets(a, topic, 1, (struct kclient_offset_query){timestamp, read_committed, false},
                         KCLIENT_BRIEF, out);
 }
 
 int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
                struct partition_offset **out)
 {
-    int rc = list_offsets(a, topic, (struct kclient_offset_query){timestamp, read_committed, false},
+    return offsets_of_all(a, topic, 1, timestamp, read_committed, out);
+}
+
+struct partition_offset *offsets_try_all(struct admin *a, const topic_metadata *topics, size_t count,
+                                         int64_t timestamp)
+{
+    struct partition_offset *rows = NULL;
+    (void)list_offsets(a, topics, count, (struct kclient_offset_query){.timestamp = timestamp}, KCLIENT_BRIEF,
+                       &rows);
+    return rows;
+}
+
+int offsets_of_all(struct admin *a, const topic_metadata *topics, size_t count, int64_t timestamp,
+                   bool read_committed, struct partition_offset **out)
+{
+    int rc = list_offsets(a, topics, count, (struct kclient_offset_query){timestamp, read_committed, false},
                           KCLIENT_FOLLOW, out);
     return rc ? admin_failed(a, rc) : ADMIN_OK;
 }

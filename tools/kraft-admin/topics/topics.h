@@ -45,6 +45,12 @@ int offsets_of(struct admin *a, const struct kp_metadata_response_metadata_respo
 // other leaders are filled.
 int offsets_try(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                 int64_t timestamp, bool read_committed, struct partition_offset **out);
+// Both for an array of topics. The rows of each follow those of the one before.
+int offsets_of_all(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topics,
+                   size_t count, int64_t timestamp, bool read_committed, struct partition_offset **out);
+struct partition_offset *offsets_try_all(struct admin *a,
+                                         const struct kp_metadata_response_metadata_response_topic *topics,
+                                         size_t count, int64_t timestamp);
 // Prints what an election would do. `topic` NULL: all topics; `only` -1: all partitions.
 int topics_elect_preview(struct admin *a, const char *topic, int32_t only, bool unclean);
 

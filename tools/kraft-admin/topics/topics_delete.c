@@ -3,12 +3,15 @@
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
+#include "core/protocol/gen/describe_configs_response.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
-#define PREVIEW_MS 5000 // for finding the groups
+#define PREVIEW_MS 5000    // for finding the groups
+#define PREVIEW_TOPICS 200 // that are looked at together
 
 static const struct {
     const char *topic, *loss;
@@ -56,14 +59,11 @@ static bool add_readers(struct admin *a, json_t *rows)
     return complete;
 }
 
-static json_t *preview_row(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic)
+static json_t *preview_row(const named_topic *topic, const struct partition_offset *start,
+                           const struct partition_offset *end)
 {
-    struct partition_offset *start = NULL;
-    struct partition_offset *end = NULL;
     json_int_t records = 0;
     bool partial = false;
-    (void)offsets_try(a, topic, OFFSET_EARLIEST, false, &start);
-    (void)offsets_try(a, topic, OFFSET_LATEST, false, &end);
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         bool known = !start[i].error && !end[i].error;
         records += known ? end[i].offset - start[i].offset : 0;
@@ -74,6 +74,54 @@ static json_t *preview_row(struct admin *a, const struct kp_metadata_response_me
                      "groups");
 }
 
+static bool may_be_protected(const struct kp_describe_configs_response *configs, struct slice topic)
+{
+    const struct kp_describe_configs_response_describe_configs_result *r = configs_find_topic(configs, topic);
+    for (int32_t i = 0; r && i < r->configs_count; i++)
+        if (slice_equal_str(r->configs[i].name, PROTECTED_KEY))
+            return protection_is_on(r->configs[i].value);
+    return r == NULL;
+}
+
+// Adds a row for each topic that could be deleted. One that has an obstacle is asked for alone, for the
+// reason.
+static int preview_some(struct admin *a, const json_t *names, json_t *rows)
+{
+    named_topic topics[PREVIEW_TOPICS] = {0};
+    const named_topic **found;
+    struct kp_describe_configs_response configs;
+    int status = ADMIN_OK, timeout_ms = PREVIEW_MS < a->timeout_ms ? PREVIEW_MS : a->timeout_ms;
+    size_t count = 0;
+    kclient_set_timeout(a->client, timeout_ms);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        topics[i].name = slice_str(names_at(names, i));
+    configs_fetch_topics(a, topics, json_array_size(names), &configs);
+    int rc = admin_find_topics(a, names, &found);
+    if (rc != 0 || (rc = kclient_refresh(a->client, &a->err)) != 0)
+        return admin_failed(a, rc);
+    for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); i++) {
+        const char *name = names_at(names, i);
+        struct kp_metadata_response m;
+        int refused = may_be_protected(&configs, slice_str(name))
+                          ? impact_check_protection(a, name, PROTECTED_FROM_DELETION)
+                          : ADMIN_OK;
+        kclient_set_timeout(a->client, timeout_ms);
+        if (refused != ADMIN_OK)
+            status = refused;
+        else if (found[i] && found[i]->error_code == KE_NONE)
+            topics[count++] = *found[i];
+        else if ((rc = admin_find_leaders(a, name, &m)) == 0)
+            topics[count++] = m.topics[0];
+        else if (rc != ERR_NOTFOUND || !args_flag(&a->args, "if-exists"))
+            status = admin_failed(a, rc);
+    }
+    const struct partition_offset *starts = offsets_try_all(a, topics, count, OFFSET_EARLIEST);
+    const struct partition_offset *ends = offsets_try_all(a, topics, count, OFFSET_LATEST);
+    for (size_t i = 0, at = 0; i < count; at += (size_t)topics[i++].partitions_count)
+        json_array_append_new(rows, preview_row(&topics[i], starts + at, ends + at));
+    return status;
+}
+
 static int preview(struct admin *a, const json_t *names)
 {
     static const struct view view = {
@@ -82,19 +130,12 @@ static int preview(struct admin *a, const json_t *names)
                 "partition{partitions#}, read by {groups|no group}{groups_partial? as far as is known:}"};
     json_t *rows = json_array();
     int status = ADMIN_OK;
-    for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); i++) {
-        struct kp_metadata_response m;
-        int refused = impact_check_protection(a, names_at(names, i), PROTECTED_FROM_DELETION);
-        kclient_set_timeout(a->client, PREVIEW_MS < a->timeout_ms ? PREVIEW_MS : a->timeout_ms);
-        if (refused != ADMIN_OK) {
-            status = refused;
-            continue;
-        }
-        int rc = admin_find_leaders(a, names_at(names, i), &m);
-        if (rc == 0)
-            json_array_append_new(rows, preview_row(a, &m.topics[0]));
-        else if (rc != ERR_NOTFOUND || !args_flag(&a->args, "if-exists"))
-            status = admin_failed(a, rc);
+    json_t *some = json_array();
+    for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); json_array_clear(some)) {
+        while (i < json_array_size(names) && json_array_size(some) < PREVIEW_TOPICS)
+            json_array_append(some, json_array_get(names, i++));
+        int step = preview_some(a, some, rows);
+        status = step == ADMIN_OK ? status : step;
     }
     a->muted = true;
     bool partial = json_array_size(rows) > 0 && !add_readers(a, rows);
@@ -103,8 +144,10 @@ static int preview(struct admin *a, const json_t *names)
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
         json_object_set_new(row, "groups_partial", json_boolean(partial));
-        impact_of_deletion(a, field_text(row, "topic"), row);
+        json_array_append(some, json_object_get(row, "topic"));
     }
+    impact_of_deletions(a, some, rows);
+    json_decref(some);
     (void)admin_print(a, rows, &view);
     return status;
 }
