@@ -479,7 +479,9 @@ void controller_node_process(struct controller_node *cn)
         replay_own(cn, op, &records, b->base_offset + b->count);
         batch_add_values(b, &records);
         list_add_tail(&b->ops, &op->link);
-        if (b->bytes >= CONTROLLER_BATCH_BYTES || b->count >= QUORUM_BATCH_RECORDS_MAX) {
+        if (b->count >= CONTROLLER_TURN_RECORDS) // the rest waits for the next turn, which its write brings
+            break;
+        if (b->bytes >= CONTROLLER_BATCH_BYTES) {
             go = batch_propose(cn, b);
             b = NULL;
         }

@@ -11,8 +11,9 @@
 
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
 #define CONTROLLER_OUTSTANDING_BYTES (1024 * 1024) // above this much in flight the queue waits
-#define CONTROLLER_TICK_MS 250   // sessions are looked at this often: a fraction of the shortest timeout
-#define CONTROLLER_PAUSE_MS 1000 // a longer gap between ticks is a pause of the controller itself
+#define CONTROLLER_TURN_RECORDS 4000 // no further operation is decided in a turn, so that Raft is served
+#define CONTROLLER_TICK_MS 250       // sessions are looked at this often: a fraction of the shortest timeout
+#define CONTROLLER_PAUSE_MS 1000     // a longer gap between ticks is a pause of the controller itself
 #define CONTROLLER_BALANCE_PAUSE_MS 250 // between the batches of a balance run, for clients to follow
 #define CONTROLLER_OBSERVER_FORGET_MS                                                                        \
     300000                             // an observer that has not fetched for so long is no longer listed
