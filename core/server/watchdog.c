@@ -265,9 +265,13 @@ static int32_t smallest_shared_isr(struct server *s)
 {
     const struct image *image = s->broker_ready ? broker_image(&s->broker) : NULL;
     int32_t smallest = 0;
-    for (struct image_walk at = {0}; image && image_walk_next(image, IMAGE_SET_ISR, s->config->id, &at);)
-        if (at.partition->isr_count > 1 && (smallest == 0 || at.partition->isr_count < smallest))
-            smallest = at.partition->isr_count;
+    for (struct image_walk at = {0}; image && image_walk_next(image, IMAGE_SET_ISR, s->config->id, &at);) {
+        // An eligible replica can take over from the last member, once that is fenced.
+        int32_t size =
+            at.partition->isr_count == 1 && at.partition->elr_count > 0 ? 2 : at.partition->isr_count;
+        if (size > 1 && (smallest == 0 || size < smallest))
+            smallest = size;
+    }
     // Its clients must leave even after it has left every ISR.
     if (image && smallest == 0 &&
         image_set_count(image, IMAGE_SET_REPLICA, s->config->id) >
