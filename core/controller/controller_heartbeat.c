@@ -20,6 +20,9 @@
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
 
+#define EXPIRY_RECORDS                                                                                       \
+    4000 // further brokers wait for the next tick, so that a lost zone does not pause the loop
+
 enum state { FENCED, UNFENCED, CONTROLLED_SHUTDOWN, SHUTDOWN_NOW };
 
 static enum state state_of(const struct image_broker *b)
@@ -252,6 +255,8 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
             controller__remove_from_isrs(c, b->id, false, records);
         else
             (void)fence(c, b, gone ? FENCE_PROCESS_GONE : FENCE_SESSION_EXPIRED, records);
+        if (records->count >= EXPIRY_RECORDS)
+            break;
         controller__staged(c, &stage, records);
     }
     controller__stage_end(c, &stage);
