@@ -12,6 +12,7 @@ struct copy_timer {
     log_offset end;     // of the append that is being timed; 0 none
     time_ms began;      // its time
     int32_t longest_ms; // since the last reading, rounded up; 0 nothing was timed
+    int32_t last_ms;    // the last reading that was not 0
 };
 
 static inline void copy_timer_start(struct copy_timer *t, log_offset end, time_ms now)
@@ -45,6 +46,7 @@ static inline int32_t copy_timer_read(struct copy_timer *t, time_ms now)
 {
     copy_timer_count(t, now);
     int32_t longest = t->longest_ms;
+    t->last_ms = longest > 0 ? longest : t->last_ms;
     t->longest_ms = 0;
     return longest;
 }

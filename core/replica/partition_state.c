@@ -372,7 +372,7 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end, tim
         if (o->log_end == s->log_end && in_sync) {
             o->caught_up_ms = now;
         }
-        if (o->log_end < log_end && (in_sync || o->demotion >= DEMOTION_PROBATION)) {
+        if (o->log_end < log_end && (in_sync || o->demotion >= DEMOTION_PROBATION || waits_for(s, o, now))) {
             copy_timer_start(&o->timer, log_end, now);
         }
     }

@@ -99,7 +99,7 @@ void partition_unref(struct partition *p)
 // It reads first, so that busy loops do not fight over the flag.
 static void note_moved_bounds(struct partition *p)
 {
-    if (p->state.role != REPLICA_FOLLOWER && !p->env->bounds_moved) {
+    if (p->state.role != REPLICA_FOLLOWER && p->env != NULL && !p->env->bounds_moved) {
         p->env->bounds_moved = true;
     }
 }

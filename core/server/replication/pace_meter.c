@@ -69,13 +69,16 @@ void pace_meter_add(struct pace_meter *m, struct partition *p)
     mutex_unlock(&m->lock);
 }
 
-// ---- one partition ----
-static void add_sample(struct reading *r, struct sample s, bool in_sync)
+static void add_sample(struct reading *r, struct sample s)
 {
     if (s.wait_ms > 0)
         strbuf_add(&r->samples, &s, sizeof s);
-    if (in_sync && s.wait_ms > r->report->commit_ms)
-        r->report->commit_ms = s.wait_ms;
+}
+
+static void note_commit(struct reading *r, int32_t wait_ms)
+{
+    if (wait_ms > r->report->commit_ms)
+        r->report->commit_ms = wait_ms;
 }
 
 static void pair_samples(struct strbuf *samples, size_t from, broker_id self)
@@ -92,20 +95,26 @@ static void pair_samples(struct strbuf *samples, size_t from, broker_id self)
 static bool read_timers(struct reading *r, struct partition_state *s, time_ms now)
 {
     size_t from = r->samples.len / sizeof(struct sample);
-    bool runs = false;
+    bool runs = false, waited = false;
     for (struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
-        bool in_sync = partition_state_in_maximal_isr(s, o->id), demoted = o->demotion != DEMOTION_NONE;
-        if (!o->eligible || o->disk_full || !(in_sync || o->demotion >= DEMOTION_PROBATION) ||
-            o->timer.end > s->log_end)
+        bool holds_commits = partition_state_waits_for(s, o->id, now);
+        bool is_timed = holds_commits || o->demotion >= DEMOTION_PROBATION;
+        if (!o->eligible || o->disk_full || !is_timed || o->timer.end > s->log_end)
             o->timer = (struct copy_timer){0};
-        add_sample(r, (struct sample){o->id, demoted, copy_timer_read(&o->timer, now), 0}, in_sync);
+        int32_t wait_ms = copy_timer_read(&o->timer, now);
+        if (holds_commits)
+            note_commit(r, wait_ms);
+        waited |= wait_ms > 0;
         runs |= o->timer.end != 0;
     }
+    // Producers stop while they wait for one follower, so the others keep their last reading.
+    for (const struct replica_progress *o = s->others; waited && o < s->others + s->others_count; o++)
+        add_sample(r, (struct sample){o->id, o->demotion != DEMOTION_NONE, o->timer.last_ms, 0});
     if (s->unsynced_from == INT64_MAX)
         s->sync_timer.end = 0;
-    add_sample(
-        r, (struct sample){s->self, s->demotion != DEMOTION_NONE, copy_timer_read(&s->sync_timer, now), 0},
-        true);
+    int32_t sync_ms = copy_timer_read(&s->sync_timer, now);
+    note_commit(r, sync_ms);
+    add_sample(r, (struct sample){s->self, s->demotion != DEMOTION_NONE, sync_ms, 0});
     pair_samples(&r->samples, from, s->self);
     r->report->acks_early |= s->lease.early_end != 0;
     if (s->high_watermark >= s->lease.early_end || s->lease.early_end > s->log_end)

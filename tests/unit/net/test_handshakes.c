@@ -20,6 +20,20 @@ static uint16_t ports[2];
 static atomic_int accepted, served;
 static bool answers_at_once; // each client sends its second frame when the first is read
 
+static int64_t thread_cpu_ns(void)
+{
+    struct timespec t = {0};
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (t.tv_sec * 1000000000LL) + t.tv_nsec;
+}
+
+// A handshake earns its rest by processor time.
+static void work(int64_t ns)
+{
+    for (int64_t end = thread_cpu_ns() + ns; thread_cpu_ns() < end;)
+        continue;
+}
+
 static int on_frame(struct node_conn *c, uint8_t *data, size_t len)
 {
     struct client *client = node_conn_data(c);
@@ -27,7 +41,7 @@ static int on_frame(struct node_conn *c, uint8_t *data, size_t len)
     if (client->frames == 0 && answers_at_once)
         client_send_frame(client->fd, "", 0);
     if (client->frames == 0)
-        nanosleep(&(struct timespec){.tv_nsec = 2000000}, NULL);
+        work(2000000);
     client->served_at[client->frames++] = served;
     served++;
     return 0;

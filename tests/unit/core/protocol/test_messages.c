@@ -174,7 +174,8 @@ static void encoding_what_json_says_gives_the_same_bytes(void **state)
 static bool is_kafkas(const struct kp_message_type *type)
 {
     return type->key < KP_API_EXTENSION_BASE && strcmp(type->name, "MetadataCopyHeader") != 0 &&
-           strcmp(type->name, "ReachReport") != 0 && strcmp(type->name, "QuorumStanding") != 0;
+           strcmp(type->name, "ReachReport") != 0 && strcmp(type->name, "PaceReport") != 0 &&
+           strcmp(type->name, "QuorumStanding") != 0;
 }
 
 // The vectors leave no message and no version out, so that the three tests above cover the whole codec.
