@@ -99,7 +99,14 @@ void node_loop_post(struct node_loop *loop, struct node_task *t)
     // A job hangs after its posts: other threads see that they are on their way, and would rely on them.
     mono_us until = w->job_until;
     w->job_until = until == WORLD_NEVER ? w->now : until;
+    // So does a loop that an append blocks. A later post of another thread must not overtake this one.
+    struct node_loop *poster = w->loop;
+    if (w->disks != WORLD_JOBS_WAIT && poster) {
+        w->loop = NULL;
+        w->job_until = w->now;
+    }
     world_schedule(w, at, EVENT_TASK, loop->node, loop, p);
+    w->loop = poster;
     w->job_until = until;
 }
 
