@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Looks for problems in the quorum, the links between nodes, the autopilot and the metadata.
+#include "core/controller/demotion/demotions.h"
 #include "core/server/health/node_problems.h"
 
 #include "core/base/mem.h"
@@ -25,6 +26,15 @@ void problems_of_links(struct problems *list, struct reach *reach, mono_us now)
                      links[i].to_controller ? "controller" : "broker", links[i].to);
 }
 
+static bool is_slow_itself(struct controller_node *cn)
+{
+    const struct image_broker *b =
+        controller_node_is_serving(cn) ? image_broker(cn->latest, cn->opts.controller->id) : NULL;
+    const struct pace *pace = b ? &controller_session_of(&cn->sessions, b->id, b->epoch)->pace : NULL;
+    return pace && (pace_track_is_slow(&pace->tracks[PACE_SERVING]) ||
+                    pace_track_is_slow(&pace->tracks[PACE_DEMOTED]) || pace->state >= DEMOTION_SLOW);
+}
+
 // Returns the voters.
 static struct broker_list examine_quorum(struct problems *list, struct controller_node *cn)
 {
@@ -32,6 +42,9 @@ static struct broker_list examine_quorum(struct problems *list, struct controlle
     quorum_describe(controller_node_quorum(cn), d);
     struct kp_describe_quorum_response_partition_data state = {0};
     quorum_list_replicas(cn, d, list->arena, &state);
+    // A voter that answers a slow leader is behind through no fault of its own.
+    for (int32_t i = 0; i < state.current_voters_count && is_slow_itself(cn); i++)
+        state.current_voters[i].last_caught_up_timestamp = state.current_voters[i].last_fetch_timestamp;
     problems_of_quorum(list, &state, node_wall(cn->opts.node), d->term >= FOUNDING_TERM_JUMP);
     return voters_of_quorum(&state, list->arena);
 }

@@ -45,7 +45,12 @@ static bool examine(struct problems *list, struct controller *c, const struct im
     struct demotion d = demotion_of(c->image, b->id);
     if (d.state == DEMOTION_MAINTENANCE)
         problems_add(list, PROBLEM_BROKER_DEMOTED, OF_NODE(b->id), NULL);
-    if (b->fenced && !(d.state == DEMOTION_HUNG && pace_is_fresh(pace, c->now)))
+    if (b->fenced && pace->report.hang != PACE_HANG_NONE && pace->report.disk_ms >= SLOW_FLOOR_MS &&
+        pace_is_fresh(pace, c->now))
+        problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),
+                     "broker %d runs, but is fenced until its disk answers (%d s so far)", b->id,
+                     pace->report.disk_ms / 1000);
+    if (b->fenced)
         return false;
     const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
     if (d.state == DEMOTION_MAINTENANCE && pace_track_is_slow(t))
