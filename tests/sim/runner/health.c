@@ -65,6 +65,11 @@ static bool answers(struct run *r, struct sim_node *n)
     if (!n->server || n->stopped || world_paused(n->host) || world_is_cut(w, asker, n->host) ||
         world_is_cut(w, n->host, asker))
         return false;
+    // Of a node whose broker is fenced, only the controller is asked, which has its own pool.
+    const struct image_broker *b =
+        n == sim_cluster_active(r->sim.cluster) ? image_broker(sim_node_image(n), n->id) : NULL;
+    if (b && b->fenced)
+        return true;
     const struct run_examination *e = examination_of(n);
     mono_us pause_us = e->under_way ? 0 : 2ULL * PROBLEM_WATCH_MS * 1000;
     return e->life != n->life || n->stopping || world_now(w) < e->begun_us + pause_us + ANSWER_US;

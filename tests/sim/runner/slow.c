@@ -16,10 +16,22 @@
 #define DEMANDED_MS_MIN 100000 // of all partitions together, in which a write must have been made
 #define CHANGES_MAX 4          // a broker returns, leads again and relapses
 
+// No other node can end a client's wait for a frozen one.
+static mono_us wait_for_frozen_node_us(const struct run *r)
+{
+    const struct plan *plan = r->sim.plan;
+    mono_us longest = 0;
+    for (size_t i = 0; i < plan->events_count; i++)
+        for (int k = 0; plan->events[i].kind == PLAN_PAUSE && k < (int)plan->clients_count; k++)
+            longest = run_client_timeout_us(r, k) > longest ? run_client_timeout_us(r, k) : longest;
+    return longest;
+}
+
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
 {
     mono_us now = world_now(r->sim.world);
-    return p && p->able_us && now >= p->able_us + GRACE_US && now >= r->slow.struck_us + GRACE_US;
+    return p && p->able_us && now >= p->able_us + GRACE_US &&
+           now >= r->slow.struck_us + GRACE_US + wait_for_frozen_node_us(r);
 }
 
 void run_slow_note(struct run *r, const struct sim_note *n)
