@@ -27,7 +27,7 @@ struct log_sink; // core/base/logline.h
 #define QUORUM_HOST_BYTES 256    // longest host name, with its NUL
 #define QUORUM_LISTENER_BYTES 64 // longest listener name, with its NUL
 #define QUORUM_ENDPOINTS_MAX 4   // endpoints kept per voter
-#define QUORUM_HANDICAP_DEMOTED 1u      // weighs less than a broken link
+#define QUORUM_HANDICAP_DEMOTED 7u      // outweighs the broken links to one node
 #define QUORUM_HANDICAP_DISK (1u << 20) // outweighs any number of broken links
 #define QUORUM_SERVERS_MAX 32           // servers of a configuration
 
