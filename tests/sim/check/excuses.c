@@ -355,6 +355,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "after 10 seconds",
             .row = "A demoted broker has returned",
         },
+    [EXCUSE_SECOND_LOG] =
+        {
+            .name = "second-log",
+            .cause = "after a power cut with syncs, one member of the ISR and ELR runs",
+            .scope = "the clients of its partition, which has no leader",
+            .ends = "after kraft.election.recovery.wait.ms",
+            .row = "After a power cut with synced writes, only one",
+        },
     [EXCUSE_DISK_STOPS_NODE] =
         {
             .name = "disk-stops-node",

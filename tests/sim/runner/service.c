@@ -15,6 +15,8 @@
 #include "tests/sim/share.h"
 #include "tests/sim/world/world_priv.h"
 
+#define RECOVERY_WAIT_US 30000000 // kraft.election.recovery.wait.ms
+
 static mono_us later(mono_us a, mono_us b)
 {
     return a > b ? a : b;
@@ -182,6 +184,19 @@ static bool is_held_up(struct run *r, const struct sim_note *n)
            (plan_has_share_group(r->sim.plan) && sim_share_state_is_lost(&r->sim, n->partition));
 }
 
+static bool awaits_second_log(struct run *r, const char *topic)
+{
+    struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
+    for (size_t i = 0; r->sim.plan->syncs && i < sim_ledger_count(l); i++) {
+        const struct ledger_partition *p = sim_ledger_at(l, i);
+        uint64_t sound = (p->replicas.isr | p->replicas.elr) >> 1 & ~r->service.faulty;
+        if ((!topic || strcmp(p->topic, topic) == 0) && p->replicas.leader < 0 &&
+            __builtin_popcountll(sound) == 1 && world_now(r->sim.world) < p->able_us + RECOVERY_WAIT_US)
+            return sim_excused(&r->sim, EXCUSE_SECOND_LOG);
+    }
+    return false;
+}
+
 void run_service_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world), patience = RUN_DUE_US + run_client_timeout_us(r, n->client);
@@ -190,7 +205,8 @@ void run_service_waiting(struct run *r, const struct sim_note *n)
     struct node *was = world_enter_none(r->sim.world);
     bool needs_coordinators = !n->topic || strcmp(n->topic, PLAN_TXN_TOPIC_NAME) == 0;
     mono_us since = needs_coordinators ? coordinators_since(r) : topic_since(r, n->topic, n->partition);
-    if (needs_coordinators && is_held_up(r, n))
+    if ((needs_coordinators && is_held_up(r, n)) ||
+        (now >= since + patience && awaits_second_log(r, needs_coordinators ? NULL : n->topic)))
         n->effort->since_us = now;
     else if (now >= since + patience)
         sim_fail(
