@@ -28,9 +28,14 @@ static void leave_isr(struct controller *c, struct image_walk *w, broker_id id, 
 void controller__remove_from_isrs(struct controller *c, broker_id id, bool unclean,
                                   struct record_list *records)
 {
-    struct image_walk w = {0};
+    // Over several batches the leaders go first, since other leaders can shrink their ISRs by themselves.
+    bool leaders_first = image_set_count(c->image, IMAGE_SET_ISR, id) >= CONTROLLER_RECORDS_MAX;
+    struct image_walk led = {0}, w = {0};
+    while (leaders_first && !full(records) && image_walk_next(c->image, IMAGE_SET_LEADER, id, &led))
+        leave_isr(c, &led, id, unclean, records);
     while (!full(records) && image_walk_next(c->image, IMAGE_SET_ISR, id, &w))
-        leave_isr(c, &w, id, unclean, records);
+        if (!leaders_first || w.partition->leader != id)
+            leave_isr(c, &w, id, unclean, records);
     struct image_walk elr = {0};
     while (unclean && !full(records) && image_walk_next(c->image, IMAGE_SET_ELR, id, &elr))
         if (!partition_in_isr(elr.partition, id))

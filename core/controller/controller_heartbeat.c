@@ -247,8 +247,11 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
         // A fenced broker may have stayed in its ISRs (predecessor.h), where it keeps the ELR from leading.
         bool blocks =
             controller__elr_enabled(c->image) && image_set_count(c->image, IMAGE_SET_ISR, b->id) > 0;
-        if ((b->fenced && !blocks) ||
-            controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms))
+        bool is_leaving = b->fenced && b->fence_reason == FENCE_SILENT &&
+                          image_set_count(c->image, IMAGE_SET_ISR, b->id) > 0;
+        if (!is_leaving &&
+            ((b->fenced && !blocks) ||
+             controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms)))
             continue;
         bool gone = controller_session_of(c->sessions, b->id, b->epoch)->gone;
         if (b->fenced)

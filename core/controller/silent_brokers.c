@@ -118,6 +118,23 @@ static bool has_successor(const struct partition_change *change, struct broker_l
     return false;
 }
 
+static bool is_needed(struct controller *c, broker_id id, struct broker_list responsive)
+{
+    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_ISR, id, &w);) {
+        const struct partition_change view = {.c = c,
+                                              .topic = w.topic,
+                                              .p = w.partition,
+                                              .index = w.index,
+                                              .removed = id,
+                                              .added = LEADER_NONE,
+                                              .isr = (broker_id *)(uintptr_t)partition_isr(w.partition),
+                                              .isr_count = w.partition->isr_count};
+        if (!has_successor(&view, responsive))
+            return true;
+    }
+    return false;
+}
+
 void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
                                     struct record_list *records)
 {
@@ -127,6 +144,14 @@ void controller_fence_silent_broker(struct controller *c, broker_id id, broker_e
     struct census census = take_census(c);
     if (2 * census.responsive.count < census.members)
         return;
+    // The verdict is stored first if the rest takes several batches, whose pauses would restart the roll
+    // call.
+    if (image_set_count(c->image, IMAGE_SET_ISR, id) + 1 >= CONTROLLER_RECORDS_MAX &&
+        release_cluster_can(c->image, CAPABILITY_LARGE_CLUSTERS, NULL) &&
+        !is_needed(c, id, census.responsive)) {
+        controller__write_fence(c, b, FENCE_SILENT, records);
+        return;
+    }
     bool needed = false;
     for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_ISR, id, &w);) {
         if (records->count + 1 >= CONTROLLER_RECORDS_MAX)

@@ -25,7 +25,8 @@ bool silent_brokers_suspected(struct controller *c);
 // The broker that confirms that `b` is silent; -1 if it is not.
 broker_id silent_broker_witness(struct controller *c, const struct image_broker *b);
 // Moves what can be moved off `b` if it is silent, and fences it if that was all. Call it again after a full
-// batch.
+// batch. A broker with more than a batch that no ISR needs is only fenced; controller_expire_sessions does
+// the rest.
 void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
                                     struct record_list *records);
 

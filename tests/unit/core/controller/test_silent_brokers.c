@@ -196,6 +196,24 @@ static void assert_reason(struct cluster *k, broker_id id, enum fence_reason rea
     image_unref(loaded);
 }
 
+static void a_large_broker_is_fenced_at_once_and_loses_its_leaders_first(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_create(k, "a", 6000, 3), KE_NONE);
+    assert_int_equal(cluster_create(k, "b", 6000, 3), KE_NONE);
+    fall_silent(k, 3, 2);
+    assert_int_equal(decide(k, 3), 1);
+    assert_true(image_broker(k->img, 3)->fenced);
+    controller_sessions_reset(&k->sessions, k->c.now);
+    for (int batch = 0; batch < 2; batch++) {
+        assert_true(image_set_count(k->img, IMAGE_SET_ISR, 3) > 0);
+        controller_expire_sessions(cluster_op(k), &k->records);
+        cluster_commit(k);
+        assert_int_equal(image_set_count(k->img, IMAGE_SET_LEADER, 3), 0);
+    }
+    assert_int_equal(image_set_count(k->img, IMAGE_SET_ISR, 3), 0);
+}
+
 static void a_broker_that_both_miss_is_fenced_and_may_return(void **state)
 {
     struct cluster *k = *state;
@@ -336,6 +354,8 @@ TEST_GROUP("silent_brokers")
 #define R(name) cmocka_unit_test_setup_teardown(name, start_caller, stop_caller)
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_large_broker_is_fenced_at_once_and_loses_its_leaders_first, start,
+                                        stop),
         R(a_node_is_missing_one_timeout_after_the_question),
         R(a_node_that_answers_late_but_in_time_is_never_missing),
         R(one_heartbeat_restarts_the_wait_and_a_second_excuses_the_node),
