@@ -39,6 +39,13 @@ static struct pace *pace_of(struct controller *c, const struct image_broker *b)
     return &controller_session_of(c->sessions, b->id, b->epoch)->pace;
 }
 
+const struct pace *pace_seen(const struct controller_sessions *sessions, const struct image_broker *b)
+{
+    static const struct pace none;
+    const struct controller_session *session = hmap_get_u64(&sessions->by_id, (uint32_t)b->id);
+    return session && session->epoch == b->epoch ? &session->pace : &none;
+}
+
 bool pace_is_fresh(const struct pace *pace, mono_us now)
 {
     return pace->reported != 0 && now < pace->reported + REPORT_LIFE_US;

@@ -27,6 +27,8 @@ int32_t demotion_stage_s(const struct demotion *d, const struct image_broker *b)
 // A successor would cut off the acks=1 records that it lacks. A leader that may have such records hands
 // over by itself, as each partition is ready.
 bool demotion_may_hand_over(const struct pace *pace);
+// For readers, who must not start a session. Zeros if the broker has none.
+const struct pace *pace_seen(const struct controller_sessions *sessions, const struct image_broker *b);
 bool pace_track_is_slow(const struct pace_track *t);
 bool pace_is_fresh(const struct pace *pace, mono_us now);
 

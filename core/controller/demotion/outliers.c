@@ -165,6 +165,13 @@ static bool has_slow_disk(const struct inquiry *q, const struct subject *s)
     return ms >= DISK_FLOOR_MS && ms / SLOW_FACTOR >= q->disk_ms;
 }
 
+// Such a leader's loops may serve its followers unevenly.
+static bool is_held_up(const struct inquiry *q, const struct subject *s)
+{
+    return has_slow_processor(q, s) ||
+           (has_slow_disk(q, s) && s->of->pace->report.disk_ms >= ONE_WITNESS_FLOOR_MS);
+}
+
 // A disk call takes long too while its thread does not run.
 static struct pace_finding slow_by(const struct inquiry *q, const struct subject *s, enum slow_resource link,
                                    int32_t wait_ms)
@@ -256,7 +263,7 @@ void outliers_find(struct paced_broker *brokers, int32_t count, struct arena *ar
     for (int32_t i = 0; i < count; i++)
         order[i]->leader_ms = wait_as_slow_leader(&q, order[i]);
     for (int32_t i = 0; i < count; i++)
-        if (order[i]->leader_ms > 0)
+        if (order[i]->leader_ms > 0 || is_held_up(&q, order[i]))
             withdraw(&q, order[i]);
     qsort(order, (size_t)count, sizeof(struct subject *), most_blamed_first);
     for (int32_t i = 0; i < count; i++)

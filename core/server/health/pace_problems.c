@@ -78,7 +78,7 @@ void problems_of_pace(struct problems *list, struct controller *c)
     bool named = false;
     int32_t longest_ms = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
-        const struct pace *pace = &controller_session_of(c->sessions, b->id, b->epoch)->pace;
+        const struct pace *pace = pace_seen(c->sessions, b);
         named |= examine(list, c, b, pace);
         // A hung broker may not have learned that it leads nothing any more.
         if (b->fenced || !pace_is_fresh(pace, c->now) ||
