@@ -141,5 +141,6 @@ void run_slow_tick(struct run *r)
         check_roles(r, sim_ledger_at(l, i));
         is_due &= run_slow_is_due(r, sim_ledger_at(l, i));
     }
-    check_health(r, is_due);
+    if (r->slow.struck) // before, a broker may still be starting
+        check_health(r, is_due);
 }
