@@ -149,7 +149,7 @@ static const char rules[] =
     "broker key. For retention and roll times, milliseconds win over minutes, and minutes over hours.\n"
     "\n"
     "An unknown dynamic broker key is stored but has no effect. The active controller logs a warning,\n"
-    "and DescribeConfigs hides the value. [Log levels](tools.md#log-levels) also change at run time.\n";
+    "and DescribeConfigs hides the value. [Log levels](logging.md#log-levels) also change at run time.\n";
 
 static const struct config_key *broker_key(const char *name)
 {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of docs/reference/recovery-reference.md restore a topic from its directories, and other ways lose nothing and say so."""
+"""The commands of docs/reference/directory-restore.md restore a topic from its directories, and other ways lose nothing and say so."""
 import json
 import os
 import re
@@ -17,7 +17,7 @@ import replicated
 import txn_wire
 import wire
 
-PAGE = Path(kraft.TOP, 'docs/reference/recovery-reference.md').read_text().split('## Restoring copies of directories')[1]
+PAGE = Path(kraft.TOP, 'docs/reference/directory-restore.md').read_text()
 BACK_UP, CREATE, NOTE_ID, PUT_BACK, READ, KEEP_ALL, REPLAY = map(textwrap.dedent, re.findall(r'```sh\n(.*?)```', PAGE, re.S))
 # wire.batch() has old times, so the default retention takes its records at the first check.
 SETTINGS = {'log.retention.ms': 604800000, 'log.retention.check.interval.ms': 50, 'kraft.log.retention.clock.wait.ms': 0}

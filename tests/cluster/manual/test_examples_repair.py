@@ -102,7 +102,7 @@ def test_a_copied_directory_after_a_wrong_retention(site):
     site.fill('orders', 300)
     backup = Path(site.cluster.root, 'backup')
     backup.mkdir()
-    with site.page('recovery-reference', {'/backup': backup, '/var/lib/kraft': site[3].data}) as page:
+    with site.page('directory-restore', {'/backup': backup, '/var/lib/kraft': site[3].data}) as page:
         site[3].stop()
         page.script('cp -a /var/lib/kraft/orders-0 /backup/')
         site.start_nodes(site[3])
@@ -136,6 +136,7 @@ def test_a_copied_directory_after_a_wrong_retention(site):
         page.until('groups describe', figures=['320 +300 +- ', '--to-offset 300'])
         page.run('reset-offsets', figures=['320 +300 '])
         page.until('health', figures=[r'\Ahealthy.*\n\Z'])
+    with site.page('record-commands') as page:
         site.admin('topics create orders-restored')
         page.run('consume')
         page.run('produce', figures=['300 records'])

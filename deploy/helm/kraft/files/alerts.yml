@@ -107,7 +107,7 @@ groups:
           summary: 'The autopilot cannot heal the cluster'
           description: The autopilot has needed an operator for 5 minutes.
           problems: autopilot_blocked
-          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove that obstacle; `kraft-admin autopilot` shows all that it waits for. See docs/scale/autopilot.md#when-it-holds-still."
+          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove that obstacle; `kraft-admin autopilot` shows all that it waits for. See docs/scale/autopilot.md#the-autopilot-is-blocked-or-waiting."
 
       - alert: KraftUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
