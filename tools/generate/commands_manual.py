@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Writes docs/reference/commands/ from the option tables of the built programs, so that the manual and --help never disagree."""
+"""Writes docs/reference/commands/ from the option tables of the built programs, so that the manual and --help never disagree.
+
+The pages help to find a command. What each option means is left to --help and the man pages."""
 import argparse
 import re
 import subprocess
@@ -12,6 +14,27 @@ PROGRAMS = ('kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server')
 NOTE = '<!-- Generated from the option tables: tools/generate/commands_manual.py -->'
 
 
+def synopsis(section: str) -> str:
+    """Of a command, its purpose, usage, option names and examples. Of a table of commands, its links. Other sections stay whole."""
+    blocks = section.rstrip('\n').split('\n\n')
+    if links := re.findall(r'^\| (\[.*?\)) \|', section, re.M):
+        return f'{blocks[0]}\n\n{", ".join(links)}\n'
+    if not (usage := re.search(r'```text\n(.*) \[OPTION\].*\n```', section)):
+        return section
+    kept = [section[:usage.end()]]
+    if options := re.findall(r'^\| (`-.*?`) \| ', section, re.M):
+        kept.append('Options: ' + ', '.join(option.replace('`, `', '`/`').replace('\\|', '|') for option in options))
+    kept += [block for block in blocks if block.startswith('```sh') and block != f'```sh\n{usage[1]}\n```']
+    return '\n\n'.join(kept) + '\n'
+
+
+def abridge(page: str, program: str) -> str:
+    head, *sections = page.split('\n## ')
+    if '```text' not in head:  # a program without commands has its options there
+        head += f"`--help` after a command, or `man {program}`, explains its options and defaults.\n"
+    return '\n## '.join([head, *map(synopsis, sections)])
+
+
 def pages(build: Path) -> dict[str, str]:
     """The text of each page, by its file name."""
     found = {}
@@ -19,7 +42,7 @@ def pages(build: Path) -> dict[str, str]:
         text = subprocess.run([build / 'tools' / program, '--help=markdown'], stdout=subprocess.PIPE, text=True, check=True).stdout
         _, *parts = re.split(r'^<!-- (\S+\.md) -->\n', text, flags=re.M)
         for name, page in zip(parts[::2], parts[1::2], strict=True):
-            found[name] = page.replace('\n', f'\n\n{NOTE}\n', 1)
+            found[name] = abridge(page, program).replace('\n', f'\n\n{NOTE}\n', 1)
     return found
 
 

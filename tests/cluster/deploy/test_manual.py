@@ -184,7 +184,7 @@ def test_the_command_reference_follows_the_option_tables(tmp_path):
 
 
 @pytest.mark.parametrize('program', ['kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server'])
-def test_the_reference_has_each_command_with_the_options_defaults_and_examples_of_its_help(program):
+def test_the_reference_has_each_command_with_the_options_and_examples_of_its_help(program):
     def plain(text):
         return re.sub(r'[\s`\\|]', '', text)
     sections = [section for page in DOCS.glob('reference/commands/*.md') for section in page.read_text().split('\n## ')]
@@ -195,8 +195,10 @@ def test_the_reference_has_each_command_with_the_options_defaults_and_examples_o
         own, shared = help_of(program, *command.split()).split('\nCommon options:')
         usage = re.search(r'^Usage: (.*)', own, re.M)[1]
         (section,) = [section for section in sections if f'```text\n{usage}\n' in section]
-        for usage_text, page_text in (own, section), (shared, common):
-            entries = re.findall(r'^  (?:-|kraft-).*(?:\n {8,}.*)*', usage_text, re.M)
+        names = re.findall(r'^  (?:-\w, |    )?(--[\w-]+)', own, re.M)
+        assert [name for name in names if not re.search(f'`{name}[ `]', section)] == [], command
+        for usage_text, start, page_text in (own, 'kraft-', section), (shared, '-|kraft-', common):
+            entries = re.findall(rf'^  (?:{start}).*(?:\n {{8,}}.*)*', usage_text, re.M)
             assert [entry for entry in entries if plain(entry) not in plain(page_text)] == [], command
 
 
