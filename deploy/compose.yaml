@@ -36,7 +36,7 @@ x-controller: &controller
   <<: *cluster
   KAFKA_PROCESS_ROLES: controller
   KAFKA_LISTENERS: CONTROLLER://:19093
-  # From your shell, if it is set there; see docs/start/docker.md.
+  # From your shell, if it is set there; see docs/repair/container-repairs.md.
   KRAFT_DISK_REPLACED:
   KRAFT_AUTOPILOT_INITIAL_MODE: ${KRAFT_AUTOPILOT_INITIAL_MODE:-heal} # of a new cluster; or advise, balance
   KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: 10 # after `down` and `up`, the broker that stopped last leads everything
