@@ -4,8 +4,8 @@
 #
 #   deploy/release.sh [DIRECTORY]     DIRECTORY must be new or empty (default: build-release/ in this tree)
 #
-# For amd64 and arm64: a tarball, a Debian package and an image. Once: the source, the Helm chart, libraries.tsv and SHA256SUMS.
-# It needs git, and Docker with BuildKit on x86-64 Linux. arm64 is cross-compiled.
+# For amd64 and arm64: a tarball, a Debian package and an image. Once: the source, the manual's site, the Helm chart, libraries.tsv and SHA256SUMS.
+# It needs git, Python 3.11 with access to PyPI, and Docker with BuildKit on x86-64 Linux. arm64 is cross-compiled.
 set -euo pipefail
 say() { printf 'release: %s\n' "$*" >&2; }
 die() { say "$*"; exit 1; }
@@ -40,6 +40,10 @@ stamp=$(git log -1 --format=%ct)
 labels=(--label=org.opencontainers.image.{revision="$(git rev-parse HEAD)",created="$(git log -1 --format=%cI)"})
 git -c tar.umask=022 archive --prefix="$name/" -o "$files/$name-source.tar.gz" HEAD
 tar -xpzf "$files/$name-source.tar.gz" --no-same-owner -C "$work"
+
+say "building the manual"
+tools/site/build.sh "$work/$name-manual" >/dev/null
+tar -C "$work" --owner=0 --group=0 --mode=a+rX --sort=name --mtime="@$stamp" -czf "$files/$name-manual.tar.gz" "$name-manual"
 
 # The build stage runs on this machine's platform, whichever the image is for.
 sed '/ AS build$/s|^FROM|FROM --platform=linux/amd64|' "$tree/deploy/Dockerfile" >"$work/Dockerfile"

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Installs what Kraft needs: `setup.sh build` to build and run it, `setup.sh basic-test` for tests/run.sh, `setup.sh test` for all that CI
 # runs, and `setup.sh extended` for the optional tests too. `setup.sh package` is for the Debian package, and `setup.sh arm64` for tests/arm64.sh.
+# `setup.sh site` is for tools/site/build.sh.
 #
 # It works wherever apt offers the versions in packages.txt, and then needs root or sudo. On other systems it installs nothing
 # and lists what a build lacks. Safe to run again: what is there already is left alone.
@@ -11,8 +12,8 @@ say() { printf '%s\n' "setup: $*"; }
 die() { printf '%s\n' "setup: $*" >&2; exit 1; }
 
 case $#:${1:-} in
-1:build | 1:package | 1:basic-test | 1:test | 1:extended | 1:arm64) ;;
-*) die "usage: setup.sh build|package|basic-test|test|extended|arm64" ;;
+1:build | 1:package | 1:basic-test | 1:test | 1:extended | 1:arm64 | 1:site) ;;
+*) die "usage: setup.sh build|package|basic-test|test|extended|arm64|site" ;;
 esac
 table=$(sed '/^#/d' "$(dirname "$0")/packages.txt")
 
@@ -132,6 +133,7 @@ install_packages() {
 
 packages=$(printf '%s\n' "$table" | awk '{ print $1 }')
 case $1 in
+site) packages=python3-venv ;;
 package) packages="$packages debhelper" ;;
 arm64) packages="$packages gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user-static kcat zstd" ;;
 basic-test | test | extended) packages="$packages kcat zstd e2fsprogs strace iproute2 python3-venv git nftables openssl util-linux faketime jq" ;;

@@ -69,7 +69,13 @@ def unpack_tarball(release, arch, folder):
 @pytest.mark.extended
 def test_every_file_has_its_checksum(release):
     checked = re.findall(r'(.*): OK', output('sha256sum', '--check', 'SHA256SUMS', cwd=release))
-    assert len(checked) == 9 and {*checked, 'SHA256SUMS'} == set(os.listdir(release))
+    assert len(checked) == 10 and {*checked, 'SHA256SUMS'} == set(os.listdir(release))
+
+
+@pytest.mark.extended
+def test_the_manual_comes_with_its_search(release):
+    files = output('tar', '-tzf', release / f'kraft-{VERSION}-manual.tar.gz').split()
+    assert {f'kraft-{VERSION}-manual/{name}' for name in ('index.html', 'searchindex.js', 'docs/start/install.html')} <= set(files)
 
 
 @pytest.mark.extended
