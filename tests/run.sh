@@ -266,7 +266,7 @@ processor_stages() {
     MALLOC_PERTURB_=165 stage unit unit build --suite quick
     [ "$mode" = --all ] || return 0
     stage format check_format
-    stage site tools/site/build.sh
+    stage site tools/site/build.sh --check
     stage planted-rows "$python" tests/planted/run.py --check
     MALLOC_PERTURB_=165 stage unit-slow unit build --suite slow
     MALLOC_PERTURB_=0 stage sim-corpus unit build --suite corpus

@@ -3,11 +3,14 @@
 # Builds the manual as a site that needs no server, and fails on a broken link or anchor.
 #
 #   tools/site/build.sh [DIRECTORY]     default: build/site in this tree
+#   tools/site/build.sh --check         only checks the pages and their links, which is quicker
 #
 # It installs Sphinx in build/site-venv, which needs Python 3.11.
 set -eu
+builder=html
 case $#:${1:-} in
-1:-h | 1:--help) sed -n '3,7s/^# \{0,1\}//p' "$0" && exit 0 ;;
+1:-h | 1:--help) sed -n '3,8s/^# \{0,1\}//p' "$0" && exit 0 ;;
+1:--check) builder=dummy out=build/site-trees ;;
 0: | 1:[!-]*) out=$(realpath -m -- "${1:-$(dirname "$0")/../../build/site}") ;;
 *) echo "site: cannot understand '$*'; see tools/site/build.sh --help" >&2 && exit 2 ;;
 esac
@@ -22,5 +25,5 @@ if ! cmp -s tools/site/requirements.txt $venv/requirements.txt; then
 fi
 
 # Every page is read again, because a changed heading can break a link in a page that has not changed.
-$venv/bin/python -m sphinx --quiet --fail-on-warning --fresh-env --conf-dir tools/site --doctree-dir build/site-trees . "$out" >&2
-echo "$out/index.html"
+$venv/bin/python -m sphinx --builder $builder --quiet --fail-on-warning --fresh-env --conf-dir tools/site --doctree-dir build/site-trees . "$out" >&2
+[ $builder != html ] || echo "$out/index.html"

@@ -72,12 +72,12 @@ def test_all_that_a_page_loads_is_in_the_site(built):
 
 @pytest.mark.parametrize(('link', 'status'), [
     ('[it](page.md#there)', 0), ('[it](page.md#gone)', 1), ('[it](#gone)', 1), ('[it](gone.md)', 1), ('![it](gone.svg)', 1)])
-def test_a_broken_link_fails_the_build(tmp_path, link, status):
+def test_a_broken_link_fails_the_check(tmp_path, link, status):
     shutil.copytree(TOP / 'tools/site', tmp_path / 'tools/site')
     shutil.copy(TOP / 'meson.build', tmp_path)
     (tmp_path / 'build').symlink_to(TOP / 'build')  # for Sphinx
     (tmp_path / 'docs').mkdir()
     (tmp_path / 'docs/README.md').write_text(f'# Manual\n\n{link}\n\n## Guide\n\n- [Page](page.md)\n')
     (tmp_path / 'docs/page.md').write_text('# Page\n\n## There\n')
-    done = subprocess.run([tmp_path / 'tools/site/build.sh', tmp_path / 'site'], capture_output=True, text=True, check=False)
+    done = subprocess.run([tmp_path / 'tools/site/build.sh', '--check'], capture_output=True, text=True, check=False)
     assert (done.returncode, 'gone' in done.stderr) == (status, status != 0), done.stderr
