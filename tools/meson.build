@@ -46,6 +46,8 @@ admin_sources = files(
   'kraft-admin/completion.c', 'kraft-admin/main.c',
   'kraft-admin/text/json_stream.c', 'kraft-admin/text/lines.c', 'kraft-admin/text/progress.c',
   'kraft-admin/text/table.c', 'kraft-admin/text/units.c', 'kraft-admin/text/view.c',
+  'kraft-admin/text/capture.c', 'kraft-admin/text/row_order.c', 'kraft-admin/text/table_layout.c',
+  'kraft-admin/session/dry_run.c', 'kraft-admin/session/habits.c', 'kraft-admin/session/watch.c',
   'kraft-admin/session/admin.c', 'kraft-admin/session/denial.c', 'kraft-admin/session/group_client.c',
   'kraft-admin/session/group_rows.c', 'kraft-admin/session/inventory.c', 'kraft-admin/session/names.c',
   'kraft-admin/session/replica_pages.c',

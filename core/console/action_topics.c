@@ -56,6 +56,15 @@ void action_alter_topic(struct action *a)
     action_then(a, a->dry_run ? action_preview_configs : action_succeed);
 }
 
+static void preview_partitions(struct action *a)
+{
+    const struct image_topic *t = action_find_topic(a, a->subject);
+    if (t)
+        action_show_impact(a, &(struct impact_change){IMPACT_ADD_PARTITIONS, slice_str(a->subject),
+                                                      .amount = json_number_of(a->input, "partitions"),
+                                                      .partitions_count = topic_partition_count(t)});
+}
+
 void action_add_partitions(struct action *a)
 {
     json_int_t partitions = 0;
@@ -65,7 +74,7 @@ void action_add_partitions(struct action *a)
                      json_pack("{s:[{s:s, s:I, s:n}], s:i, s:b}", "topics", "name", a->subject, "count",
                                partitions, "assignments", "timeoutMs", ACTION_TIMEOUT_MS, "validateOnly",
                                a->dry_run));
-    action_then(a, action_succeed);
+    action_then(a, a->dry_run ? preview_partitions : action_succeed);
 }
 
 // False: refused. Groups and transactions live in the internal topics.

@@ -46,6 +46,8 @@ int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t
     timestamps[IMPACT_CUT] = age->value < now_ms ? now_ms - age->value : 0;
     if (change->kind == IMPACT_CONFIGS && !cleans_up_more(&change->cleanup))
         return 0;
+    if (change->kind == IMPACT_ADD_PARTITIONS)
+        return 0;
     if (age->applies)
         return IMPACT_PLACES;
     return change->partitions_count > 0 ? IMPACT_CUT : 0;
@@ -405,6 +407,43 @@ static void assess_cutoff_limit(struct answer *a)
         units_bytes(lost).text);
 }
 
+// A key goes to its hash modulo the count. Both counts agree on gcd(before, after) of every `after` hashes.
+static void assess_added_partitions(struct answer *a)
+{
+    int64_t before = a->change->partitions_count, after = a->change->amount, divisor = after;
+    if (after <= before)
+        return;
+    for (int64_t rest = before; rest > 0;) {
+        int64_t next = divisor % rest;
+        divisor = rest;
+        rest = next;
+    }
+    a->lost.partial = before == 0;
+    say(a, "Topic",
+        "moves %s %lld %% of its keys to other partitions, while their records stay behind. Consumers can "
+        "get a key's records out of order, and in a compacted topic, new values and tombstones no longer "
+        "remove the old ones",
+        before > 0 ? "about" : "at least",
+        before > 0 ? whole(100 * (1 - (double)divisor / (double)after)) : 50);
+}
+
+static void assess_mirror(struct answer *a)
+{
+    const struct impact_change *c = a->change;
+    struct phrase lost =
+        lose(a, (struct tally){
+                    .partial = true,
+                    .unsized = true,
+                    .records = c->kind == IMPACT_FORCED_PROMOTION && c->amount > 0 ? (double)c->amount : 0});
+    if (c->kind == IMPACT_RECOPY)
+        say(a, "Topic", "keeps in %s only what the source still has; the present records are set aside",
+            units_count(c->amount, "partition").text);
+    else if (c->kind == IMPACT_FORCED_PROMOTION)
+        say(a, "Mirror", "does without %s that only the source has", lost.text);
+    else
+        say(a, "Mirror", "may lose %s: its copies keep only what the source keeps", lost.text);
+}
+
 static void assess(struct answer *a)
 {
     const struct impact_change *c = a->change;
@@ -484,8 +523,20 @@ static void assess(struct answer *a)
         assess_unclean_election(a);
         break;
     case IMPACT_MIRROR_CLEANUP:
-        say(a, "Mirror", "may lose %s: its copies keep only what the source keeps",
-            lose(a, (struct tally){.partial = true}).text);
+    case IMPACT_FORCED_PROMOTION:
+    case IMPACT_RECOPY:
+        assess_mirror(a);
+        break;
+    case IMPACT_ADOPT_STORE:
+        a->lost.partial = true;
+        say(a, "The store", "replaces any other, so the objects that it lacks count as lost");
+        break;
+    case IMPACT_TOKEN:
+        a->logins = 1;
+        say(a, "Token", "can no longer log in, and its connections end");
+        break;
+    case IMPACT_ADD_PARTITIONS:
+        assess_added_partitions(a);
         break;
     }
 }

@@ -32,7 +32,13 @@ enum impact_kind {
     IMPACT_ACCEPT_KEPT,  // so is a stored event that could be undone; its bytes are negative if unknown
     IMPACT_CUTOFF_LIMIT, // a log directory gets another value of kraft.log.cutoff.max.bytes
     IMPACT_UNCLEAN_ELECTION,
-    IMPACT_MIRROR_CLEANUP, // a mirror's copies take over the cleanup of their source
+    IMPACT_MIRROR_CLEANUP,   // a mirror's copies take over the cleanup of their source
+    IMPACT_FORCED_PROMOTION, // `amount` is the known lag of the mirror, in records
+    IMPACT_RECOPY,           // of `amount` partitions
+    IMPACT_ADOPT_STORE,
+    IMPACT_TOKEN,          // a delegation token ends
+    IMPACT_ADD_PARTITIONS, // to `amount` in all; of the partitions, only their count is needed, and 0 is
+                           // unknown
 };
 
 // The cut is the first offset that a trim or a limit of age leaves; -1 if it leaves none.

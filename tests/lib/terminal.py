@@ -6,6 +6,7 @@ import os
 import pty
 import select
 import subprocess
+import termios
 
 import kraft
 
@@ -13,8 +14,9 @@ import kraft
 class Terminal:
     """A context manager. The program is killed at the end."""
 
-    def __init__(self, *command, typed="", **options):
+    def __init__(self, *command, typed="", size=(0, 0), **options):
         self.fd, theirs = pty.openpty()
+        termios.tcsetwinsize(theirs, size)
         self.shown = b""
         self.type(typed)
         self.process = subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs, **options)
@@ -40,9 +42,12 @@ class Terminal:
     def expect(self, text):
         kraft.wait_for(f"{text!r} at the terminal", lambda: text in self.text(), 60)
 
+    def finish(self):
+        kraft.wait_for("the command's end", lambda: self.text() is not None and self.process.poll() is not None, 60)
+        return self.process.returncode, self.text()
+
 
 def at_terminal(node, typed, *args):
     """Returns the exit status of kraft-admin and what it wrote to the terminal."""
     with Terminal(kraft.tool("kraft-admin"), *args, "-b", node.address, typed=typed) as terminal:
-        kraft.wait_for("the command's end", lambda: terminal.text() is not None and terminal.process.poll() is not None, 60)
-        return terminal.process.returncode, terminal.text()
+        return terminal.finish()

@@ -32,8 +32,11 @@ struct grammar {
     struct option longs[KNOWN_MAX + 1];        // ends with zeros
     char letters[3 * KNOWN_MAX + 3];           // the optstring
     int count;                                 // of options
-    const char *doubtful; // an option whose value is spelled like a short option; NULL if none
-    bool lenient;         // the line is being completed, so values are not checked and errors are skipped
+    const char *doubtful;    // an option whose value is spelled like a short option; NULL if none
+    bool operands_first;     // of the command
+    struct args_given *bare; // by that, an option without the number that follows it; may be NULL
+    int number;              // the index of that word
+    bool lenient;            // the line is being completed, so values are not checked and errors are skipped
 };
 
 char args_letter(const struct args_program *program, const struct args_option *o)
@@ -73,7 +76,8 @@ static void grammar_add_name(struct grammar *g, const struct args_option *o, con
     g->rows[i] = o;
     g->longs[i] = (struct option){g->names[i], has_arg, NULL, code};
     if (code < LONG_ONLY)
-        snprintf(g->letters + used, sizeof g->letters - used, "%c%.*s", code, has_arg, "::");
+        snprintf(g->letters + used, sizeof g->letters - used, "%c%.*s", code,
+                 has_optional_value(o) && g->operands_first ? 0 : has_arg, "::");
 }
 
 static void grammar_add(struct grammar *g, const struct args_program *p, const struct args_option *table)
@@ -82,12 +86,17 @@ static void grammar_add(struct grammar *g, const struct args_program *p, const s
         grammar_add_name(g, o, o->name, (unsigned char)args_letter(p, o));
 }
 
+static bool spells_option(const struct args_alias *alias)
+{
+    return alias->typed[0] == '-';
+}
+
 // They come last, so that a command's own option of the same name wins.
 static void grammar_add_aliases(struct grammar *g, const struct args *a)
 {
     for (const struct args_alias *alias = a->program->aliases; alias && alias->typed; alias++) {
         bool applies = !alias->command || (a->command && strcmp(alias->command, a->command->name) == 0);
-        for (int i = 0, count = g->count; alias->option && applies && i < count; i++)
+        for (int i = 0, count = g->count; spells_option(alias) && applies && i < count; i++)
             if (strcmp(g->names[i], alias->option) == 0)
                 grammar_add_name(g, g->rows[i], alias->typed + strlen("--"), 0);
     }
@@ -153,11 +162,22 @@ static bool reject_choice(struct args *a, const struct grammar *g, const struct 
     return false;
 }
 
-// The value of the option that getopt_long has just returned.
-static const char *take_value(const struct args_option *o, const char *argument, char **argv)
+static bool is_quantity(const char *word)
 {
-    if (has_optional_value(o) && !optarg && argv[optind] && isdigit((unsigned char)argv[optind][0]))
-        return argv[optind++];
+    int64_t ms;
+    return word && (isdigit((unsigned char)word[0]) || quantity_duration(word, &ms));
+}
+
+// The value of the option that getopt_long has just returned.
+static const char *take_value(struct args *a, struct grammar *g, const struct args_option *o,
+                              const char *argument, char **argv)
+{
+    if (has_optional_value(o) && !optarg && is_quantity(argv[optind])) {
+        if (!g->operands_first)
+            return argv[optind++];
+        g->bare = &a->options[a->options_count];
+        g->number = a->words_count;
+    }
     bool short_with_equals = optarg == argument + 2 && *optarg == '='; // -o=json
     return short_with_equals ? optarg + 1 : o->value ? optarg : NULL;
 }
@@ -172,7 +192,7 @@ static bool add_option(struct args *a, struct grammar *g, int code, const char *
     if (code == ':' || code == '?')
         return reject(a, o->value ? "option needs a value" : "option takes no value", argument);
     // `--topic $unset --dry-run` must not take the second option as a name; `--topic=--dry-run` does.
-    const char *value = take_value(o, argument, argv);
+    const char *value = take_value(a, g, o, argument, argv);
     bool separate = value && !strchr(argument, '=');
     bool like_short =
         separate && value[0] == '-' && value[1] && !value[2] && grammar_find(g, (unsigned char)value[1]) >= 0;
@@ -196,11 +216,28 @@ static bool add_option(struct args *a, struct grammar *g, int code, const char *
     return true;
 }
 
+// `drain --wait 3` names a broker and `drain 3 --wait 2m` a time, but `drain 3 --wait 2` could mean either.
+static void place_number(struct args *a, const struct grammar *g, int name_words)
+{
+    if (g->number >= a->words_count || a->words_count - name_words <= operands_missing(a))
+        return;
+    const char *word = a->words[g->number], *positional = a->command->positional;
+    if (positional && strchr(positional, '.') && !word[strspn(word, "0123456789,")]) {
+        a->doubtful_operand = strchr(word, ',') ? NULL : word;
+        return;
+    }
+    g->bare->value = word;
+    a->words_count--;
+    for (int i = g->number; i < a->words_count; i++)
+        a->words[i] = a->words[i + 1];
+}
+
 // Collects options and words up to the first error. Without a->command it knows only the common options.
 static bool scan(struct args *a, int name_words, bool lenient, int argc, char **argv)
 {
     struct grammar g = {.letters = "-:", .lenient = lenient};
     if (a->command) {
+        g.operands_first = a->command->operands_first;
         grammar_add(&g, a->program, a->command->options);
         grammar_add(&g, a->program, a->command->unlisted);
     }
@@ -217,6 +254,8 @@ static bool scan(struct args *a, int name_words, bool lenient, int argc, char **
     }
     for (int i = optind; i < argc; i++) // after "--"
         a->words[a->words_count++] = argv[i];
+    if (a->command && g.bare && !lenient)
+        place_number(a, &g, name_words);
     // `--topic -p` names a topic, but `--topic $unset -p 3` must not name the topics "-p" and "3".
     if (g.doubtful && a->command && a->command->positional && a->words_count > name_words)
         return reject(a, "option needs a value", g.doubtful);
@@ -245,7 +284,8 @@ static int find_command(struct args *a)
     for (const struct args_command *const *c = a->program->commands; *c; c++) {
         int words = match((*c)->name, a);
         for (const struct args_alias *alias = a->program->aliases; alias && alias->typed; alias++)
-            if (!alias->option && strcmp(alias->command, (*c)->name) == 0 && match(alias->typed, a) > words)
+            if (!spells_option(alias) && strcmp(alias->command, (*c)->name) == 0 &&
+                match(alias->typed, a) > words)
                 words = match(alias->typed, a);
         if (words > longest) {
             longest = words;
@@ -259,6 +299,15 @@ static int find_command(struct args *a)
         }
     }
     return longest;
+}
+
+// `rebalance pause` is `rebalance --pause`.
+static bool add_implied_flag(struct args *a)
+{
+    for (const struct args_alias *alias = a->program->aliases; alias && alias->typed; alias++)
+        if (alias->option && !spells_option(alias) && match(alias->typed, a) > 0)
+            return args_add(a, alias->option, NULL) || reject(a, "too many options", alias->typed);
+    return true;
 }
 
 static void drop_words(struct args *a, int count)
@@ -365,7 +414,7 @@ static int parse(struct args *a, int argc, char **argv)
     }
     if (args_flag(a, "version"))
         return print_version(a);
-    if (!scanned)
+    if (!scanned || !add_implied_flag(a))
         return args_usage(a, "%s", a->error);
     drop_words(a, name_words);
     if (!operands_assign(a))

@@ -32,6 +32,8 @@ struct args_command {
     const char *positional;
     bool refuses_repeats; // two values for a positional or decisive option are an error, not a warning
     bool operands_repeat; // dots in `positional` apply only to operands; of the options, the last counts
+    bool operands_first;  // the word after an option whose number may be left out is an operand, if it can be
+                          // one
     unsigned flags;       // for the program's own use
 };
 
@@ -45,7 +47,7 @@ struct args_section {
 struct args_alias {
     const char *command; // its name; for an option, NULL means every command
     const char *typed;   // such as "topics ls" or "--set"
-    const char *option;  // the option that is meant; NULL if it is the command
+    const char *option;  // the option that is meant, or a flag that the words imply; may be NULL
 };
 
 struct args;
@@ -79,7 +81,8 @@ struct args {
     int options_count;                           // of them
     char **words;                                // operands; points into argv
     int words_count;                             // of them
-    char error[200];                             // set when args_number fails
+    const char *doubtful_operand; // by `operands_first`, although the command needs no more; may be NULL
+    char error[200];              // set when args_number fails
 };
 
 // Parses main's arguments. Returns ARGS_RUN, or an exit status after printing help, the version or an error.

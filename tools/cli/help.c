@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "tools/cli/terminal.h"
+
 #define PAGE_COLUMNS 100
 #define TEXT_COLUMN 32 // where descriptions start
 
@@ -16,9 +18,11 @@ const struct args_option help_options[] = {
 // Prints text between `indent` and the page's edge. The cursor is at `column`.
 static void print_wrapped(FILE *out, int column, int indent, const char *text)
 {
+    int edge = terminal_size().columns;
+    edge = edge > 0 && edge < PAGE_COLUMNS ? edge : PAGE_COLUMNS;
     while (*text) {
         int len = (int)strcspn(text, " \n");
-        if (column > indent && column + 1 + len > PAGE_COLUMNS) {
+        if (column > indent && column + 1 + len > edge) {
             fputc('\n', out);
             column = 0;
         }
@@ -123,6 +127,33 @@ static void print_section(FILE *out, const struct args_program *p, const char *p
     }
 }
 
+// Appends "topics list, create; produce".
+static void add_overview(struct strbuf *text, const struct args_program *p, size_t section)
+{
+    const char *previous = "";
+    const struct args_command *c;
+    for (size_t i = 0; (c = help_section_command(p, section, i)) != NULL; i++, previous = c->name) {
+        size_t noun = strcspn(c->name, " ");
+        if (c->name[noun] && strncmp(previous, c->name, noun + 1) == 0)
+            strbuf_printf(text, ",%s", c->name + noun);
+        else
+            strbuf_printf(text, "%s%s", i > 0 ? "; " : "", c->name);
+    }
+}
+
+static void print_overview(FILE *out, const struct args_program *p)
+{
+    (void)fputc('\n', out);
+    for (size_t i = 0; p->sections[i].title; i++) {
+        struct strbuf text = {0};
+        add_overview(&text, p, i);
+        (void)fprintf(out, "%s:\n", p->sections[i].title);
+        print_wrapped(out, 0, 2, strbuf_text(&text));
+        strbuf_fini(&text);
+    }
+    (void)fprintf(out, "\nAdd --help to a noun or a command. '%s --help | less' explains all.\n", p->name);
+}
+
 bool help_print_commands(FILE *out, const struct args_program *p, const char *prefix)
 {
     bool found = false;
@@ -130,6 +161,10 @@ bool help_print_commands(FILE *out, const struct args_program *p, const char *pr
         found |= strncmp((*c)->name, prefix, strlen(prefix)) == 0;
     if (found)
         fprintf(out, "%s: %s\n\nUsage: %s COMMAND [OPTION]...\n", p->name, p->purpose, p->name);
+    if (!*prefix && p->sections && terminal_size().lines > 0) {
+        print_overview(out, p);
+        return found;
+    }
     for (size_t i = 0; p->sections && p->sections[i].title; i++)
         print_section(out, p, prefix, i);
     print_section(out, p, prefix, HELP_OTHER_COMMANDS);

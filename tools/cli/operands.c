@@ -103,6 +103,17 @@ static bool take_word(struct args *a, const struct args_option *o)
     return true;
 }
 
+int operands_missing(const struct args *a)
+{
+    int missing = 0;
+    for (const char *at = a->command->positional; at && *(at += strspn(at, "[]. "));) {
+        size_t len = strcspn(at, "[]. ");
+        missing += !first_value(a, find_option(a->command, at, len));
+        at += len;
+    }
+    return missing;
+}
+
 bool operands_assign(struct args *a)
 {
     const struct args_option *repeating = NULL;

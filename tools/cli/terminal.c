@@ -3,6 +3,7 @@
 #include "tools/cli/terminal.h"
 
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 struct guarded_stream {
@@ -71,6 +72,13 @@ void terminal_guard(void)
     static struct guarded_stream output, errors;
     guard(&stdout, &output, _IOLBF);
     guard(&stderr, &errors, _IONBF);
+}
+
+struct terminal_size terminal_size(void)
+{
+    struct winsize size = {0};
+    (void)ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
+    return (struct terminal_size){size.ws_col, size.ws_row};
 }
 
 void terminal_control(int fd, const char *sequence)

@@ -13,4 +13,11 @@ void terminal_guard(void);
 // Writes a control sequence of the program's own to STDOUT_FILENO or STDERR_FILENO.
 void terminal_control(int fd, const char *sequence);
 
+struct terminal_size {
+    int columns, lines;
+};
+
+// Of standard output. Zeros if that is no terminal, or one that does not tell.
+struct terminal_size terminal_size(void);
+
 #endif

@@ -2,7 +2,7 @@
 // kraft-admin: looks at a running cluster and changes it.
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/completion.h"
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/habits.h"
 
 // The commands of each folder. A row without a name ends each table.
 extern const struct admin_verb profiles_verbs[];
@@ -72,13 +72,8 @@ static const struct admin_verb *const groups[] = {health_verbs,
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
 // What the history has replaced.
-static const struct args_command *const unlisted[] = {&losses_verbs[0].command,
-                                                      &losses_verbs[1].command,
-                                                      &restores_verbs[0].command,
-                                                      &restores_verbs[1].command,
-                                                      &log_dirs_remove_verbs[0].command,
-                                                      &replay_verbs[0].command,
-                                                      NULL};
+static const struct admin_verb *const replaced[] = {losses_verbs, restores_verbs, log_dirs_remove_verbs,
+                                                    replay_verbs};
 
 #define VERBS_MAX 128
 
@@ -166,6 +161,48 @@ static const struct args_alias aliases[] = {
     {"users delete", "security users delete", NULL},
     {"users list", "security users list", NULL},
     {"users list", "users ls", NULL},
+    // The verbs that other nouns have.
+    {"autopilot", "autopilot describe", NULL},
+    {"cluster", "cluster describe", NULL},
+    {"log-dirs", "log-dirs list", NULL},
+    {"log-dirs", "log-dirs ls", NULL},
+    {"log-dirs", "log-dirs describe", NULL},
+    {"log-dirs", "log-dirs status", NULL},
+    {"history", "history list", NULL},
+    {"quorum describe", "quorum status", NULL},
+    {"quorum describe", "quorum list", NULL},
+    {"features describe", "features list", NULL},
+    {"features describe", "features status", NULL},
+    {"configs describe", "configs list", NULL},
+    {"tier status", "tier describe", NULL},
+    {"brokers list", "brokers status", NULL},
+    {"quotas list", "quotas describe", NULL},
+    {"quotas list", "quotas ls", NULL},
+    {"acls list", "acls describe", NULL},
+    {"users list", "users describe", NULL},
+    {"tokens list", "tokens describe", NULL},
+    {"tokens list", "tokens ls", NULL},
+    {"txn list", "txn ls", NULL},
+    {"clients list", "clients ls", NULL},
+    {"backup list", "backup ls", NULL},
+    {"quotas remove", "quotas delete", NULL},
+    {"quotas remove", "quotas rm", NULL},
+    {"users delete", "users remove", NULL},
+    {"users delete", "users rm", NULL},
+    {"acls remove", "acls rm", NULL},
+    {"topics delete", "topics remove", NULL},
+    {"groups delete", "groups remove", NULL},
+    {"mirror delete", "mirror remove", NULL},
+    {"mirror delete", "mirror rm", NULL},
+    {"quorum remove", "quorum delete", NULL},
+    {"quotas set", "quotas alter", NULL},
+    {"rebalance", "rebalance plan", "plan"},
+    {"rebalance", "rebalance execute", "execute"},
+    {"rebalance", "rebalance status", "status"},
+    {"rebalance", "rebalance pause", "pause"},
+    {"rebalance", "rebalance resume", "resume"},
+    {"rebalance", "rebalance cancel", "cancel"},
+    // Options.
     {NULL, "--brokers", "bootstrap-server"},
     {NULL, "--no-confirm", "yes"},
     {NULL, "--replicas", "replication-factor"},
@@ -183,17 +220,26 @@ static const struct args_alias aliases[] = {
     {0},
 };
 
+static const struct args_command *const *commands_of(const struct admin_verb *const *tables, size_t count,
+                                                     struct arena *arena)
+{
+    const struct args_command **commands =
+        (const struct args_command **)arena_zalloc(arena, (VERBS_MAX + 1) * sizeof(struct args_command *));
+    for (size_t g = 0, filled = 0; g < count; g++)
+        for (const struct admin_verb *v = tables[g]; v->run && filled < VERBS_MAX; v++)
+            commands[filled++] = habits_add(v, arena);
+    return commands;
+}
+
 int main(int argc, char **argv)
 {
-    const struct args_command *commands[VERBS_MAX + 1] = {0};
-    for (size_t g = 0, count = 0; g < GROUPS; g++)
-        for (const struct admin_verb *v = groups[g]; v->run && count < VERBS_MAX; v++)
-            commands[count++] = &v->command;
+    struct arena tables;
+    arena_init(&tables);
     const struct args_program program = {
         .name = "kraft-admin",
         .purpose = "inspect and change a running cluster",
-        .commands = commands,
-        .unlisted = unlisted,
+        .commands = commands_of(groups, GROUPS, &tables),
+        .unlisted = commands_of(replaced, sizeof replaced / sizeof replaced[0], &tables),
         .options = common_options,
         .letters = letters,
         .decisive = decisive,
@@ -208,5 +254,8 @@ int main(int argc, char **argv)
     struct args args;
     terminal_guard();
     int status = args_parse(&args, &program, argc, argv);
-    return status == ARGS_RUN ? admin_run(&args) : status;
+    if (status == ARGS_RUN)
+        status = admin_run(&args);
+    arena_fini(&tables);
+    return status;
 }

@@ -121,13 +121,12 @@ async function configureTopic(topic, focused) {
 async function addPartitions(topic) {
   const {partitions: before} = await rowOf('topics', {topic});
   return new ActionDialog({
-    title: 'Add partitions', verb: 'Add',
+    title: 'Add partitions', verb: 'Add', preview: showImpact,
     body: [el('p', {}, quotedName(topic), ` has ${plural(before, 'partition')}.`), labelled('New number', textInput('partitions', {type: 'number', min: before + 1, value: before + 1}))],
     plan(fields) {
       const partitions = wholeNumber(fields.partitions, 'The number', before + 1) ?? before + 1;
       return {
         actions: [{action: 'add_partitions', topic, partitions}], command: adminCommand('topics', 'alter', option('topic', topic), option('partitions', partitions)),
-        warning: 'Partitions cannot be removed again, and keys will map to other partitions than before.',
       };
     },
     async done(_, __, [{partitions}]) {

@@ -70,6 +70,8 @@ static const char *early_end(const struct impact_change *c)
 json_t *undo_outlook(const struct impact_change *change, bool only_stops)
 {
     const struct impact_undo *undo = &change->undo;
+    if (change->kind == IMPACT_ADD_PARTITIONS)
+        return outlook(json_integer(0), json_string("This cannot be undone: partitions cannot be removed."));
     if (only_stops || !is_removal(change))
         return outlook(json_integer(0), NULL);
     if (obstacle(change))

@@ -90,6 +90,8 @@ def test_a_topic_is_created_configured_emptied_and_deleted(site):
     root.do('create_topic', topic='life', partitions=2, replication_factor=2, configs={'retention.ms': '86400000'}, dry_run=True)
     root.do('create_topic', topic='life', partitions=3, replication_factor=2, configs={'retention.ms': '86400000'})
     assert root.act('create_topic', topic='life')['error'] == 'TOPIC_ALREADY_EXISTS'
+    (preview,) = root.do('add_partitions', topic='life', partitions=4, dry_run=True)['destroys']
+    assert 'of its keys' in preview['text'] and preview['undo_ms'] == 0
     root.do('add_partitions', topic='life', partitions=4)
     assert 'soon' in root.act('alter_topic', topic='life', configs={'segment.ms': 'soon'})['message']
     root.do('alter_topic', topic='life', configs={'retention.ms': None, 'segment.ms': '60000'})

@@ -254,7 +254,6 @@ static int run_export(struct admin *a)
 
 static const struct args_option apply_options[] = {
     {"file,f", "FILE", "a YAML or JSON file, a folder of them, or - for standard input; repeatable"},
-    {"dry-run", NULL, "show and validate the changes without making them"},
     {"check", NULL, "a dry run that exits with 4 if the cluster differs"},
     {"fit", "dev|brokers",
      "dev: lower replicas to the number of brokers, and skip what a cluster for development lacks; brokers: "
@@ -263,7 +262,6 @@ static const struct args_option apply_options[] = {
     {"prune", "KINDS",
      "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas; "
      "repeatable"},
-    {"yes", NULL, "do not ask at a terminal"},
     {0},
 };
 static const struct args_option export_options[] = {
@@ -275,7 +273,7 @@ const struct admin_verb apply_verbs[] = {
     {{.name = "apply",
       .positional = "FILE...",
       .refuses_repeats = true,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .purpose = "make topics, users, ACLs and quotas match a file",
       .options = apply_options,
       .details = "A document has up to four lists. Entries of topics have the keys name, partitions, "

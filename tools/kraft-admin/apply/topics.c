@@ -9,6 +9,7 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "tools/kraft-admin/apply/scalars.h"
 #include "tools/kraft-admin/apply/topics.h"
+#include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
@@ -330,6 +331,11 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
             apply_add_change(
                 p, "change", "topic", t->name,
                 arena_printf(&a->arena, "partitions: %d -> %d", now->partitions_count, t->partitions));
+            impact_report_add(a,
+                              &(struct impact_change){IMPACT_ADD_PARTITIONS, slice_str(t->name),
+                                                      .amount = t->partitions,
+                                                      .partitions_count = now->partitions_count},
+                              NULL);
             apply_add_step(p, step);
         }
     }

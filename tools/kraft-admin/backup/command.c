@@ -216,7 +216,6 @@ static const struct args_option restore_options[] = {
     {"replication-factor", "N", "replicas of each partition (default: as in the backup)"},
     {"config", "KEY=VALUE", "replaces a config of the backup; repeatable"},
     {"skip-group", "NAME", "a group whose offsets are not restored, or a pattern such as '*'; repeatable"},
-    {"dry-run", NULL, "only show what the backup has, and whether it can be restored"},
     STORE_OPTION,
     {0},
 };
@@ -234,7 +233,6 @@ static const struct args_option expire_options[] = {
     LOCATION_OPTION,
     {"keep-last", "N", "keep this many snapshots"},
     {"keep-within", "SECONDS", "keep those up to this age, with a unit: 36h, 30d"},
-    {"dry-run", NULL, "only show how much would be deleted"},
     STORE_OPTION,
     {0},
 };
@@ -244,7 +242,7 @@ const struct admin_verb backup_verbs[] = {
       .positional = "LOCATION [TOPIC]...",
       .purpose = "store a snapshot of the cluster in a directory or S3",
       .options = create_options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "It reads like a consumer, and adds only the records that the location lacks. Commits of "
                  "transactions wait for a moment, so that each is wholly inside or outside the snapshot. If "
                  "the command is interrupted, the next run goes on from its files.",
@@ -256,7 +254,7 @@ const struct admin_verb backup_verbs[] = {
       .positional = "LOCATION [TOPIC]...",
       .purpose = "bring back a snapshot of the cluster, or single topics",
       .options = restore_options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "With --at, it restores that snapshot, and pauses retention until 'kraft-admin cleanup "
                  "resume'. Users, ACLs and quotas come with it unless topics are named. Without --at, it "
                  "restores all records that the location has, also deleted ones. A topic is read-only until "
@@ -269,7 +267,7 @@ const struct admin_verb backup_verbs[] = {
       .positional = "LOCATION",
       .purpose = "list the snapshots of a backup",
       .options = list_options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "It needs no cluster. --output json also says what a snapshot lacks.",
       .example = "kraft-admin backup list /backup"},
      backup_list},
@@ -277,7 +275,7 @@ const struct admin_verb backup_verbs[] = {
       .positional = "LOCATION",
       .purpose = "read the files of snapshots, and name damaged records",
       .options = verify_options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "It needs no cluster, and reads a shared file once. It exits with 1 if a file is damaged or "
                  "missing.",
       .example = "kraft-admin backup verify /backup --at newest"},
@@ -286,7 +284,7 @@ const struct admin_verb backup_verbs[] = {
       .positional = "LOCATION",
       .purpose = "delete old snapshots, and the files that no other needs",
       .options = expire_options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_CHANGES | ADMIN_OFFLINE,
       .details = "It needs no cluster. A snapshot stays if either option keeps it, and so do each cluster's "
                  "newest whole one and its newest one whose run succeeded. Runs that named different topics "
                  "are counted apart.",

@@ -10,8 +10,10 @@
 #include "core/base/mem.h"
 #include "core/metadata/topic_name.h"
 #include "tools/kraft-admin/backup/create.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define MOMENTS_MAX 10
 
@@ -302,6 +304,24 @@ static int run(struct backup *b, const json_t *names)
     return status;
 }
 
+// Takes no moment, since that holds back commits.
+static int preview(struct backup *b, const json_t *names)
+{
+    struct kp_metadata_response m = {0};
+    int status = archive_open(&b->archive, b->a, b->store);
+    if (status != ADMIN_OK || (!names && (status = admin_metadata(b->a, NULL, &m)) != ADMIN_OK))
+        return status;
+    int64_t topics = (int64_t)json_array_size(names);
+    for (int32_t i = 0; i < m.topics_count; i++)
+        topics += !topic_name_is_internal(m.topics[i].name);
+    if (topics == 0)
+        return admin_refused(b->a, "the cluster has no topic, or none that this user may describe");
+    (void)dry_run_would(b->a, "store a snapshot of %s in %s, which has %s", units_count(topics, "topic").text,
+                        store_location(b->store),
+                        units_count((int64_t)b->archive.snapshots.count, "snapshot").text);
+    return b->status;
+}
+
 static void backup_fini(struct backup *b)
 {
     for (size_t i = 0; i < b->topics_count; i++) {
@@ -334,7 +354,8 @@ int backup_create(struct admin *a)
     int status = backup_open_location(a, &b.store);
     status = status != ADMIN_OK ? status : admin_connect(a);
     status = status != ADMIN_OK || !names ? status : select_topics(&b, names);
-    status = status != ADMIN_OK ? status : run(&b, names);
+    if (status == ADMIN_OK)
+        status = admin_is_dry(a) ? preview(&b, names) : run(&b, names);
     json_decref(names);
     backup_fini(&b);
     return status;

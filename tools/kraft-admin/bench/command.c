@@ -4,6 +4,7 @@
 
 #include "core/base/mem.h"
 #include "tools/kraft-admin/bench/bench.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define DEFAULT_RATE 10000
@@ -129,6 +130,21 @@ static int measure(struct bench *b)
     return status ? status : deleted ? deleted : bench_signal ? EXIT_SIGNAL_BASE + bench_signal : ADMIN_OK;
 }
 
+static int preview(struct bench *b)
+{
+    int status = b->o.existing ? admin_metadata(b->a, b->topic, &(struct kp_metadata_response){0})
+                               : bench_topic_create(b);
+    if (status != ADMIN_OK)
+        return status;
+    struct units_text time = units_duration((b->o.warmup_s + b->o.duration_s) * 1000);
+    if (b->o.existing)
+        return dry_run_would(b->a, "%s topic %s for %s",
+                             b->o.load == BENCH_CONSUME ? "read" : "add test records to", b->topic,
+                             time.text);
+    return dry_run_would(b->a, "create topic %s with %s, load it for %s, and delete it", b->topic,
+                         units_count(b->o.partitions, "partition").text, time.text);
+}
+
 static int bench(struct admin *a, enum bench_load load)
 {
     struct bench_options o = {.load = load};
@@ -148,7 +164,7 @@ static int bench(struct admin *a, enum bench_load load)
     b->run = random[1];
     b->client = a->client->opts;
     pthread_mutex_init(&b->lock, NULL);
-    status = measure(b);
+    status = admin_is_dry(a) ? preview(b) : measure(b);
     pthread_mutex_destroy(&b->lock);
     for (int32_t i = 0; i < b->partitions_count; i++)
         mem_free(b->partitions[i].retries);
@@ -215,24 +231,28 @@ static const struct args_option reading_options[] = {
 
 const struct admin_verb bench_verbs[] = {
     {{.name = "bench",
+      .flags = ADMIN_CHANGES,
       .purpose = "measure the cluster; short for bench end-to-end",
       .options = writing_options,
       .example = "kraft-admin bench --bootstrap-server localhost:9092",
       .details = DETAILS},
      end_to_end},
     {{.name = "bench end-to-end",
+      .flags = ADMIN_CHANGES,
       .purpose = "measure the time from producer to consumer",
       .options = writing_options,
       .example = "kraft-admin bench end-to-end --rate 50MB --duration 60 --output json",
       .details = DETAILS},
      end_to_end},
     {{.name = "bench produce",
+      .flags = ADMIN_CHANGES,
       .purpose = "measure write throughput and the time to the acknowledgement",
       .options = writing_options,
       .example = "kraft-admin bench produce --rate max --partitions 12",
       .details = DETAILS},
      produce},
     {{.name = "bench consume",
+      .flags = ADMIN_CHANGES,
       .purpose = "measure read throughput and the time of a fetch",
       .options = reading_options,
       .example = "kraft-admin bench consume --fill 2GB\nkraft-admin bench consume --existing-topic orders",

@@ -46,6 +46,7 @@ int bench_topic_create(struct bench *b)
     t.replication_factor = (int16_t)(b->o.replicas ? b->o.replicas : brokers < REPLICAS ? brokers : REPLICAS);
     q.topics = &t;
     q.topics_count = 1;
+    q.validate_only = admin_is_dry(a);
     q.timeout_ms = b->client.timeout_ms;
     do
         rc = admin_call(a, KP_API_CREATE_TOPICS, &q, &r);
@@ -63,7 +64,7 @@ int bench_topic_create(struct bench *b)
                              b->topic);
     if (error)
         return admin_refusal(a, t.name, error, r.topics[0].error_message);
-    b->created = true;
+    b->created = !q.validate_only;
     b->topic_id = r.topics[0].topic_id;
     return ADMIN_OK;
 }

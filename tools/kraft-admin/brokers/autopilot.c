@@ -7,6 +7,7 @@
 #include "core/protocol/gen/alter_autopilot_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"
 #include "core/protocol/gen/describe_autopilot_response.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/text/units.h"
 
@@ -156,9 +157,37 @@ static int show(struct admin *a)
     return ADMIN_OK;
 }
 
+static int preview(struct admin *a, const struct kp_alter_autopilot_request *q)
+{
+    status_response now;
+    int status = describe(a, &now);
+    const char *topics = "";
+    for (int32_t i = 0; status == ADMIN_OK && i < q->topics_count; i++) {
+        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(q->topics[i]));
+        topics = arena_printf(&a->arena, "%s %s", topics, topic);
+        status = admin_metadata(a, topic, &(struct kp_metadata_response){0});
+    }
+    if (status != ADMIN_OK)
+        return status;
+    switch (q->action) {
+    case AUTOPILOT_SET_MODE:
+        return dry_run_would(a, "set the autopilot's mode to %s", autopilot_mode_name(q->mode));
+    case AUTOPILOT_PAUSE:
+        return dry_run_would(a, "%s", now.paused ? "leave the autopilot paused" : "pause the autopilot");
+    case AUTOPILOT_RESUME:
+        return dry_run_would(a, "%s", now.paused ? "resume the autopilot" : "leave the autopilot running");
+    case AUTOPILOT_CONFIRM:
+        return dry_run_would(a, "let the autopilot heal despite the brokers that are down now");
+    default:
+        return dry_run_would(a, "%s%s", q->action == AUTOPILOT_PIN ? "pin" : "unpin", topics);
+    }
+}
+
 static int alter(struct admin *a, struct kp_alter_autopilot_request request, const char *outcome)
 {
     static const struct view view = {.line = "{outcome}{changed?: (unchanged)}"};
+    if (admin_is_dry(a))
+        return preview(a, &request);
     struct kp_alter_autopilot_response r;
     int status = admin_call_controller(a, KP_API_ALTER_AUTOPILOT, &request, &r);
     if (status != ADMIN_OK)
@@ -231,31 +260,37 @@ static const struct args_option pin_options[] = {{"topic", "NAME", "the topic; r
 
 const struct admin_verb autopilot_verbs[] = {
     {{.name = "autopilot",
+      .flags = ADMIN_TABLES,
       .purpose = "show what the autopilot does, would do and waits for",
       .options = show_options,
       .example = "kraft-admin autopilot"},
      show},
     {{.name = "autopilot mode",
+      .flags = ADMIN_CHANGES,
       .positional = "MODE",
       .purpose = "set how much the autopilot may do",
       .options = mode_options,
       .example = "kraft-admin autopilot mode balance"},
      set_mode},
     {{.name = "autopilot pause",
+      .flags = ADMIN_CHANGES,
       .purpose = "let the autopilot start no more moves",
       .example = "kraft-admin autopilot pause"},
      pause_moves},
     {{.name = "autopilot resume",
+      .flags = ADMIN_CHANGES,
       .purpose = "end a pause of the autopilot",
       .example = "kraft-admin autopilot resume"},
      resume_moves},
     {{.name = "autopilot pin",
+      .flags = ADMIN_CHANGES,
       .positional = "TOPIC...",
       .purpose = "keep the autopilot from moving a topic's replicas",
       .options = pin_options,
       .example = "kraft-admin autopilot pin orders"},
      pin},
     {{.name = "autopilot unpin",
+      .flags = ADMIN_CHANGES,
       .positional = "TOPIC...",
       .purpose = "let the autopilot move a topic's replicas again",
       .details = "This also releases the replicas that were placed by name, at the creation or by a move.",
@@ -263,6 +298,7 @@ const struct admin_verb autopilot_verbs[] = {
       .example = "kraft-admin autopilot unpin orders"},
      unpin},
     {{.name = "autopilot confirm",
+      .flags = ADMIN_CHANGES,
       .purpose = "let the autopilot heal although many brokers are down",
       .details =
           "It holds still while a large rack or over a third of the brokers is down. This confirms that "

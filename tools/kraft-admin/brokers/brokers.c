@@ -10,6 +10,7 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/moves/move_advice.h"
 #include "tools/kraft-admin/moves/moves.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/releases.h"
 
 #define DRAIN_BROKERS_MAX 1000 // in one command
@@ -280,6 +281,27 @@ static int drain(struct admin *a)
     return moves_run(a, &goal);
 }
 
+static int preview_undrain(struct admin *a, struct broker_list brokers)
+{
+    struct inventory inv = {0};
+    struct broker_list drained = broker_list_create(&a->arena, brokers.count);
+    int status = inventory_read_overview(a, &inv);
+    if (status != ADMIN_OK)
+        return status;
+    for (int32_t i = 0; i < brokers.count; i++) {
+        const struct inventory_broker *b = inventory_broker(&inv, brokers.ids[i]);
+        if (!b || !b->registered)
+            return admin_refused(a, "broker %d is not registered", brokers.ids[i]);
+        if (b->info.drained)
+            drained.ids[drained.count++] = brokers.ids[i];
+    }
+    if (drained.count == 0)
+        return dry_run_would(a, "change nothing: broker %s is not drained",
+                             admin_numbers(a, brokers.ids, brokers.count));
+    return dry_run_would(a, "let broker %s take replicas again",
+                         admin_numbers(a, drained.ids, drained.count));
+}
+
 static int undrain(struct admin *a)
 {
     static const struct view view = {.line =
@@ -288,6 +310,8 @@ static int undrain(struct admin *a)
     struct broker_list brokers;
     bool changed = false;
     int status = read_brokers(a, &brokers);
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return preview_undrain(a, brokers);
     if (status == ADMIN_OK)
         status = moves_request(a, MOVE_PLAN_UNDRAIN, &request);
     BROKER_LIST_STORE(&request, brokers, brokers);
@@ -328,7 +352,6 @@ static const struct args_option describe_options[] = {
 };
 static const struct args_option drain_options[] = {
     {"broker", "ID", "the broker, running or not (required); repeatable"},
-    {"dry-run", NULL, "show the moves without starting them"},
     {"allow-fewer-racks", NULL, "proceed even if partitions will span fewer racks"},
     MOVE_OPTIONS,
     {0},
@@ -340,7 +363,6 @@ static const struct args_option undrain_options[] = {
 static const struct args_option demote_options[] = {
     {"broker", "ID", "the broker (required)"},
     {"end", NULL, "end its demotion, also an automatic one"},
-    {"dry-run", NULL, "show what would happen"},
     {0},
 };
 static const struct args_option can_restart_options[] = {
@@ -352,22 +374,27 @@ static const struct args_option can_restart_options[] = {
 
 const struct admin_verb brokers_verbs[] = {
     {{.name = "brokers list",
+      .flags = ADMIN_TABLES,
       .purpose = "show the state, replicas, leaders and bytes of each broker",
       .example = "kraft-admin brokers list"},
      list},
     {{.name = "brokers describe",
+      .flags = ADMIN_TABLES,
       .positional = "BROKER",
       .purpose = "show the log directories and topics of a broker",
       .options = describe_options,
       .example = "kraft-admin brokers describe 4"},
      describe},
     {{.name = "brokers drain",
+      .operands_first = true,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "BROKER...",
       .purpose = "move all replicas off a broker and place no new ones there",
       .options = drain_options,
       .example = "kraft-admin brokers drain 4 --wait"},
      drain},
     {{.name = "brokers undrain",
+      .flags = ADMIN_CHANGES,
       .positional = "BROKER...",
       .purpose = "stop a drain and let the broker take replicas again",
       .details = "The autopilot also fills a broker again that replicas were taken from with other tools.",
@@ -375,6 +402,7 @@ const struct admin_verb brokers_verbs[] = {
       .example = "kraft-admin brokers undrain 4"},
      undrain},
     {{.name = "brokers demote",
+      .flags = ADMIN_CHANGES,
       .positional = "BROKER",
       .purpose = "take a running broker out of the way of writes, without moving data",
       .details = "The broker gives up its leaderships, leaves the ISRs that can do without it, and goes on "
@@ -384,6 +412,7 @@ const struct admin_verb brokers_verbs[] = {
       .example = "kraft-admin brokers demote 4"},
      brokers_demote},
     {{.name = "brokers can-restart",
+      .flags = ADMIN_TABLES,
       .positional = "[BROKER]",
       .purpose = "check whether a broker, a controller or a rack can be stopped now",
       .options = can_restart_options,

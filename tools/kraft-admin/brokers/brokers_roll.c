@@ -516,13 +516,12 @@ static const struct args_option options[] = {
     RESTART_OPTIONS,
     {"step-timeout", "SECONDS",
      "how long to wait for a node to be safe, to stop, or to be back (default: 30m)"},
-    {"dry-run", NULL, "show the order and the commands, and run nothing"},
-    {"yes", NULL, "do not ask first"},
     {0},
 };
 
 const struct admin_verb roll_verbs[] = {
     {{.name = "brokers rolling-restart",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[BROKER]...",
       .purpose = "restart one node or rack at a time, each when that is safe",
       .options = options,

@@ -306,6 +306,7 @@ static const struct args_option explain_options[] = {
 
 const struct admin_verb explain_verbs[] = {
     {{.name = "partitions explain",
+      .flags = ADMIN_TABLES,
       .positional = "TOPIC PARTITION",
       .purpose = "show why replicas are out of sync and what brings them back",
       .options = explain_options,

@@ -427,15 +427,14 @@ static int partitions_give_up(struct admin *a)
 static const struct args_option options[] = {
     {"topic", "NAME", "the topic"},
     {"partition", "N", "the partition"},
-    {"dry-run", NULL, "only show what would be lost"},
     {"force", NULL, "go ahead even if a replica has, or may have, a good copy; that copy is given up too"},
     {"broker", "ID", "all damage of this replica, also the parts that others have intact"},
-    ADMIN_YES_OPTION,
     {0},
 };
 
 const struct admin_verb give_up_verbs[] = {
     {{.name = "partitions give-up",
+      .flags = ADMIN_CHANGES,
       .positional = "[TOPIC] [PARTITION]",
       .purpose = "make a gap of damaged records that have no good copy",
       .options = options,

@@ -4,6 +4,7 @@
 
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/brokers/verify.h"
+#include "tools/kraft-admin/session/dry_run.h"
 
 #define WAIT_SECONDS_DEFAULT 30
 #define WAIT_SECONDS_MAX 86400
@@ -196,10 +197,14 @@ static int partitions_verify(struct admin *a)
         return status;
     verify_open(&v, &metadata, (partition_id)only);
     qsort(v.partitions, (size_t)v.partitions_count, sizeof *v.partitions, by_name);
-    verify_run(&v);
+    if (!admin_is_dry(a))
+        verify_run(&v);
     if (only >= 0 && v.partitions_count == 0)
         status =
             admin_refused(a, "%s has the partitions 0 to %d", topic, metadata.topics[0].partitions_count - 1);
+    else if (admin_is_dry(a))
+        status = dry_run_would(a, "read every replica of %s, and repair the damaged ones",
+                               units_count(v.partitions_count, "partition").text);
     else if (v.denied)
         status = admin_refusal(a, SLICE_LIT("cluster"), KE_CLUSTER_AUTHORIZATION_FAILED,
                                SLICE_LIT("verifying replicas needs Alter on the cluster"));
@@ -213,12 +218,13 @@ static const struct args_option options[] = {
     {"topic", "NAME", "only this topic (default: all that you may describe)"},
     {"partition", "N", "only this partition of it"},
     {"throttle", "RATE", "most bytes per second that each broker reads, such as 50MB (default: no limit)"},
-    {"wait", "SECONDS", "how long to wait for the repair of damage (default: 30)"},
+    ADMIN_WAIT_OPTION("for the repair of damage", "30"),
     {0},
 };
 
 const struct admin_verb verify_verbs[] = {
     {{.name = "partitions verify",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[TOPIC] [PARTITION]",
       .purpose = "check every replica for damage now, and compare the replicas",
       .options = options,

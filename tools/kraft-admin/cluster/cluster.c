@@ -5,6 +5,8 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/dry_run.h"
+#include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/controllers/quorum.h"
@@ -55,12 +57,29 @@ static int cluster(struct admin *a)
                                         admin_text(b->host), "port", b->port, "rack", admin_text(b->rack),
                                         "fenced", b->is_fenced, "controller", b->broker_id == r.controller_id,
                                         "release", releases_json(releases, b->broker_id)));
+        if (q.endpoint_type == 1)
+            json_object_set_new(json_array_get(nodes, (size_t)i), "broker", json_integer(b->broker_id));
     }
     admin_sort(nodes, "node");
     return admin_print(a,
                        json_pack("{s:o, s:i, s:o}", "cluster_id", admin_text(r.cluster_id), "controller",
                                  r.controller_id, "nodes", nodes),
                        &view);
+}
+
+static int preview_unregister(struct admin *a, broker_id id)
+{
+    struct inventory inv = {0};
+    int status = inventory_read_overview(a, &inv);
+    if (status != ADMIN_OK)
+        return status;
+    const struct inventory_broker *b = inventory_broker(&inv, id);
+    if (!inv.from_metadata && (!b || !b->registered))
+        return admin_refused(a, "broker %d is not registered", id);
+    if (!inv.from_metadata && !b->info.fenced)
+        return admin_refused(a, "broker %d is still running: stop it before you unregister it", id);
+    (void)brokers_warn_of_replicas(a, id);
+    return dry_run_would(a, "unregister broker %d", id);
 }
 
 static int unregister(struct admin *a)
@@ -73,6 +92,8 @@ static int unregister(struct admin *a)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "broker", 0, INT32_MAX, -1, &id))
         return admin_usage(a, "%s", a->args.error);
+    if (admin_is_dry(a))
+        return preview_unregister(a, (broker_id)id);
     kp_unregister_broker_request_init(&q);
     q.broker_id = (int32_t)id;
     int rc = admin_call(a, KP_API_UNREGISTER_BROKER, &q, &r);
@@ -98,11 +119,13 @@ static const struct args_option unregister_options[] = {
 
 const struct admin_verb cluster_verbs[] = {
     {{.name = "cluster",
+      .flags = ADMIN_TABLES,
       .purpose = "list the brokers",
       .options = cluster_options,
       .example = "kraft-admin cluster"},
      cluster},
     {{.name = "brokers unregister",
+      .flags = ADMIN_CHANGES,
       .positional = "BROKER",
       .purpose = "remove the registration of a stopped broker",
       .options = unregister_options,

@@ -4,6 +4,7 @@
 
 #include "core/base/version.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/text/capture.h"
 
 #define WORDS_MAX 8 // of a command line below
 
@@ -21,27 +22,6 @@ static const char *const commands[] = {"health",
                                        "tier status",
                                        "quotas list",
                                        "configs describe --all-brokers"};
-
-// What a command writes to one of the standard streams.
-struct capture {
-    FILE *original;
-    char *text;
-    size_t len;
-};
-
-static void capture_begin(struct capture *c, FILE **stream)
-{
-    *c = (struct capture){.original = *stream};
-    FILE *memory = open_memstream(&c->text, &c->len);
-    *stream = memory ? memory : *stream;
-}
-
-static void capture_end(struct capture *c, FILE **stream)
-{
-    if (*stream != c->original)
-        (void)fclose(*stream);
-    *stream = c->original;
-}
 
 // Runs a command line on the session of `a`.
 static int run_command(struct admin *a, const char *line)

@@ -542,9 +542,8 @@ static int health(struct admin *a)
 }
 
 static const struct args_option options[] = {
-    {"wait", "[SECONDS]",
-     "wait until the cluster is up and healthy, or lists a loss (default limit: --timeout if it is given, "
-     "else none)"},
+    ADMIN_WAIT_OPTION("until the cluster is up and healthy, or lists a loss",
+                      "--timeout if it is given, else no limit"),
     {"brokers", "N", "how many brokers must be up, including those that have never registered (default: 1)"},
     {0},
 };
@@ -553,7 +552,7 @@ const struct admin_verb health_verbs[] = {
     {{.name = "health",
       .purpose = "check the controllers, brokers, disks and partitions",
       .options = options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "Exits with 0 if the cluster is healthy, 1 if it is not, and 3 if no server answers. If it "
                  "could not check everything, it says \"healthy as far as checked\" and lists the rest.",
       .example = "kraft-admin health --wait 2m --brokers 3"},

@@ -205,20 +205,22 @@ static const struct args_option set_options[] = {
     {"release-version", "VERSION", "set every feature to its level in this release of Kafka, such as 4.3"},
     {"downgrade", NULL, "allow a downgrade that loses no metadata"},
     {"unsafe", NULL, "allow a downgrade that may lose metadata"},
-    {"dry-run", NULL, "validate the request without changing anything"},
     {0},
 };
 
 const struct admin_verb features_verbs[] = {
     {{.name = "apis",
+      .flags = ADMIN_TABLES,
       .purpose = "list the APIs and versions that the server supports",
       .example = "kraft-admin apis"},
      apis},
     {{.name = "features describe",
+      .flags = ADMIN_TABLES,
       .purpose = "show feature levels",
       .example = "kraft-admin features describe"},
      features_describe},
     {{.name = "features set",
+      .flags = ADMIN_CHANGES,
       .positional = "FEATURE...",
       .purpose = "upgrade or downgrade features",
       .options = set_options,

@@ -127,6 +127,7 @@ static const struct args_option options[] = {
 
 const struct admin_verb migrate_verbs[] = {
     {{.name = "migrate check",
+      .flags = ADMIN_TABLES,
       .purpose = "check whether a running Apache Kafka cluster can move to Kraft",
       .options = options,
       .example = "kraft-admin migrate check --bootstrap-server kafka-1:9092",

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/unregister_controller_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 #include "tools/kraft-admin/controllers/quorum.h"
@@ -160,6 +161,8 @@ int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, c
         if (!parse_listener(a, text, &listeners[q.listeners_count++]))
             return admin_usage(a, "--listener must be NAME://HOST:PORT, not %s", text);
     }
+    if (admin_is_dry(a))
+        return ADMIN_OK;
     int rc = admin_call(a, KP_API_ADD_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -186,6 +189,30 @@ static int await_observer(struct admin *a, node_id id, const char **listener, bo
         if ((*listener && quorum_is_online(s, observer)) || voter || kclient_now_ms() >= deadline)
             return ADMIN_OK;
     }
+}
+
+// `change` is 1 for a node that joins the voters, and -1 for one that leaves them.
+static int preview_voters(struct admin *a, node_id id, int change)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    int status = quorum_ask(a, &r, &s);
+    if (status != ADMIN_OK)
+        return status;
+    const replica_state *voter = quorum_find_voter(s, id);
+    if (s->current_voters_count > 0 && uuid_is_zero(s->current_voters[0].replica_directory_id))
+        return admin_refused(a, "the quorum is static, so its voters cannot change");
+    if (change > 0 && voter)
+        return admin_refused(a, "node %d is a voter already", id);
+    if (change < 0 && !voter)
+        return admin_refused(a, "node %d is not a voter; at most, the quorum would stop missing it", id);
+    int voters = s->current_voters_count + change, running = change > 0;
+    for (const replica_state *v = s->current_voters; v < s->current_voters + s->current_voters_count; v++)
+        running += v != voter && quorum_is_online(s, v);
+    if (2 * running <= voters)
+        return admin_refused(a, "that leaves no majority: %d of %d voters would run", running, voters);
+    return dry_run_would(a, "%s voter %d; then %d of %d voters run", change > 0 ? "add" : "remove", id,
+                         running, voters);
 }
 
 static int quorum_add(struct admin *a)
@@ -216,6 +243,8 @@ static int quorum_add(struct admin *a)
     if (!directory_of(a, id, false, &directory_id))
         return ADMIN_REFUSED;
     int status = quorum_add_voter_at(a, id, directory_id, listener);
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return preview_voters(a, id, 1);
     return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
 }
 
@@ -225,6 +254,8 @@ int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id
     struct kp_remove_raft_voter_response r;
     if (keeps_place)
         kp_tag_add_flag(&q.unknown_tags, KP_TAG_KEEPS_PLACE, &a->arena);
+    if (admin_is_dry(a))
+        return ADMIN_OK;
     int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -247,8 +278,23 @@ static int quorum_remove(struct admin *a)
         return ADMIN_USAGE;
     if (!directory_of(a, id, true, &directory_id))
         return ADMIN_REFUSED;
+    if (admin_is_dry(a))
+        return preview_voters(a, id, -1);
     int status = quorum_remove_voter_at(a, id, directory_id, false);
     return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
+}
+
+static int preview_unregister(struct admin *a, node_id id)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    int status = quorum_ask(a, &r, &s);
+    if (status != ADMIN_OK)
+        return status;
+    if (quorum_find_voter(s, id))
+        return admin_refused(
+            a, "controller %d is a voter: remove it from the quorum before you unregister it", id);
+    return dry_run_would(a, "unregister controller %d, if it is registered", id);
 }
 
 static int quorum_unregister(struct admin *a)
@@ -258,6 +304,8 @@ static int quorum_unregister(struct admin *a)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "node", 0, INT32_MAX, -1, &id))
         return admin_usage(a, "%s", a->args.error);
+    if (admin_is_dry(a))
+        return preview_unregister(a, (node_id)id);
     struct kp_unregister_controller_request q = {.controller_id = (int32_t)id};
     struct kp_unregister_controller_response r;
     int rc = admin_call(a, KP_API_UNREGISTER_CONTROLLER, &q, &r);
@@ -298,16 +346,19 @@ static const struct args_option transfer_options[] = {
 
 const struct admin_verb quorum_verbs[] = {
     {{.name = "quorum describe",
+      .flags = ADMIN_TABLES,
       .purpose = "show the voters and observers of the metadata log",
       .example = "kraft-admin quorum describe"},
      quorum_describe_command},
     {{.name = "quorum add",
+      .flags = ADMIN_CHANGES,
       .positional = "NODE",
       .purpose = "make a running controller a voter",
       .options = add_options,
       .example = "kraft-admin quorum add 4"},
      quorum_add},
     {{.name = "quorum remove",
+      .flags = ADMIN_CHANGES,
       .positional = "NODE",
       .purpose = "remove a controller from the voters",
       .options = remove_options,
@@ -316,6 +367,7 @@ const struct admin_verb quorum_verbs[] = {
       .example = "kraft-admin quorum remove 2"},
      quorum_remove},
     {{.name = "quorum replace",
+      .flags = ADMIN_CHANGES,
       .purpose = "give a voter's place to a controller on a new disk or machine",
       .options = replace_options,
       .positional = "NODE",
@@ -324,12 +376,14 @@ const struct admin_verb quorum_verbs[] = {
       .example = "kraft-admin quorum replace 2"},
      quorum_replace},
     {{.name = "quorum unregister",
+      .flags = ADMIN_CHANGES,
       .positional = "NODE",
       .purpose = "forget a stopped controller that is no longer a voter",
       .options = unregister_options,
       .example = "kraft-admin quorum unregister 2"},
      quorum_unregister},
     {{.name = "quorum transfer",
+      .flags = ADMIN_CHANGES,
       .purpose = "make another voter the active controller",
       .options = transfer_options,
       .example = "kraft-admin quorum transfer --to 2"},

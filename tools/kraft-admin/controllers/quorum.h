@@ -30,6 +30,7 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
 // Takes up to two seconds if a voter has just frozen. Returns at once, without `caught_up`, if `node` is
 // given (not -1) and is not a voter.
 int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
+// In a dry run, these two send nothing.
 // `listener` is NAME://HOST:PORT; NULL takes every --listener.
 int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener);
 // `keeps_place`: a successor is to follow, and the quorum counts as too small until then.

@@ -2,6 +2,7 @@
 // kraft-admin quorum backup: stores the committed cluster metadata in a file.
 #include "tools/client/copy_file.h"
 #include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/session/dry_run.h"
 
 // A broker that has lost the controller may be far behind, and its copy must not replace a good backup.
 static int fetch_current(struct admin *a, struct kclient_conn *conn, struct metadata_copy *copy)
@@ -42,6 +43,9 @@ static int store(struct admin *a, const char *file, struct metadata_copy *copy)
     static const struct view view = {
         .line = "wrote {file}: {topics} topic{topics#} of cluster {cluster_id}, up to "
                 "offset {end_offset} in epoch {epoch}"};
+    if (admin_is_dry(a))
+        return dry_run_would(a, "write the metadata up to offset %lld to %s",
+                             (long long)copy->header.end_offset, file);
     // A backup ages, so it must not pass for the present state of the node that it came from.
     struct kp_metadata_copy_header *h = &copy->header;
     h->node_id = h->active_controller = -1;
@@ -77,6 +81,7 @@ static const struct args_option options[] = {
 
 const struct admin_verb quorum_backup_verbs[] = {
     {{.name = "quorum backup",
+      .flags = ADMIN_CHANGES,
       .purpose = "store the cluster metadata in a file",
       .options = options,
       .positional = "FILE",

@@ -5,6 +5,7 @@
 // state, so an interrupted command can be repeated.
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/text/units.h"
 
 struct replacement {
@@ -117,6 +118,9 @@ int quorum_replace(struct admin *a)
         status = !r.is_static && is_clear(&r) ? exchange(a, &r) : refuse(a, &r);
     if (status != ADMIN_OK)
         return status;
+    if (!done && admin_is_dry(a))
+        return dry_run_would(a, "make node %d a voter, in place of the old controller %d", r.new_id,
+                             r.old_id);
     return admin_print(a, json_pack("{s:i, s:i, s:b}", "node", r.old_id, "voter", r.new_id, "changed", !done),
                        &view);
 }

@@ -3,6 +3,7 @@
 #include "core/protocol/gen/transfer_quorum_leader_request.h"
 #include "core/protocol/gen/transfer_quorum_leader_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/text/units.h"
@@ -110,6 +111,8 @@ int quorum_transfer(struct admin *a)
     if (!broker_list_has(quorum.caught_up, to))
         return admin_refused(a, "node %d is %s; see 'kraft-admin quorum describe'", to,
                              broker_list_has(quorum.voters, to) ? "down or behind" : "not a voter");
+    if (admin_is_dry(a))
+        return dry_run_would(a, "make node %d the active controller; now that is node %d", to, previous);
     status = to == previous ? ADMIN_OK : hand_over(a, to, &quorum);
     if (status != ADMIN_OK)
         return status;

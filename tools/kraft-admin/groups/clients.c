@@ -148,6 +148,7 @@ static const struct args_option options[] = {
 
 const struct admin_verb clients_verbs[] = {
     {{.name = "clients list",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "list connected clients, or the writers and readers of a topic",
       .options = options,

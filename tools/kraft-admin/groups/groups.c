@@ -179,6 +179,17 @@ static bool select_members(const json_t *group, const char *id, json_t *leaving)
     return found;
 }
 
+static int preview_leaving(struct admin *a, const json_t *members)
+{
+    static const struct view view = {.line = "would remove member {member_id}",
+                                     .empty = "no member would be removed"};
+    json_t *rows = json_array(), *m;
+    for (size_t i = 0; (m = json_array_get(members, i)); i++)
+        json_array_append_new(rows, json_pack("{s:s, s:O}", "member_id", field_text(m, "memberId"),
+                                              "instance_id", json_object_get(m, "groupInstanceId")));
+    return admin_print(a, rows, &view);
+}
+
 static int groups_remove_members(struct group_client *g)
 {
     static const struct view view = {.line = "removed member {member_id}", .empty = "no member was removed"};
@@ -192,8 +203,12 @@ static int groups_remove_members(struct group_client *g)
     for (const char *id; (id = args_each(&a->args, "member", &next));)
         if (!select_members(group, id, leaving))
             return admin_refused(a, "group %s has no member %s; nothing was changed", g->id, id);
-    if (json_object_size(leaving) || select_members(group, NULL, leaving)) {
-        json_t *members = group_sorted(g, leaving, "memberId");
+    if (args_flag(&a->args, "all"))
+        (void)select_members(group, NULL, leaving);
+    json_t *members = group_sorted(g, leaving, "memberId");
+    if (admin_is_dry(a))
+        return preview_leaving(a, members);
+    if (json_array_size(members) > 0) {
         status = g->share ? share_group_remove_members(g, members, &r)
                           : group_call(g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
                                        json_pack("{s:s, s:O}", "groupId", g->id, "members", members), &r);
@@ -282,8 +297,6 @@ static const struct args_option describe_options[] = {
     {"group", "ID", "the group or a pattern (required); repeatable"},
     NAMES_REGEX_OPTION,
     {"members", NULL, "show one row per member instead of one per partition"},
-    {"watch", NULL, "repeat until interrupted; JSON output has one document per line"},
-    {"interval", "SECONDS", "pause between two rounds of --watch (default: 2)"},
     {0},
 };
 static const struct args_option reset_options[] = {
@@ -301,7 +314,6 @@ static const struct args_option reset_options[] = {
     {"shift-by", "N", "forward by N records, or back if N is negative"},
     {"from-file", "FILE", "to the offsets in a file of TOPIC,PARTITION,OFFSET lines"},
     {"share", NULL, "if the group does not exist, create a share group instead of a consumer group"},
-    {"dry-run", NULL, "show the new offsets and change nothing"},
     {"export", NULL, "like --dry-run, in the format of --from-file"},
     {0},
 };
@@ -309,21 +321,16 @@ static const struct args_option alter_options[] = {
     {"group", "ID", "the group (required); it need not exist yet"},
     {"config", "KEY=VALUE", "set a group config; repeatable"},
     {"delete-config", "KEY", "restore the default; repeatable"},
-    {"dry-run", NULL, "validate the request without changing anything"},
     {0},
 };
 static const struct args_option delete_options[] = {
     {"group", "ID", "the group (required); repeatable"},
     NAMES_REGEX_OPTION,
-    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option delete_offsets_options[] = {
     {"group", "ID", "the group (required)"},
     {"topic", "NAME[:P,P]", "a topic, or some of its partitions (required); repeatable"},
-    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option remove_members_options[] = {
@@ -335,18 +342,21 @@ static const struct args_option remove_members_options[] = {
 
 const struct admin_verb groups_verbs[] = {
     {{.name = "groups list",
+      .flags = ADMIN_TABLES,
       .positional = "[GROUP]...",
       .purpose = "list consumer, share and streams groups with their lag",
       .options = list_options,
       .example = "kraft-admin groups list"},
      run_list},
     {{.name = "groups describe",
+      .flags = ADMIN_TABLES,
       .positional = "GROUP...",
       .purpose = "show a group's members, offsets and lag",
       .options = describe_options,
       .example = "kraft-admin groups describe billing --watch"},
      run_describe},
     {{.name = "groups reset-offsets",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "GROUP",
       .refuses_repeats = true,
       .purpose = "move a group's committed offsets",
@@ -354,6 +364,7 @@ const struct admin_verb groups_verbs[] = {
       .example = "kraft-admin groups reset-offsets billing --topic orders --by-duration 2h --dry-run"},
      run_reset_offsets},
     {{.name = "groups alter",
+      .flags = ADMIN_CHANGES,
       .positional = "GROUP",
       .refuses_repeats = true,
       .purpose = "change a group's configs",
@@ -364,7 +375,7 @@ const struct admin_verb groups_verbs[] = {
       .positional = "GROUP...",
       .purpose = "delete empty groups with their offsets",
       .options = delete_options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_DELETES,
       .example = "kraft-admin groups delete billing"},
      run_delete},
     {{.name = "groups delete-offsets",
@@ -372,10 +383,11 @@ const struct admin_verb groups_verbs[] = {
       .refuses_repeats = true,
       .purpose = "delete a group's offsets of topics it no longer reads",
       .options = delete_offsets_options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_DELETES,
       .example = "kraft-admin groups delete-offsets billing --topic orders"},
      run_delete_offsets},
     {{.name = "groups remove-members",
+      .flags = ADMIN_CHANGES,
       .positional = "GROUP [MEMBER]...",
       .refuses_repeats = true,
       .purpose = "remove members before their session times out",

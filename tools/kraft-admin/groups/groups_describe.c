@@ -2,18 +2,15 @@
 // kraft-admin groups list and describe: state, members, and lag in records and in time.
 #include <strings.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "core/base/unit_text.h"
 #include "core/metadata/topic_name.h"
-#include "tools/cli/terminal.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
 
 #define QUICK_ANSWER_MS 2000 // for each request about a lag without --lag
 #define QUICK_LAG_MS 10000   // for a batch of groups; after a slower one, the rest get no lag
-#define CLEAR_SCREEN "\033[H\033[2J"
 
 // ---- describe
 
@@ -155,7 +152,7 @@ static void print_group(struct admin *a, json_t *group)
 }
 
 // The JSON answer is an object for one name, and an array for several or for a pattern.
-static int describe_once(struct group_client *g, const json_t *names, bool watch)
+static int describe_once(struct group_client *g, const json_t *names)
 {
     struct admin *a = g->a;
     json_t *groups = group_hold(g, json_array());
@@ -168,35 +165,25 @@ static int describe_once(struct group_client *g, const json_t *names, bool watch
     if (json_array_size(groups) == 0)
         return status;
     json_t *answer = names_is_single(a, NAMES_GROUP) ? json_array_get(groups, 0) : groups;
-    if (watch && !a->json && isatty(STDOUT_FILENO))
-        terminal_control(STDOUT_FILENO, CLEAR_SCREEN);
-    if (watch && a->json)
-        json_dumpf(answer, stdout, JSON_COMPACT);
-    else if (a->json)
-        (void)admin_print_json(json_incref(answer));
+    if (a->json)
+        (void)admin_print(a, json_incref(answer),
+                          args_flag(&a->args, "members") ? &members_view : &offsets_view);
     for (size_t i = 0; !a->json && i < json_array_size(groups); i++) {
         (void)fputs(i > 0 ? "\n" : "", stdout);
         print_group(a, json_array_get(groups, i));
     }
-    if (watch)
-        putchar('\n');
     return status ? status : admin_flush(a);
 }
 
 int groups_describe(struct group_client *g)
 {
     static const sig_atomic_t never = 0;
-    bool watch = args_flag(&g->a->args, "watch");
-    int64_t seconds;
-    if (!args_number(&g->a->args, "interval", 1, 86400, 2, &seconds))
-        return admin_usage(g->a, "%s", g->a->args.error);
+    if (g->a->round == ADMIN_LATER_ROUND)
+        g->retry_until = &never;
     json_t *names;
     int status = names_select(g->a, NAMES_GROUP, true, &names);
-    while (status == ADMIN_OK && (status = describe_once(g, names, watch)) == ADMIN_OK && watch) {
-        g->retry_until = &never;
-        group_release(g);
-        nanosleep(&(struct timespec){.tv_sec = seconds}, NULL);
-    }
+    if (status == ADMIN_OK && (status = describe_once(g, names)) != ADMIN_OK)
+        g->a->round = ADMIN_LAST_ROUND; // no retry helps, as when the group is gone
     return status;
 }
 

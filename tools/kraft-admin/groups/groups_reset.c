@@ -12,6 +12,7 @@
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/text/lines.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
 #define EPOCH_DIGITS_MIN 10 // a shorter number was probably meant as an offset
@@ -348,6 +349,21 @@ static int inspect_group(struct reset *r, bool dry_run)
     return status;
 }
 
+// Asks only if an offset that the group has committed would move.
+static bool confirm(const struct reset *r)
+{
+    int64_t skipped = 0, repeated = 0;
+    for (void *it = json_object_iter(r->plan); it; it = json_object_iter_next(r->plan, it)) {
+        const json_t *row = json_object_iter_value(it), *old = json_object_get(row, "committed_offset");
+        int64_t step = json_is_integer(old) ? field_number(row, "new_offset") - json_integer_value(old) : 0;
+        skipped += step > 0 ? step : 0;
+        repeated += step < 0 ? -step : 0;
+    }
+    return (skipped == 0 && repeated == 0) ||
+           admin_confirm(r->g->a, "group %s will skip %s, and read %s again.", r->g->id,
+                         units_count(skipped, "record").text, units_count(repeated, "record").text);
+}
+
 int groups_reset_offsets(struct group_client *g)
 {
     struct reset r = {.g = g, .plan = group_hold(g, json_object())};
@@ -358,6 +374,8 @@ int groups_reset_offsets(struct group_client *g)
     if (!g->share && !r.is_new && !args_flag(&g->a->args, "export") &&
         (status = groups_warn_if_in_use(g, r.plan)))
         return status;
+    if (!dry_run && admin_may_ask(g->a) && !confirm(&r))
+        return admin_refused(g->a, "nothing was changed");
     if (!dry_run && g->share) {
         status = share_group_reset(g, r.plan);
     } else if (!dry_run) {

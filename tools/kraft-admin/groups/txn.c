@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/describe_transactions_request.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/group_batch.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/text/units.h"
@@ -188,6 +189,8 @@ static int commit_open(struct group_client *g)
     if (!committed && !strstr(state, "Abort"))
         return admin_refused(
             g->a, "%s has no transaction, and no record of how its last one ended (state %s)", g->id, state);
+    if (ongoing && admin_is_dry(g->a))
+        return dry_run_would(g->a, "commit what %s has written so far, whether it is complete or not", g->id);
     if (ongoing &&
         !admin_confirm(g->a, "This commits what %s has written so far, whether it is complete or not.",
                        g->id))
@@ -262,31 +265,31 @@ static const struct args_option blockers_options[] = {
 };
 static const struct args_option commit_options[] = {
     {"transactional-id", "ID", "the transactional id (required)"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option abort_options[] = {
     {"transactional-id", "ID", "abort this id's open transaction and fence its producer"},
     {"topic", "NAME[:P,P]", "where to abort a hanging transaction; repeatable"},
     {"producer-id", "N", "the producer of the hanging transaction, from txn blockers"},
-    {"dry-run", NULL, "show what would be lost, and abort nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 
 const struct admin_verb txn_verbs[] = {
     {{.name = "txn list",
+      .flags = ADMIN_TABLES,
       .purpose = "list transactional ids",
       .options = list_options,
       .example = "kraft-admin txn list --state Ongoing"},
      run_list},
     {{.name = "txn describe",
+      .flags = ADMIN_TABLES,
       .positional = "TRANSACTIONAL-ID",
       .purpose = "show a transaction's state, age and partitions",
       .options = describe_options,
       .example = "kraft-admin txn describe payments-1"},
      run_describe},
     {{.name = "txn blockers",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]...",
       .purpose = "show the transactions that hold back committed reads",
       .options = blockers_options,
@@ -295,6 +298,7 @@ const struct admin_verb txn_verbs[] = {
                  "coordinator will end it."},
      run_blockers},
     {{.name = "txn commit",
+      .flags = ADMIN_CHANGES,
       .positional = "TRANSACTIONAL-ID",
       .purpose = "commit the prepared transaction of a producer that has stopped",
       .options = commit_options,
@@ -307,7 +311,7 @@ const struct admin_verb txn_verbs[] = {
       .options = abort_options,
       .example = "kraft-admin txn abort payments-1 --dry-run\nkraft-admin txn abort --topic "
                  "orders:3 --producer-id 4012",
-      .flags = ADMIN_DELETES},
+      .flags = ADMIN_CHANGES | ADMIN_DELETES},
      run_abort},
     {.run = NULL},
 };

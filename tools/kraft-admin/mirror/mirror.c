@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/mirror/mirror.h"
 
 #include "core/security/scan.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
@@ -82,11 +83,53 @@ static int read_settings(struct admin *a, struct settings *s)
 
 static const struct view outcome_view = {.line = "{outcome} mirror {mirror}"};
 
+// AlterMirror cannot only validate, so this makes the controller's commonest checks itself.
+static int preview_creation(struct admin *a, const char *name)
+{
+    mirrors_report all;
+    if (!mirror_name_is_valid(slice_str(name)))
+        return admin_refused(a, "a mirror's name has 1 to %d letters, digits, '.', '_' or '-'",
+                             MIRROR_NAME_BYTES_MAX);
+    int status = mirror_survey(a, name, &all);
+    if (status != ADMIN_OK)
+        return status;
+    if (all.mirrors_count > 0 && !mirror_is(all.mirrors, MIRROR_PROMOTED))
+        return admin_refused(a, "mirror %s exists already", name);
+    return dry_run_would(a, "create mirror %s and begin to copy from %s, which was not contacted", name,
+                         args_value(&a->args, "source"));
+}
+
+// The same for pausing, resuming and deleting.
+static int preview(struct admin *a, const char *name, enum mirror_action action)
+{
+    const mirror_report *m;
+    int status = mirror_survey_one(a, name, &m);
+    if (status != ADMIN_OK)
+        return status;
+    if (action != MIRROR_DELETE && mirror_is(m, MIRROR_PROMOTED))
+        return admin_refused(a, "mirror %s has been promoted", name);
+    if (action != MIRROR_DELETE)
+        return dry_run_would(a, "%s mirror %s with %s, and undo a switch if one is under way",
+                             action == MIRROR_PAUSE ? "pause" : "resume", name,
+                             units_count(m->topics_count, "topic").text);
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!mirror_report_is_promoted(m, t))
+            return admin_refused(
+                a,
+                "topic " SLICE_FMT
+                " is still read-only. Promote the mirror to keep its topics, or pause it and delete them",
+                SLICE_ARG(t->name));
+    return dry_run_would(a, "delete mirror %s; its old source could no longer follow by 'mirror reverse'",
+                         name);
+}
+
 static int act(struct admin *a, enum mirror_action action, struct settings *s, const char *outcome)
 {
     const char *name = admin_need(a, "mirror");
     if (!name)
         return ADMIN_USAGE;
+    if (admin_is_dry(a))
+        return preview(a, name, action);
     int status = mirror_alter(a, name, action, s ? s->list : NULL, s ? s->count : 0);
     if (status != ADMIN_OK)
         return status;
@@ -112,6 +155,8 @@ static int create(struct admin *a)
     if (!admin_need(a, "mirror") || !admin_need(a, "source") || !admin_need(a, "topics"))
         return ADMIN_USAGE;
     int status = read_settings(a, &s);
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return preview_creation(a, args_value(&a->args, "mirror"));
     if (status != ADMIN_OK || (status = act(a, MIRROR_CREATE, &s, "created")) != ADMIN_OK)
         return status;
     if (mirror_wait(a, args_value(&a->args, "mirror"), FIRST_ROUND_MS, until_answered, NULL) != ADMIN_OK)
@@ -287,7 +332,8 @@ static int delete_mirror(struct admin *a)
                             "warning: the old source still takes writes to " SLICE_FMT
                             ", and may have records that this cluster lacks; only this mirror reports that",
                             SLICE_ARG(all.mirrors[0].writable_twice[0]));
-    if (!admin_confirm(a, "without this mirror, its old source cannot follow by 'mirror reverse'."))
+    if (!admin_is_dry(a) &&
+        !admin_confirm(a, "without this mirror, its old source cannot follow by 'mirror reverse'."))
         return admin_refused(a, "nothing was deleted");
     return act(a, MIRROR_DELETE, NULL, "deleted");
 }
@@ -315,18 +361,14 @@ static const struct args_option alter_options[] = {
     {"unset", "exclude|groups|acls|credentials|throttle|keep|replication-factor",
      "restore this default; repeatable"},
     {"delete-config", "KEY", "remove a --config; repeatable"},
-    {"dry-run", NULL, "show what the change would destroy, and change nothing"},
-    ADMIN_YES_OPTION,
     {0}};
 static const struct args_option name_options[] = {MIRROR_NAME_OPTION, {0}};
 static const struct args_option delete_options[] = {
-    MIRROR_NAME_OPTION,
-    {"force", NULL, "also if the old source has records that this cluster lacks"},
-    ADMIN_YES_OPTION,
-    {0}};
+    MIRROR_NAME_OPTION, {"force", NULL, "also if the old source has records that this cluster lacks"}, {0}};
 
 const struct admin_verb mirror_verbs[] = {
     {{.name = "mirror create",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "copy another cluster's topics, with the same offsets",
@@ -337,6 +379,7 @@ const struct admin_verb mirror_verbs[] = {
       .example = "kraft-admin mirror create dr --source east-1:9092 --topics 'orders|payments.*'"},
      create},
     {{.name = "mirror alter",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "change the settings of a mirror",
@@ -345,6 +388,7 @@ const struct admin_verb mirror_verbs[] = {
       .example = "kraft-admin mirror alter dr --unset throttle"},
      alter},
     {{.name = "mirror pause",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "stop copying for now; the topics stay read-only",
@@ -352,6 +396,7 @@ const struct admin_verb mirror_verbs[] = {
       .example = "kraft-admin mirror pause dr"},
      pause_mirror},
     {{.name = "mirror resume",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "end a pause, undo a switch, or retry stopped partitions",
@@ -360,6 +405,7 @@ const struct admin_verb mirror_verbs[] = {
       .example = "kraft-admin mirror resume dr"},
      resume_mirror},
     {{.name = "mirror delete",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "forget a mirror; no topic is deleted",

@@ -14,10 +14,7 @@
     {                                                                                                        \
         "mirror", "NAME", "the mirror (required)"                                                            \
     }
-#define MIRROR_WAIT_OPTION                                                                                   \
-    {                                                                                                        \
-        "wait", "SECONDS", "how long to wait for each step (default: 60)"                                    \
-    }
+#define MIRROR_WAIT_OPTION ADMIN_WAIT_OPTION("for each step", "60")
 
 #define MIRROR_TOPICS_OPTION                                                                                 \
     {                                                                                                        \

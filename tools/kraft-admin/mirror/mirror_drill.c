@@ -2,7 +2,9 @@
 // kraft-admin mirror drill and discard: makes the copies writable for a test, and takes that back.
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define REWIND_MS_MIN 15000 // that a discard waits for the groups, which need no source
 
@@ -46,6 +48,10 @@ static int drill(struct admin *a)
     const char *name = args_value(&a->args, "mirror");
     if (copies.count == 0)
         return admin_refused(a, "nothing was changed: mirror %s has no copies", name);
+    if (admin_is_dry(a))
+        return dry_run_would(a,
+                             "make %s of mirror %s writable, and copy nothing there until 'mirror discard'",
+                             units_count(copies.count, "topic").text, name);
     status =
         mirror_begin(a, name, &selection, &(struct kp_alter_mirror_request){.action = MIRROR_DRILL}, &id);
     if (status != ADMIN_OK)
@@ -310,13 +316,12 @@ static const struct args_option discard_options[] = {
     {"force", NULL,
      "also take back a real promotion whose source still takes writes; its records are set aside"},
     {"ignore-members", NULL, "go on although groups that read the topics have members"},
-    {"dry-run", NULL, "show what would be cut off, and change nothing"},
     MIRROR_WAIT_OPTION,
-    ADMIN_YES_OPTION,
     {0}};
 
 const struct admin_verb mirror_drill_verbs[] = {
     {{.name = "mirror drill",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "make the copies writable for a test, without touching the source",
@@ -326,6 +331,7 @@ const struct admin_verb mirror_drill_verbs[] = {
       .example = "kraft-admin mirror drill dr\nkraft-admin mirror drill dr --topics orders"},
      drill},
     {{.name = "mirror discard",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "drop the writes of a drill, and follow the source again",

@@ -2,6 +2,8 @@
 // kraft-admin mirror promote: makes the copies writable, and says what a forced promotion leaves behind.
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/dry_run.h"
+#include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/text/units.h"
 
 static bool is_promoted(const mirror_partition_report *p)
@@ -226,12 +228,24 @@ static int promote(struct admin *a)
     bool forced = args_flag(&a->args, "force");
     if (!forced && (status = check_planned(a, before)) != ADMIN_OK)
         return status;
+    if (mirror_is(before, MIRROR_PROMOTED) && admin_is_dry(a))
+        return dry_run_would(a, "change nothing: mirror %s has been promoted", name);
     if (mirror_is(before, MIRROR_PROMOTED))
         return await(a, before, &selection, id, limit_ms);
     struct mirror_sum sum = mirror_sum_of(before);
     const char *risk = slice_equal_str(before->switch_phase, switch_phase_name(SWITCH_RELEASED))
                            ? " The other cluster may have been promoted already."
                            : "";
+    if (admin_is_dry(a)) {
+        if (forced)
+            impact_report_add(a,
+                              &(struct impact_change){IMPACT_FORCED_PROMOTION, .subject = before->name,
+                                                      .amount = sum.lag_records},
+                              NULL);
+        return dry_run_would(a, "make %s of mirror %s writable %s.%s",
+                             units_count(sum.partitions, "partition").text, name,
+                             forced ? "at once" : "when the source is quiet and all is copied", risk);
+    }
     if (forced && !admin_confirm(a, "the copies lack %lld or more records, and their time lag is %s.%s",
                                  (long long)sum.lag_records, units_duration(sum.lag_ms).text, risk))
         return admin_refused(a, "nothing was promoted");
@@ -256,11 +270,11 @@ static const struct args_option options[] = {
     {"quiet-for", "SECONDS", "how long the source must have taken no write (default: 5)"},
     {"deadline", "SECONDS", "after which the mirror gives the promotion up (default: 600)"},
     MIRROR_WAIT_OPTION,
-    ADMIN_YES_OPTION,
     {0}};
 
 const struct admin_verb mirror_promote_verbs[] = {
     {{.name = "mirror promote",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "stop copying and make the topics writable",

@@ -6,6 +6,8 @@
 #include "core/protocol/gen/recopy_mirror_response.h"
 #include "core/security/scan.h"
 #include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/dry_run.h"
+#include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/session/inventory.h"
 
 // Those that are named, or else the stopped ones.
@@ -97,6 +99,13 @@ static int recopy(struct admin *a)
     struct kp_recopy_mirror_response r;
     if ((status = choose(a, t, &q)) != ADMIN_OK || (status = check_source(a, t, &q)) != ADMIN_OK)
         return status;
+    if (admin_is_dry(a)) {
+        impact_report_add(
+            a, &(struct impact_change){IMPACT_RECOPY, .subject = t->name, .amount = q.partitions_count},
+            NULL);
+        return dry_run_would(a, "copy partition %s of %s anew",
+                             admin_numbers(a, q.partitions, q.partitions_count), topic);
+    }
     if (!admin_confirm(a, "partition %s of %s will hold only what has been copied again.",
                        admin_numbers(a, q.partitions, q.partitions_count), topic))
         return admin_refused(a, "nothing was changed");
@@ -121,11 +130,11 @@ static const struct args_option options[] = {
     {"partition", "N", "the partition (default: the stopped ones); repeatable"},
     {"force", NULL, "also if the partition cannot be copied now"},
     MIRROR_WAIT_OPTION,
-    ADMIN_YES_OPTION,
     {0}};
 
 const struct admin_verb mirror_recopy_verbs[] = {
     {{.name = "mirror recopy",
+      .flags = ADMIN_CHANGES,
       .positional = "MIRROR TOPIC",
       .purpose = "copy a partition anew, such as one that has stopped",
       .options = options,

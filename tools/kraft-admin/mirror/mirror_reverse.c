@@ -448,7 +448,6 @@ static int reverse(struct admin *a)
 static const struct args_option options[] = {
     MIRROR_NAME_OPTION,
     MIRROR_TOPICS_OPTION,
-    {"dry-run", NULL, "show the plan, and change nothing"},
     {"keep", NULL, "the source keeps the records that this cluster has deleted"},
     {"saved", NULL, NULL},
     {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
@@ -457,11 +456,11 @@ static const struct args_option options[] = {
      "where the source's brokers reach this cluster (default: its advertised addresses)"},
     {"credentials", "NAME", "they connect with the keys kraft.mirror.NAME.* of their config files"},
     MIRROR_WAIT_OPTION,
-    ADMIN_YES_OPTION,
     {0}};
 
 const struct admin_verb mirror_reverse_verbs[] = {
     {{.name = "mirror reverse",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "MIRROR",
       .refuses_repeats = true,
       .purpose = "make this cluster the writable one, and its source the mirror",

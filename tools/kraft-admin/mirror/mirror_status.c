@@ -302,6 +302,7 @@ static const struct args_option options[] = {{"mirror", "NAME", "show this mirro
 
 const struct admin_verb mirror_status_verbs[] = {
     {{.name = "mirror status",
+      .flags = ADMIN_TABLES,
       .positional = "[MIRROR] [TOPIC]",
       .purpose = "show mirrors, their lag, and why partitions have stopped",
       .options = options,

@@ -6,6 +6,7 @@
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"
 #include "core/protocol/gen/describe_autopilot_response.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
 
@@ -216,11 +217,29 @@ static void warn_of_paused_autopilot(struct admin *a)
         (void)admin_refused(a, "warning: the autopilot is paused too, until 'kraft-admin autopilot resume'");
 }
 
+static int preview_steering(struct admin *a, enum move_plan_action action)
+{
+    struct kp_describe_move_plan_response plan;
+    int status = moves_describe(a, &plan);
+    if (status != ADMIN_OK)
+        return status;
+    if (!moves_active(&plan))
+        return dry_run_would(a, "change nothing: no plan is running");
+    struct units_phrase left = units_count((int64_t)plan.moves_total - plan.moves_done, "move");
+    if (action == MOVE_PLAN_CANCEL)
+        return dry_run_would(
+            a, "cancel the plan with %s left, revert the running ones and pause the autopilot", left.text);
+    return dry_run_would(a, "%s the plan with %s left", action == MOVE_PLAN_PAUSE ? "pause" : "resume",
+                         left.text);
+}
+
 static int steer(struct admin *a, enum move_plan_action action)
 {
     struct kp_alter_move_plan_request request;
     bool changed;
     int status = moves_request(a, action, &request);
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return preview_steering(a, action);
     if (status == ADMIN_OK)
         status = moves_send(a, &request, &changed);
     if (status == ADMIN_OK && action == MOVE_PLAN_CANCEL && changed)
@@ -235,6 +254,7 @@ static int rebalance(struct admin *a)
          status = args_flag(args, "status");
     bool pause = args_flag(args, "pause"), resume = args_flag(args, "resume"),
          cancel = args_flag(args, "cancel");
+    plan |= admin_is_dry(a) && !(execute || status || pause || resume || cancel);
     if (plan + execute + status + pause + resume + cancel != 1)
         return admin_usage(a, "give one of --plan, --execute, --status, --pause, --resume and --cancel");
     if ((status || cancel) && (args_value(args, "throttle") || args_value(args, "concurrency")))
@@ -242,15 +262,16 @@ static int rebalance(struct admin *a)
     if ((plan || pause || cancel) && args_flag(args, "wait"))
         return admin_usage(a, "--wait goes with --execute, --status or --resume");
     if (plan || execute)
-        return moves_run(
-            a, &(struct move_goal){.name = MOVE_GOAL_REBALANCE, .scope = PLANNER_REBALANCE, .dry_run = plan});
+        return moves_run(a, &(struct move_goal){.name = MOVE_GOAL_REBALANCE,
+                                                .scope = PLANNER_REBALANCE,
+                                                .dry_run = plan || admin_is_dry(a)});
     if (pause || resume)
         return steer(a, pause ? MOVE_PLAN_PAUSE : MOVE_PLAN_RESUME);
     return cancel ? steer(a, MOVE_PLAN_CANCEL) : show_status(a);
 }
 
 static const struct args_option rebalance_options[] = {
-    {"plan", NULL, "show the moves that would even out the brokers"},
+    {"plan", NULL, "show the moves that would even out the brokers, as --dry-run does"},
     {"execute", NULL, "start those moves"},
     {"status", NULL, "show the current or the last plan"},
     {"pause", NULL, "start no further moves; running ones finish"},
@@ -262,10 +283,12 @@ static const struct args_option rebalance_options[] = {
 
 const struct admin_verb rebalance_verbs[] = {
     {{.name = "rebalance",
+      .operands_first = true,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .purpose = "spread replicas, leaders and bytes evenly over the brokers",
       .options = rebalance_options,
-      .details =
-          "--status, --pause, --resume and --cancel also apply to a drain or a change of replication factor.",
+      .details = "--status, --pause, --resume and --cancel also apply to a drain or a change of replication "
+                 "factor. All six can be written as verbs, as in 'rebalance pause'.",
       .example = "kraft-admin rebalance --execute --throttle 50MB --wait"},
      rebalance},
     {.run = NULL},

@@ -13,10 +13,9 @@
 
 // clang-format off
 #define MOVE_OPTIONS \
-    {"wait", NULL, "show progress until the moves have finished; interrupting leaves them running"}, \
+    ADMIN_WAIT_OPTION("for the moves, which go on if you interrupt", "no limit"), \
     {"throttle", "RATE", "bytes per second copied from or to each broker, such as 50MB (default: 0, no limit)"}, \
-    {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}, \
-    {"yes", NULL, "do not ask at a terminal"}
+    {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}
 // clang-format on
 
 struct move_goal {

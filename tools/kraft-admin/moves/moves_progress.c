@@ -8,6 +8,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/waiting.h"
 #include "tools/kraft-admin/text/progress.h"
 #include "tools/kraft-admin/text/units.h"
 
@@ -247,9 +248,14 @@ static void show_progress(struct admin *a, struct display *d, const plan_status 
     json_decref(status);
 }
 
+static bool may_wait(struct admin *a, int64_t began_ms)
+{
+    return kclient_now_ms() - began_ms < waiting_limit_ms(a);
+}
+
 // Polls until the plan has ended. Brokers and controllers may fail meanwhile; the wait ends early only
 // when two requests in a row could have timed out.
-static void await_end(struct admin *a)
+static void await_end(struct admin *a, int64_t began_ms)
 {
     struct display d = {.progress = progress_begin(), .partitions = json_object()};
     struct kp_describe_move_plan_request q;
@@ -258,7 +264,8 @@ static void await_end(struct admin *a)
     arena_init(&a->arena);
     (void)fflush(stdout);
     int64_t answered_ms = kclient_now_ms();
-    for (int pause = POLL_MS_MIN; kclient_now_ms() - answered_ms <= 2LL * a->client->opts.timeout_ms;
+    for (int pause = POLL_MS_MIN;
+         may_wait(a, began_ms) && kclient_now_ms() - answered_ms <= 2LL * a->client->opts.timeout_ms;
          pause += pause < POLL_MS_MAX ? 5 : 0) {
         plan_status plan;
         if (admin_call(a, KP_API_DESCRIBE_MOVE_PLAN, &q, &plan) == 0 && plan.error_code == KE_NONE) {
@@ -291,9 +298,14 @@ int moves_status(struct admin *a, bool wait, json_t **out)
     plan_status plan;
     int status;
     bool waited = false;
-    for (; (status = moves_describe(a, &plan)) == ADMIN_OK && wait && moves_active(&plan); waited = true)
-        await_end(a);
+    int64_t began_ms = kclient_now_ms();
+    for (; (status = moves_describe(a, &plan)) == ADMIN_OK && wait && moves_active(&plan) &&
+           may_wait(a, began_ms);
+         waited = true)
+        await_end(a, began_ms);
     *out = status == ADMIN_OK ? status_json(a, &plan) : NULL;
+    if (*out && wait && moves_active(&plan))
+        return admin_refused(a, "the time of --wait is over; the moves go on");
     return *out && waited && plan.state == MOVE_PLAN_CANCELLED ? admin_refused(a, "the plan was cancelled")
                                                                : status;
 }

@@ -166,13 +166,14 @@ static const struct args_option options[] = {
     {"broker", "ID", "move this broker's replica to --directory"},
     {"directory", "PATH", "another log directory of that broker; the present one cancels such a move"},
     {"cancel", NULL, "revert a running move between brokers, whichever tool started it"},
-    {"dry-run", NULL, "show the move without starting it"},
     MOVE_OPTIONS,
     {0},
 };
 
 const struct admin_verb partitions_move_verbs[] = {
     {{.name = "partitions move",
+      .operands_first = true,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "TOPIC PARTITION",
       .refuses_repeats = true,
       .purpose = "move one partition to other brokers, or one replica to another disk",

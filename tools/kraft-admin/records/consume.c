@@ -11,6 +11,7 @@
 #include "tools/kraft-admin/records/consumer.h"
 #include "tools/kraft-admin/records/filter_warnings.h"
 #include "tools/kraft-admin/records/group_member.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/session/profile.h"
 #include "tools/kraft-admin/records/record_decoding.h"
@@ -392,6 +393,20 @@ static int consume_alone(struct consume *c)
     return consumer_run(&c->consumer);
 }
 
+static int preview(struct consume *c)
+{
+    struct admin *a = c->consumer.a;
+    const char *group = args_value(&a->args, "group"), *share_group = args_value(&a->args, "share-group");
+    int status = share_group ? check_share_options(c) : ADMIN_OK;
+    if (status || (status = consumer_check_topics(&c->consumer)))
+        return status;
+    if (share_group)
+        return dry_run_would(a, "join share group %s, and accept the records that are printed", share_group);
+    if (group)
+        return dry_run_would(a, "join group %s, and commit the offsets of what is printed", group);
+    return dry_run_would(a, "only print records; without a group, that changes nothing");
+}
+
 static int consume(struct admin *a)
 {
     struct consume c = {.consumer = {.a = a, .deliver = print_record, .data = &c}};
@@ -409,7 +424,9 @@ static int consume(struct admin *a)
     char *buffer = mem_alloc(output_bytes);
     setvbuf(stdout, buffer, _IOFBF, output_bytes);
     c.consumer.cache = codec_cache_create();
-    if (args_flag(&a->args, "share-group"))
+    if (admin_is_dry(a))
+        status = preview(&c);
+    else if (args_flag(&a->args, "share-group"))
         status = consume_in_share_group(&c);
     else if (args_flag(&a->args, "group"))
         status = consume_in_group(&c);
@@ -473,6 +490,7 @@ static const struct args_option consume_options[] = {
 
 const struct admin_verb consume_verbs[] = {
     {{.name = "consume",
+      .flags = ADMIN_CHANGES,
       .positional = "TOPIC...",
       .operands_repeat = true,
       .purpose = "print the records of topics",

@@ -5,6 +5,7 @@
 
 #include "core/base/time_text.h"
 #include "tools/cli/named_file.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/json_stream.h"
 #include "tools/kraft-admin/text/lines.h"
@@ -36,7 +37,7 @@ static void show_progress(struct produce *c, bool last)
 {
     const struct producer *p = &c->producer;
     int64_t now = kclient_now_ms();
-    if (c->quiet || p->records == 0 || (!last && now - c->shown_ms < PROGRESS_MS))
+    if (c->quiet || p->only_counts || p->records == 0 || (!last && now - c->shown_ms < PROGRESS_MS))
         return;
     double seconds = (double)(now - c->started_ms) / 1000.0 + 0.0005;
     c->shown_ms = now;
@@ -148,7 +149,7 @@ static int produce_lines(struct produce *c)
     if (json_stream_is_open(&c->objects))
         return refuse_line(c, c->objects.line,
                            "the input ends inside the JSON that begins or continues here");
-    if (c->blank_count > 0 && !c->lines.binary)
+    if (c->blank_count > 0 && !p->only_counts && !c->lines.binary)
         fprintf(stderr,
                 "kraft-admin produce: blank lines were sent as empty records (%lld, the first at line %lld); "
                 "--skip-blank omits them\n",
@@ -167,6 +168,7 @@ static int read_options(struct producer *p)
     p->topic = args_value(args, "topic");
     p->idempotent = args_flag(args, "idempotent");
     p->auto_create = args_flag(args, "auto-create");
+    p->only_counts = admin_is_dry(p->a);
     p->opts = BUILDER_OPTIONS_DEFAULT;
     if (!args_number(args, "partition", 0, INT32_MAX, -1, &partition) ||
         !args_number(args, "batch-bytes", 1, 100 << 20, 500000, &batch_bytes))
@@ -257,6 +259,10 @@ static int produce(struct admin *a)
     int status = read_options(p);
     if (status || (status = read_record_options(&c, headers)))
         return status;
+    if (p->only_counts && p->auto_create &&
+        admin_find_leaders(a, p->topic, &(struct kp_metadata_response){0}) == ERR_NOTFOUND)
+        return dry_run_would(a, "ask the broker to create %s, and send it the input, which was not read",
+                             p->topic);
     int fd = named_file_open(file, 0);
     if (fd < 0)
         return admin_usage(a, "%s: %s", file, strerror(errno));
@@ -272,7 +278,9 @@ static int produce(struct admin *a)
     if (status == ADMIN_OK)
         status = produce_lines(&c);
     show_progress(&c, true);
-    if (a->json)
+    if (p->only_counts && (status == ADMIN_OK || p->records > 0))
+        (void)dry_run_would(a, "send %s to %s", units_count(p->records, "record").text, p->topic);
+    else if (a->json)
         (void)admin_print_json(json_pack("{s:s, s:I, s:I, s:I}", "topic", p->topic, "records",
                                          (json_int_t)p->records, "bytes", (json_int_t)p->bytes,
                                          "milliseconds", (json_int_t)(kclient_now_ms() - c.started_ms)));
@@ -318,6 +326,7 @@ static const struct args_option produce_options[] = {
 
 const struct admin_verb produce_verbs[] = {
     {{.name = "produce",
+      .flags = ADMIN_CHANGES,
       .positional = "TOPIC",
       .purpose = "send each input line as a record",
       .options = produce_options,

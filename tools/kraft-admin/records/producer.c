@@ -419,6 +419,10 @@ int producer_add(struct producer *p, const struct producer_record *r, int64_t po
     int32_t lane = choose_lane(p, r);
     if (lane >= p->lanes_count || bytes_of(r) > RECORD_BYTES_MAX)
         return refuse_record(p, r, position);
+    if (p->only_counts) {
+        p->records++;
+        return ADMIN_OK;
+    }
     struct lane *l = &p->lanes[lane];
     size_t limit = p->batch_bytes > GATHERED_BYTES_MAX ? p->batch_bytes : GATHERED_BYTES_MAX;
     if (!has_room(p, &l->gathered, r) || p->gathered_bytes + bytes_of(r) > limit) {
@@ -506,9 +510,9 @@ static int find_topic(struct producer *p, struct kp_metadata_response *m)
 int producer_open(struct producer *p)
 {
     struct kp_metadata_response m = {0};
-    int status = p->auto_create ? create_topic(p) : ADMIN_OK;
+    int status = p->auto_create && !p->only_counts ? create_topic(p) : ADMIN_OK;
     status = status ? status : find_topic(p, &m);
-    if (status == ADMIN_OK && p->idempotent)
+    if (status == ADMIN_OK && p->idempotent && !p->only_counts)
         status = take_producer_id(p);
     if (status)
         return status;

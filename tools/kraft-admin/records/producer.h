@@ -26,6 +26,7 @@ struct producer {
     bool auto_create;            // lets the broker create a missing topic
     size_t batch_bytes;          // before compression; shrinks when the broker refuses a batch
     const char *position_name;   // what error messages call the position of a record; NULL: "line"
+    bool only_counts;            // a dry run: nothing is sent or created
     bool squeezes;               // compresses a record harder if it is refused for its size
     struct producer_transaction *transaction; // the caller's, or NULL; needs `idempotent`
 

@@ -182,6 +182,17 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
     return status;
 }
 
+static int preview_addition(struct admin *a, struct acl_list *wanted)
+{
+    acls_try_create(a, wanted);
+    int status = acls_fetch(a, wanted, &(struct acl_list){0}); // fails if ACLs are off
+    if (status != ADMIN_OK || (status = trial_run(a)) != ADMIN_OK)
+        return status;
+    if (!a->json)
+        (void)puts("would add:");
+    return print(a, wanted, ADMIN_OK);
+}
+
 static int acls_add(struct admin *a)
 {
     struct acl_list wanted, added = {0};
@@ -191,6 +202,8 @@ static int acls_add(struct admin *a)
     if (status != ADMIN_OK)
         return status;
     acls_warn_if_void(a, &wanted);
+    if (admin_is_dry(a))
+        return preview_addition(a, &wanted);
     return print(a, &added, acls_create(a, &wanted, &added));
 }
 
@@ -331,8 +344,6 @@ static const struct args_option remove_options[] = {
     {"pattern", "literal|prefixed|any|match", "as in acls list (default: literal with a resource, else any)"},
     FORCE_OPTION,
     {"all", NULL, "allow a filter without a resource or principal"},
-    {"dry-run", NULL, "only list what would be removed"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option explain_options[] = {
@@ -343,12 +354,14 @@ static const struct args_option explain_options[] = {
 
 const struct admin_verb acls_verbs[] = {
     {{.name = "acls list",
+      .flags = ADMIN_TABLES,
       .purpose = "list ACLs",
       .options = list_options,
       .details = REPEATABLE,
       .example = "kraft-admin acls list --topic orders --pattern match"},
      acls_list},
     {{.name = "acls add",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .purpose = "allow or deny operations",
       .options = add_options,
       .refuses_repeats = true,
@@ -360,11 +373,12 @@ const struct admin_verb acls_verbs[] = {
       .purpose = "remove the ACLs that match a filter",
       .options = remove_options,
       .refuses_repeats = true,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_DELETES,
       .details = REPEATABLE,
       .example = "kraft-admin acls remove --principal User:alice --dry-run"},
      acls_remove},
     {{.name = "acls explain",
+      .flags = ADMIN_TABLES,
       .purpose = "show which rule allows or denies an operation",
       .options = explain_options,
       .details = REPEATABLE,

@@ -272,24 +272,23 @@ static const struct args_option list_options[] = {ENTITY_OPTIONS, {0}};
 static const struct args_option set_options[] = {
     ENTITY_OPTIONS,
     {"quota", "KEY=VALUE", "the quota to set; byte rates take units such as 10M or 1GiB; repeatable"},
-    {"dry-run", NULL, "validate the request without changing anything"},
     {0},
 };
 static const struct args_option remove_options[] = {
     ENTITY_OPTIONS,
     {"quota", "KEY", "the quota to remove; repeatable (default: all of this entity)"},
-    {"dry-run", NULL, "validate the request without changing anything"},
-    ADMIN_YES_OPTION,
     {0},
 };
 
 const struct admin_verb quotas_verbs[] = {
     {{.name = "quotas list",
+      .flags = ADMIN_TABLES,
       .purpose = "list quotas in their order of precedence",
       .options = list_options,
       .example = "kraft-admin quotas list --user alice"},
      quotas_list},
     {{.name = "quotas set",
+      .flags = ADMIN_CHANGES,
       .purpose = "set quotas of a user, a client id or an IP address",
       .options = set_options,
       .details = "Users and client ids have producer_byte_rate, consumer_byte_rate, request_percentage and "
@@ -301,7 +300,7 @@ const struct admin_verb quotas_verbs[] = {
     {{.name = "quotas remove",
       .purpose = "remove quotas",
       .options = remove_options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_DELETES,
       .example = "kraft-admin quotas remove --user alice --quota producer_byte_rate"},
      quotas_remove},
     {.run = NULL},

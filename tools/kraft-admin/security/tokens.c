@@ -19,6 +19,9 @@
 #include "tools/kraft-admin/security/users.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/dry_run.h"
+#include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/text/units.h"
 
 typedef struct kp_describe_delegation_token_response_described_delegation_token described_token;
 
@@ -103,6 +106,25 @@ static json_t *token_row(struct admin *a, const described_token *t, bool with_hm
     return row;
 }
 
+static int describe(struct admin *a, const char *user, struct kp_describe_delegation_token_response *r)
+{
+    struct kp_describe_delegation_token_request_describe_delegation_token_owner only = {
+        .principal_type = SLICE_LIT("User"), .principal_name = user_name(user)};
+    struct kp_describe_delegation_token_request q = {.owners = &only, .owners_count = user ? 1 : -1};
+    int rc = admin_call(a, KP_API_DESCRIBE_DELEGATION_TOKEN, &q, r);
+    if (rc)
+        return admin_failed(a, rc);
+    return r->error_code ? refusal(a, "tokens", r->error_code) : ADMIN_OK;
+}
+
+// Listing fails where creating would: if tokens are off, or not for this kind of login.
+static int preview_creation(struct admin *a)
+{
+    const char *owner = args_value(&a->args, "owner");
+    int status = describe(a, owner, &(struct kp_describe_delegation_token_response){0});
+    return status ? status : dry_run_would(a, "create a token that logs in as %s", owner ? owner : "you");
+}
+
 static int tokens_create(struct admin *a)
 {
     static const struct view view = {
@@ -129,6 +151,8 @@ static int tokens_create(struct admin *a)
         users_warn_if_void(a, "owner", q.owner_principal_name);
     if (read_duration(a, "max-life", &q.max_lifetime_ms) != ADMIN_OK)
         return ADMIN_USAGE;
+    if (admin_is_dry(a))
+        return preview_creation(a);
     struct kp_create_delegation_token_response r;
     int rc = admin_call(a, KP_API_CREATE_DELEGATION_TOKEN, &q, &r);
     if (rc)
@@ -145,17 +169,6 @@ static int tokens_create(struct admin *a)
     t.expiry_timestamp = r.expiry_timestamp_ms;
     t.max_timestamp = r.max_timestamp_ms;
     return admin_print(a, token_row(a, &t, true), &view);
-}
-
-static int describe(struct admin *a, const char *user, struct kp_describe_delegation_token_response *r)
-{
-    struct kp_describe_delegation_token_request_describe_delegation_token_owner only = {
-        .principal_type = SLICE_LIT("User"), .principal_name = user_name(user)};
-    struct kp_describe_delegation_token_request q = {.owners = &only, .owners_count = user ? 1 : -1};
-    int rc = admin_call(a, KP_API_DESCRIBE_DELEGATION_TOKEN, &q, r);
-    if (rc)
-        return admin_failed(a, rc);
-    return r->error_code ? refusal(a, "tokens", r->error_code) : ADMIN_OK;
 }
 
 static int tokens_list(struct admin *a)
@@ -218,6 +231,10 @@ static int tokens_renew(struct admin *a)
     int status = prepare_change(a, "period", &q.renew_period_ms, &q.hmac);
     if (status)
         return status;
+    if (admin_is_dry(a))
+        return dry_run_would(
+            a, "renew the token %s for %s, within its greatest lifetime", args_value(&a->args, "id"),
+            q.renew_period_ms < 0 ? "the default period" : units_period(q.renew_period_ms).text);
     int rc = admin_call(a, KP_API_RENEW_DELEGATION_TOKEN, &q, &r);
     return rc ? admin_failed(a, rc) : print_change(a, r.error_code, r.expiry_timestamp_ms, false);
 }
@@ -229,6 +246,12 @@ static int tokens_expire(struct admin *a)
     int status = prepare_change(a, "after", &q.expiry_time_period_ms, &q.hmac);
     if (status)
         return status;
+    if (admin_is_dry(a)) {
+        const char *id = args_value(&a->args, "id"), *after = args_value(&a->args, "after");
+        impact_report_add(a, &(struct impact_change){IMPACT_TOKEN, .subject = slice_str(id)}, NULL);
+        return dry_run_would(a, "end the token %s %s%s", id, after ? "after " : "at once",
+                             after ? after : "");
+    }
     int rc = admin_call(a, KP_API_EXPIRE_DELEGATION_TOKEN, &q, &r);
     if (rc == 0 && q.expiry_time_period_ms < 0)
         admin_settle_repeated(a, &r.error_code, KE_DELEGATION_TOKEN_NOT_FOUND);
@@ -298,24 +321,28 @@ static const struct args_option expire_options[] = {
 
 const struct admin_verb tokens_verbs[] = {
     {{.name = "tokens list",
+      .flags = ADMIN_TABLES,
       .positional = "[USER]",
       .purpose = "list the delegation tokens that you may see",
       .options = list_options,
       .example = "kraft-admin tokens list"},
      tokens_list},
     {{.name = "tokens create",
+      .flags = ADMIN_CHANGES,
       .purpose = "create a delegation token and print its login",
       .options = create_options,
       .refuses_repeats = true,
       .example = "kraft-admin tokens create --renewer scheduler --max-life 2d"},
      tokens_create},
     {{.name = "tokens renew",
+      .flags = ADMIN_CHANGES,
       .positional = "ID",
       .purpose = "postpone the expiry of a delegation token",
       .options = renew_options,
       .example = "kraft-admin tokens renew q1Sh9ISyRmm0xAvRWkCg3w"},
      tokens_renew},
     {{.name = "tokens expire",
+      .flags = ADMIN_CHANGES,
       .positional = "ID",
       .purpose = "end a delegation token and its connections",
       .options = expire_options,

@@ -13,6 +13,7 @@
 #include "core/security/void_rules.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/security/force.h"
 #include "tools/kraft-admin/security/tokens.h"
@@ -310,6 +311,10 @@ static int users_set(struct admin *a)
         return admin_usage(a, "give a password of 1 to %d bytes on standard input or in --password-file",
                            USERS_PASSWORD_BYTES_MAX);
     status = check_each_mechanism(a, user, password, (int)iterations);
+    const char *only = args_value(&a->args, "mechanism");
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return dry_run_would(a, "set the password of %s for %s, in place of any that it has", user,
+                             only ? only : "both SCRAM mechanisms");
     return status ? status : alter_each_mechanism(a, user, password, (int)iterations);
 }
 
@@ -343,19 +348,19 @@ static const struct args_option delete_options[] = {
     {"user", "NAME", "the user to delete"},
     {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "delete only this credential (default: both)"},
     FORCE_OPTION,
-    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 
 const struct admin_verb users_verbs[] = {
     {{.name = "users list",
+      .flags = ADMIN_TABLES,
       .positional = "[USER]",
       .purpose = "list the SCRAM users",
       .options = list_options,
       .example = "kraft-admin users list"},
      users_list},
     {{.name = "users set",
+      .flags = ADMIN_CHANGES,
       .positional = "USER",
       .purpose = "create a SCRAM user or change its password",
       .options = set_options,
@@ -365,7 +370,7 @@ const struct admin_verb users_verbs[] = {
       .positional = "USER",
       .purpose = "delete a SCRAM user",
       .options = delete_options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_DELETES,
       .example = "kraft-admin users delete alice",
       .details = "The delegation tokens that the user owns or has requested end with its last credential. "
                  "Its ACLs remain, and its connections stay open until they must re-authenticate."},

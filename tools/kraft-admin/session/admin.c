@@ -15,6 +15,7 @@
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/session/no_quorum.h"
+#include "tools/kraft-admin/text/row_order.h"
 
 #define RETRY_PAUSE_MS 100
 
@@ -36,6 +37,11 @@ static void __attribute__((format(printf, 2, 0))) say(struct admin *a, const cha
         mem_free(text);
     }
     a->said = said;
+}
+
+bool admin_is_dry(const struct admin *a)
+{
+    return args_flag(&a->args, "dry-run");
 }
 
 bool admin_may_ask(const struct admin *a)
@@ -227,6 +233,7 @@ int admin_flush(struct admin *a)
 
 int admin_print_json(json_t *document)
 {
+    row_order_apply_to_document(document);
     char *text = json_dumps(document, JSON_INDENT(2));
     struct strbuf shown = {0};
     terminal_escape(&shown, slice_str(text), "\n");
@@ -239,8 +246,10 @@ int admin_print_json(json_t *document)
 
 int admin_print(struct admin *a, json_t *answer, const struct view *view)
 {
-    if (a->json)
+    if (a->json) {
+        view_sort(view, answer);
         return admin_print_json(answer);
+    }
     view_print(view, answer, stdout);
     json_decref(answer);
     return ADMIN_OK;

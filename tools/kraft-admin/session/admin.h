@@ -16,14 +16,19 @@
 #define ADMIN_USAGE 2       // the command line cannot be understood; nothing was sent
 #define ADMIN_UNREACHABLE 3 // no server answers
 
-#define ADMIN_OFFLINE 1u // in a command's flags: it runs without a connection, or calls admin_connect itself
-// In a command's flags: at a terminal, it runs with --dry-run first, and asks if that destroys something.
-#define ADMIN_DELETES 2u
-#define ADMIN_YES_OPTION                                                                                     \
-    {                                                                                                        \
-        "yes", NULL, "do not ask at a terminal"                                                              \
-    }
+// The flags of a command. habits.c has the options that come with them.
+#define ADMIN_OFFLINE 1U // it runs without a connection, or calls admin_connect itself
+#define ADMIN_DELETES 2U // at a terminal, it runs with --dry-run first, and asks if that destroys something
+#define ADMIN_CHANGES 4U // it changes something, unless admin_is_dry
+#define ADMIN_TABLES 8U  // it prints tables, and can run many times in one process
+
+// clang-format off
+#define ADMIN_WAIT_OPTION(event, limit) {"wait", "[SECONDS]", "wait " event ", at most this long (default: " limit ")"}
+// clang-format on
 #define ADMIN_OPTIONAL_DIAL_MS 1000 // for kclient.dial_ms
+
+// Of --watch. A command may make its round the last.
+enum admin_round { ADMIN_FIRST_ROUND, ADMIN_LATER_ROUND, ADMIN_LAST_ROUND };
 
 struct admin {
     struct args args;       // command line after the verb
@@ -46,6 +51,7 @@ struct admin {
     const struct kp_describe_voters_response
         *no_quorum;                // the voters, if the last such request failed for that
     struct admin_session *session; // private to session.c
+    enum admin_round round;
 };
 
 // A verb: name of one or two words, options, help text, and what it does with the open cluster.
@@ -69,6 +75,7 @@ const char *admin_denial(struct admin *a, struct slice subject, int error_code);
 bool admin_confirm(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 bool admin_may_ask(const struct admin *a); // whether admin_confirm would
+bool admin_is_dry(const struct admin *a);  // --dry-run
 
 // Prints "kraft-admin VERB: ..." to standard error; gives ADMIN_USAGE or ADMIN_REFUSED.
 int admin_usage(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "core/config/check.h"
 #include "tools/cli/client_properties.h"
 #include "tools/cli/load_config.h"
+#include "tools/kraft-admin/session/dry_run.h"
 
 #define DEFAULT_PROFILE "default"
 #define DEFAULT_SERVER "localhost:9092"
@@ -192,6 +194,32 @@ static int compose(struct admin *a, struct strbuf *text)
     return ADMIN_OK;
 }
 
+static int check_file(struct admin *a, const char *path)
+{
+    struct config_values values;
+    config_values_init(&values);
+    struct settings_review review = {.arena = &a->arena};
+    int status = client_properties_load(path, &values, &review, &a->err) == 0
+                     ? ADMIN_OK
+                     : admin_usage(a, "%s", a->err.text);
+    profile_warn(a, &review);
+    if (status == ADMIN_OK && !servers_in(a, &values))
+        status = admin_usage(a, "name the cluster with --bootstrap-server");
+    config_values_fini(&values);
+    return status;
+}
+
+static int check_in_memory(struct admin *a, const struct strbuf *text)
+{
+    int fd = memfd_create("profile", MFD_CLOEXEC);
+    int status = fd >= 0 && pwrite(fd, strbuf_text(text), text->len, 0) == (ssize_t)text->len
+                     ? check_file(a, arena_printf(&a->arena, "/proc/self/fd/%d", fd))
+                     : admin_refused(a, "the profile cannot be checked: %s", strerror(errno));
+    if (fd >= 0)
+        (void)close(fd);
+    return status;
+}
+
 static int store(struct admin *a, const char *path, const struct strbuf *text)
 {
     char *folder = arena_printf(&a->arena, "%s", path);
@@ -207,15 +235,8 @@ static int store(struct admin *a, const char *path, const struct strbuf *text)
                      ? ADMIN_OK
                      : admin_refused(a, "%s cannot be written: %s", path, strerror(errno));
     (void)close(fd);
-    struct config_values values;
-    config_values_init(&values);
-    struct settings_review review = {.arena = &a->arena};
-    if (status == ADMIN_OK && client_properties_load(path, &values, &review, &a->err) != 0)
-        status = admin_usage(a, "%s", a->err.text);
-    profile_warn(a, &review);
-    if (status == ADMIN_OK && !servers_in(a, &values))
-        status = admin_usage(a, "name the cluster with --bootstrap-server");
-    config_values_fini(&values);
+    if (status == ADMIN_OK)
+        status = check_file(a, path);
     if (status != ADMIN_OK)
         (void)unlink(path);
     return status;
@@ -233,9 +254,12 @@ static int profiles_create(struct admin *a)
         return admin_refused(a, "profile %s exists; edit or remove %s", name, find_file(a, name));
     struct strbuf text = {0};
     int status = compose(a, &text);
+    const char *path = arena_printf(&a->arena, "%s/%s%s", directory(a), name, extensions[0]);
     if (status == ADMIN_OK)
-        status = store(a, arena_printf(&a->arena, "%s/%s%s", directory(a), name, extensions[0]), &text);
+        status = admin_is_dry(a) ? check_in_memory(a, &text) : store(a, path, &text);
     strbuf_fini(&text);
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return dry_run_would(a, "create profile %s in %s", name, path);
     return status ? status : admin_print(a, profile_json(a, name), &view);
 }
 
@@ -251,7 +275,7 @@ const struct admin_verb profiles_verbs[] = {
       .positional = "NAME",
       .purpose = "save a cluster's address and login under a name",
       .options = create_options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_CHANGES | ADMIN_OFFLINE,
       .details =
           "The profile gets the lines of --command-config, then those of --set and --bootstrap-server. "
           "Only its owner can read it. Pass passwords in the file, because others can see a command line.",
@@ -259,7 +283,7 @@ const struct admin_verb profiles_verbs[] = {
      profiles_create},
     {{.name = "profiles list",
       .purpose = "list the clusters that --profile can name",
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_TABLES | ADMIN_OFFLINE,
       .details =
           "A profile is a file of Java or librdkafka client properties, ~/.config/kraft/NAME.conf. The "
           "profile named default applies when nothing else names a cluster.",

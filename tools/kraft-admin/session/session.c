@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs one command: reads the common options, connects unless the command does that itself, and cleans up.
-#include "tools/kraft-admin/session/profile.h"
-#include "tools/kraft-admin/text/units.h"
+#include "tools/cli/terminal.h"
+#include "tools/kraft-admin/session/habits.h"
 #include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/session/profile.h"
+#include "tools/kraft-admin/session/watch.h"
+#include "tools/kraft-admin/text/row_order.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define CONNECT_PAUSE_MS 200 // between attempts of --retry-connect
 #define SECONDS_MAX 86400    // of --timeout and --retry-connect
@@ -93,6 +97,40 @@ static int preview(struct admin *a, const struct admin_verb *v)
     return status == ADMIN_OK ? ADMIN_REFUSED : status;
 }
 
+// Only the answer tells its columns. A change has been made by then, so it keeps its status.
+static int check_order(struct admin *a, int status)
+{
+    json_t *columns = row_order_end();
+    if (!columns)
+        return status;
+    const char *names = "";
+    for (void *it = json_object_iter(columns); it; it = json_object_iter_next(columns, it))
+        names = arena_printf(&a->arena, "%s%s%s", names, *names ? ", " : "", json_object_iter_key(it));
+    json_decref(columns);
+    (void)admin_refused(a, "the rows are not sorted: --sort takes one of %s", names);
+    return status != ADMIN_OK || habits_changes(&a->args) || a->round != ADMIN_FIRST_ROUND ? status
+                                                                                           : ADMIN_USAGE;
+}
+
+static int run_once(struct admin *a)
+{
+    const struct admin_verb *v = (const struct admin_verb *)a->args.command;
+    unsigned flags = v->command.flags;
+    table_set_screen((struct table_screen){.width = args_flag(&a->args, "wide") ? 0 : terminal_size().columns,
+                                           .keeps_all = habits_changes(&a->args) || !(flags & ADMIN_TABLES)});
+    row_order_begin(args_value(&a->args, "sort"));
+    int status = flags & ADMIN_OFFLINE ? ADMIN_OK : admin_connect(a);
+    if (status == ADMIN_OK && (flags & ADMIN_DELETES) && admin_may_ask(a) && !admin_is_dry(a))
+        status = preview(a, v);
+    if (status == ADMIN_OK)
+        status = v->run(a);
+    if (!a->json && (admin_is_dry(a) || args_flag(&a->args, "plan")))
+        impact_report_print(a, stdout);
+    json_decref(a->destroys);
+    json_decref(a->names);
+    return check_order(a, status);
+}
+
 int admin_run(const struct args *args)
 {
     const struct admin_verb *v = (const struct admin_verb *)args->command;
@@ -107,16 +145,9 @@ int admin_run(const struct args *args)
     a.patient = args_flag(args, "timeout") || args_flag(args, "retry-connect") || args_flag(args, "wait");
     config_values_init(&s.properties);
     arena_init(&a.arena);
-    int status = v->command.flags & ADMIN_OFFLINE ? ADMIN_OK : admin_connect(&a);
-    if (status == ADMIN_OK && (v->command.flags & ADMIN_DELETES) && admin_may_ask(&a) &&
-        !args_flag(args, "dry-run"))
-        status = preview(&a, v);
+    int status = habits_check(&a);
     if (status == ADMIN_OK)
-        status = v->run(&a);
-    if (!a.json && (args_flag(args, "dry-run") || args_flag(args, "plan")))
-        impact_report_print(&a, stdout);
-    json_decref(a.destroys);
-    json_decref(a.names);
+        status = args_flag(args, "watch") ? watch_run(&a, run_once) : run_once(&a);
     admin_disconnect(&a);
     kclient_security_fini(&s.security);
     config_values_fini(&s.properties);

@@ -8,6 +8,13 @@
 #define PAUSE_MS_MAX 1000
 #define QUIET_MS 2000 // before the first message, and between two
 
+int64_t waiting_limit_ms(struct admin *a)
+{
+    int64_t seconds;
+    return args_number(&a->args, "wait", 0, INT32_MAX, -1, &seconds) && seconds >= 0 ? 1000 * seconds
+                                                                                     : WAITING_FOREVER;
+}
+
 int waiting_poll(struct admin *a, int64_t limit_ms, waiting_check *check, void *data)
 {
     static const struct view view = {.line = "waiting: {reason}"};

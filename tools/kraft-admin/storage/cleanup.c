@@ -9,7 +9,8 @@
 static int set_paused(struct admin *a, bool paused)
 {
     static const struct view view = {.line = "retention and compaction {paused?are paused:run again}"};
-    static const struct view preview = {.line = "retention and compaction would run again"};
+    static const struct view preview = {.line =
+                                            "retention and compaction would {paused?be paused:run again}"};
     struct kp_incremental_alter_configs_request_alterable_config config = {
         .name = SLICE_LIT(CLEANUP_PAUSED_KEY),
         .config_operation = paused ? CONFIGS_OP_SET : CONFIGS_OP_DELETE,
@@ -23,8 +24,8 @@ static int set_paused(struct admin *a, bool paused)
     int status = paused ? ADMIN_OK : configs_assess(a, &changes);
     if (status == ADMIN_OK && !impact_report_confirm(a))
         return admin_refused(a, "cleanup stays paused");
-    if (status == ADMIN_OK && !dry_run)
-        status = configs_send(a, &changes, false);
+    if (status == ADMIN_OK && (paused || !dry_run))
+        status = configs_send(a, &changes, dry_run);
     if (status != ADMIN_OK)
         return status;
     return admin_print(a, impact_report_attach(a, json_pack("{s:b}", "paused", paused)),
@@ -41,21 +42,16 @@ static int cleanup_resume(struct admin *a)
     return set_paused(a, false);
 }
 
-static const struct args_option resume_options[] = {
-    {"dry-run", NULL, "show the records that would expire, and stay paused"},
-    ADMIN_YES_OPTION,
-    {0},
-};
-
 const struct admin_verb cleanup_verbs[] = {
     {{.name = "cleanup pause",
+      .flags = ADMIN_CHANGES,
       .purpose = "suspend retention and compaction on all brokers",
       .details = "The disks fill up meanwhile, and 'kraft-admin health' fails.",
       .example = "kraft-admin cleanup pause"},
      cleanup_pause},
     {{.name = "cleanup resume",
+      .flags = ADMIN_CHANGES,
       .purpose = "let retention and compaction run again, as after a restore",
-      .options = resume_options,
       .details = "Records are deleted by the configs that the topics have now, so look at --dry-run first.",
       .example = "kraft-admin cleanup resume"},
      cleanup_resume},

@@ -292,8 +292,10 @@ static enum waiting_outcome check_arrived(struct admin *a, void *data, int *stat
 static int await_arrivals(struct admin *a, const struct disks *d)
 {
     struct watch w = {d, progress_begin(), kclient_now_ms()};
-    int status = waiting_poll(a, WAITING_FOREVER, check_arrived, &w);
+    int status = waiting_poll(a, waiting_limit_ms(a), check_arrived, &w);
     progress_clear(&w.progress);
+    if (status != ADMIN_OK && !a->said.text[0])
+        return admin_refused(a, "the time of --wait is over; the moves go on");
     if (status != ADMIN_OK)
         (void)admin_refused(a, "%s", a->said.text);
     return status;

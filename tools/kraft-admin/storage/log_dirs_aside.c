@@ -185,8 +185,6 @@ static const struct args_option options[] = {
      "recopied or stray"},
     {"all", NULL, "everything that is set aside"},
     {"directory", "PATH", "only in this log directory (default: all)"},
-    {"dry-run", NULL, "show what would be removed, and remove nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 
@@ -194,7 +192,7 @@ const struct admin_verb log_dirs_remove_verbs[] = {
     {{.name = "log-dirs remove",
       .purpose = "delete cutoff files and stray directories",
       .options = options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_DELETES,
       .example = "kraft-admin log-dirs remove --broker 2 --reason stray --dry-run"},
      log_dirs_remove},
     {.run = NULL},

@@ -5,6 +5,7 @@
 
 #include "core/config/check.h"
 #include "tools/kraft-admin/moves/move_advice.h"
+#include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/storage/disk_moves.h"
 #include "tools/kraft-admin/session/inventory.h"
@@ -176,6 +177,10 @@ static int undrain(struct admin *a)
     if (!path)
         return ADMIN_USAGE;
     int status = disks_read(a, broker, &d);
+    if (status == ADMIN_OK && admin_is_dry(a))
+        return dry_run_would(a, "lift any cordon of %s, %s", path,
+                             disks_find(&d, path) ? "and stop the moves out of it"
+                                                  : "which is not a log directory of the broker");
     status = status ? status : write_cordons(a, &d, disks_find(&d, path), false);
     if (status != ADMIN_OK || (status = await_cordon(a, &d, path, false)) != ADMIN_OK)
         return status;
@@ -195,8 +200,7 @@ static const struct args_option drain_options[] = {
     {"broker", "ID", "the broker (required)"},
     {"directory", "PATH", "the log directory to empty (required)"},
     {"to", "PATH", "the log directory that takes the replicas (default: those with the most free space)"},
-    {"wait", NULL, "show progress until the directory is empty; interrupting leaves the moves running"},
-    {"dry-run", NULL, "show the moves without starting them"},
+    ADMIN_WAIT_OPTION("for the moves, which go on if you interrupt", "no limit"),
     {0},
 };
 static const struct args_option undrain_options[] = {
@@ -207,6 +211,8 @@ static const struct args_option undrain_options[] = {
 
 const struct admin_verb log_dirs_drain_verbs[] = {
     {{.name = "log-dirs drain",
+      .operands_first = true,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "BROKER DIRECTORY",
       .refuses_repeats = true,
       .purpose = "move all replicas of a log directory to the broker's other ones",
@@ -215,6 +221,7 @@ const struct admin_verb log_dirs_drain_verbs[] = {
       .example = "kraft-admin log-dirs drain 2 /disk2 --wait"},
      drain},
     {{.name = "log-dirs undrain",
+      .flags = ADMIN_CHANGES,
       .positional = "BROKER DIRECTORY",
       .refuses_repeats = true,
       .purpose = "stop a drain and let the log directory take replicas again",

@@ -74,12 +74,12 @@ static int log_dirs_retry(struct admin *a)
 
 static const struct args_option options[] = {
     {"broker", "ID", "the broker (required)"},
-    {"dry-run", NULL, "only test the offline directories"},
     {0},
 };
 
 const struct admin_verb log_dirs_retry_verbs[] = {
     {{.name = "log-dirs retry",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "BROKER",
       .purpose = "bring repaired log directories back; the broker restarts in place",
       .options = options,

@@ -220,6 +220,7 @@ static int send_confirmation(struct admin *a, const struct listing *l, int32_t *
 static int confirm(struct admin *a)
 {
     static const struct view outcome = {.line = "confirmed: {confirmed}, newer and still listed: {newer}"};
+    static const struct view preview = {.line = "would confirm: {confirmed}, newer: {newer}"};
     int64_t up_to = INT64_MAX;
     if (!args_number(&a->args, "up-to", 0, INT64_MAX, INT64_MAX, &up_to))
         return admin_usage(a, "%s", a->args.error);
@@ -235,16 +236,17 @@ static int confirm(struct admin *a)
     int32_t newer = found - count;
     if (count > 0 && !a->json)
         (void)admin_print(a, rows_json(&l), &table);
-    if (count > 0 &&
+    bool sends = count > 0 && !admin_is_dry(a);
+    if (sends &&
         !admin_confirm(
             a, "These losses will no longer be listed, and their cutoff files may be deleted for space."))
         return ADMIN_REFUSED;
-    status = count > 0 ? send_confirmation(a, &l, &newer) : ADMIN_OK;
+    status = sends ? send_confirmation(a, &l, &newer) : ADMIN_OK;
     if (status != ADMIN_OK)
         return status;
     return admin_print(
         a, json_pack("{s:i, s:i, s:o}", "confirmed", count, "newer", newer, "losses", rows_json(&l)),
-        &outcome);
+        admin_is_dry(a) ? &preview : &outcome);
 }
 
 static const struct args_option list_options[] = {
@@ -254,17 +256,18 @@ static const struct args_option confirm_options[] = {
     {"partition", "N", "only this partition of it"},
     {"all", NULL, "the losses of all topics"},
     {"up-to", "ID", "leave the losses with a higher id, which are newer"},
-    ADMIN_YES_OPTION,
     {0}};
 
 const struct admin_verb losses_verbs[] = {
     {{.name = "losses",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "list the partitions that have, or may have, lost records",
       .options = list_options,
       .example = "kraft-admin losses"},
      list},
     {{.name = "losses confirm",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "take losses off that list, so that health passes again",
       .options = confirm_options,

@@ -455,7 +455,6 @@ static const struct args_option options[] = {
      "headers"},
     {"whole-transactions", NULL,
      "also send the other records of transactions that --from or --to would split"},
-    {"dry-run", NULL, "count the records, and send nothing"},
     {0},
 };
 
@@ -473,6 +472,7 @@ static const struct args_option unlisted[] = {
 
 const struct admin_verb replay_verbs[] = {
     {{.name = "replay",
+      .flags = ADMIN_CHANGES,
       .purpose = "produce the records of cutoff files or segments again",
       .options = options,
       .unlisted = unlisted,

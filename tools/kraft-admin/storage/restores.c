@@ -133,20 +133,18 @@ static int confirm(struct admin *a)
 }
 
 static const struct args_option list_options[] = {{"topic", "NAME", "only this topic"}, {0}};
-static const struct args_option confirm_options[] = {
-    {"topic", "NAME", "the restored topic"},
-    {"dry-run", NULL, "show the records that would expire, and change nothing"},
-    ADMIN_YES_OPTION,
-    {0}};
+static const struct args_option confirm_options[] = {{"topic", "NAME", "the restored topic"}, {0}};
 
 const struct admin_verb restores_verbs[] = {
     {{.name = "restores",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "list the partitions that were restored from a copy",
       .options = list_options,
       .example = "kraft-admin restores"},
      list},
     {{.name = "restores confirm",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "TOPIC",
       .purpose = "let retention and compaction run again on a restored topic",
       .options = confirm_options,

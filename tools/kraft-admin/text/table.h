@@ -3,9 +3,11 @@
 #ifndef KRAFT_TOOLS_ADMIN_TABLE_H
 #define KRAFT_TOOLS_ADMIN_TABLE_H
 
+#include <stdbool.h>
 #include <stdio.h>
 
-#define TABLE_COLUMNS_MAX 16
+#define TABLE_COLUMNS_MAX 24
+#define TABLE_MINOR "~" // before a head: a narrow terminal does without this column first
 
 struct table {
     const char *heads[TABLE_COLUMNS_MAX]; // column heads
@@ -13,7 +15,17 @@ struct table {
     char **cells;                         // row by row; owned
     int filled;                           // cells so far
     int room;                             // cells there is room for
+    const char *sorted_by;                // one of `heads`, whose column is never left out; may be NULL
 };
+
+struct table_screen {
+    int width;      // 0: no limit, as in a pipe
+    bool keeps_all; // nothing may be cut or left out, since the command cannot be repeated to see it
+};
+
+// Applies to all tables from now on.
+void table_set_screen(struct table_screen to);
+const char *table_head_text(const char *head); // without TABLE_MINOR
 
 // Adds the next cell; rows fill from left to right.
 void table_add(struct table *t, const char *text);

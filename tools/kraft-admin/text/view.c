@@ -4,6 +4,7 @@
 
 #include "core/base/strbuf.h"
 #include "tools/cli/terminal.h"
+#include "tools/kraft-admin/text/row_order.h"
 #include "tools/kraft-admin/text/units.h"
 
 static void add_scalar(struct strbuf *b, const json_t *value)
@@ -73,9 +74,10 @@ static const char *expand(struct strbuf *b, const char *template, const json_t *
     return strbuf_text(b);
 }
 
-static void print_table(const struct view *v, const json_t *rows, struct strbuf *b, FILE *out)
+static void print_table(const struct view *v, json_t *unsorted, struct strbuf *b, FILE *out)
 {
-    struct table t = {0};
+    json_t *rows = json_copy(unsorted);
+    struct table t = {.sorted_by = row_order_apply(v, rows)};
     for (; t.columns < TABLE_COLUMNS_MAX && v->columns[t.columns].head; t.columns++)
         t.heads[t.columns] = v->columns[t.columns].head;
     for (size_t i = 0; i < json_array_size(rows); i++)
@@ -83,6 +85,7 @@ static void print_table(const struct view *v, const json_t *rows, struct strbuf 
             table_add(&t, expand(b, v->columns[c].cell, json_array_get(rows, i)));
     table_print(&t, out);
     table_fini(&t);
+    json_decref(rows);
 }
 
 static void print_object(const struct view *v, json_t *object, struct strbuf *b, FILE *out)
@@ -98,6 +101,13 @@ static void print_object(const struct view *v, json_t *object, struct strbuf *b,
     }
     if (v->rows)
         print_table(v, json_object_get(object, v->rows), b, out);
+}
+
+void view_sort(const struct view *v, json_t *answer)
+{
+    (void)row_order_apply(v, v->rows ? json_object_get(answer, v->rows) : answer);
+    for (size_t i = 0; v->rows && i < json_array_size(answer); i++)
+        (void)row_order_apply(v, json_object_get(json_array_get(answer, i), v->rows));
 }
 
 void view_print(const struct view *v, json_t *answer, FILE *out)

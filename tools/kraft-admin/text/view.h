@@ -32,5 +32,7 @@ struct view {
 };
 
 void view_print(const struct view *v, json_t *answer, FILE *out);
+// Gives the answer itself the order in which view_print shows it.
+void view_sort(const struct view *v, json_t *answer);
 
 #endif

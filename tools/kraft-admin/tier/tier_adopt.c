@@ -4,6 +4,8 @@
 #include "core/protocol/gen/adopt_store_response.h"
 #include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/describe_tier_response.h"
+#include "tools/kraft-admin/session/dry_run.h"
+#include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/session/waiting.h"
@@ -46,6 +48,11 @@ static int tier_adopt(struct admin *a)
         return status;
     if (slice_is_null(before.location))
         return admin_refused(a, "broker %d has no store configured", adoption.broker);
+    if (admin_is_dry(a)) {
+        impact_report_add(a, &(struct impact_change){IMPACT_ADOPT_STORE, .subject = before.location}, NULL);
+        return dry_run_would(a, "make " SLICE_FMT " of broker %d the cluster's store",
+                             SLICE_ARG(before.location), adoption.broker);
+    }
     int err =
         admin_call(a, KP_API_ADOPT_STORE, &(struct kp_adopt_store_request){.broker_id = adoption.broker}, &r);
     if (err != 0)
@@ -67,6 +74,7 @@ static const struct args_option options[] = {
 
 const struct admin_verb tier_adopt_verbs[] = {
     {{.name = "tier adopt",
+      .flags = ADMIN_CHANGES,
       .positional = "BROKER",
       .purpose = "make a new or emptied bucket or directory the cluster's store",
       .options = options,

@@ -12,6 +12,7 @@
 #include "storage/tier/store_check.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/dry_run.h"
 
 struct progress {
     json_t *steps;
@@ -76,6 +77,12 @@ static int tier_check(struct admin *a)
     int status = open_store(a, &store);
     if (status != ADMIN_OK)
         return status;
+    if (admin_is_dry(a)) {
+        status = dry_run_would(a, "write, read, list and delete objects below kraft-check/ in %s",
+                               store_location(store));
+        store_close(store);
+        return status;
+    }
     uint64_t nonce = (uint64_t)kclient_now_ns();
     (void)!getrandom(&nonce, sizeof nonce, 0);
     struct progress progress = {json_array(), kclient_now_ms()};
@@ -113,7 +120,7 @@ const struct admin_verb tier_check_verbs[] = {
       .positional = "[CONFIG]",
       .purpose = "try the bucket or directory of tiered storage and name what is wrong",
       .options = options,
-      .flags = ADMIN_OFFLINE,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .details =
           "Writes, reads, lists and deletes 2 MiB below kraft-check/. It contacts no broker, so run it "
           "on a broker's machine and as its user. Exits with 1 if a step fails.",

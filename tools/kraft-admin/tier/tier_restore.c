@@ -385,16 +385,17 @@ static const struct args_option restore_options[] = {
     {"topic-id", "ID", "its topic id, likewise"},
     {"replication-factor", "N", "replicas of each partition (default: as in the source)"},
     {"config", "KEY=VALUE", "replaces a config of the source; repeatable"},
-    {"dry-run", NULL, "only check the source and show what would be restored"},
     {0},
 };
 
 const struct admin_verb tier_restore_verbs[] = {
     {{.name = "tier list",
+      .flags = ADMIN_TABLES,
       .purpose = "list the topics of all clusters in the object store",
       .example = "kraft-admin tier list"},
      tier_list},
     {{.name = "tier restore",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "TOPIC",
       .purpose = "bring a topic back from the object store, with its offsets",
       .options = restore_options,

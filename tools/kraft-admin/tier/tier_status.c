@@ -267,6 +267,7 @@ static const struct args_option options[] = {
 
 const struct admin_verb tier_status_verbs[] = {
     {{.name = "tier status",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "show local and remote sizes, upload lag and errors of the store",
       .options = options,

@@ -528,20 +528,20 @@ static const struct args_option alter_options[] = {
     RESOURCE_OPTIONS,
     {"set", "KEY=VALUE", "set a config; times and sizes take units such as 7d or 1GiB; repeatable"},
     {"delete", "KEY", "restore the default; repeatable"},
-    {"dry-run", NULL, "validate the request and show what it would destroy"},
     FORCE_OPTION,
-    ADMIN_YES_OPTION,
     {0},
 };
 
 const struct admin_verb configs_verbs[] = {
     {{.name = "configs describe",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "show configs and their sources",
       .options = describe_options,
       .example = "kraft-admin configs describe --broker 1 --all"},
      configs_describe},
     {{.name = "configs alter",
+      .flags = ADMIN_CHANGES,
       .positional = "[TOPIC]",
       .purpose = "set or delete configs",
       .options = alter_options,

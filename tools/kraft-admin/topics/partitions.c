@@ -175,6 +175,8 @@ static void add_dir(struct admin *a, const struct kp_describe_log_dirs_response_
                                           (json_int_t)kp_tag_get_kept_bytes(&d->unknown_tags).own, "status",
                                           status, "uncleanable", uncleanable_of(d, broker), "largest_topics",
                                           admin_text(slice_str(largest_topics_text(&top, &a->arena)))));
+    json_object_set_new(json_array_get(rows, json_array_size(rows) - 1), "free_bytes",
+                        json_integer(d->usable_bytes));
 }
 
 static int log_dirs(struct admin *a)
@@ -238,9 +240,7 @@ static int log_dirs(struct admin *a)
 static const struct args_option elect_options[] = {
     {"topic", "NAME", "the topic (default: all)"},
     {"partition", "N", "the partition (default: all)"},
-    {"dry-run", NULL, "show which leaders would change, and change nothing"},
     {"unclean", NULL, "elect an out-of-sync replica if no other is left; may lose acknowledged records"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option trim_options[] = {
@@ -249,8 +249,6 @@ static const struct args_option trim_options[] = {
     {"all-partitions", NULL, "trim every partition of the topic"},
     {"before", "WHERE",
      "the first offset to keep, -1 to delete all records, or a time: " TIME_TEXT_EXAMPLES " (required)"},
-    {"dry-run", NULL, "show the new start offsets, and delete nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option log_dirs_options[] = {
@@ -260,6 +258,7 @@ static const struct args_option log_dirs_options[] = {
 
 const struct admin_verb partitions_verbs[] = {
     {{.name = "topics elect",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[TOPIC]",
       .purpose = "elect the preferred leaders of partitions",
       .options = elect_options,
@@ -269,11 +268,12 @@ const struct admin_verb partitions_verbs[] = {
       .positional = "TOPIC",
       .purpose = "delete the oldest records of a topic or a partition",
       .options = trim_options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_DELETES,
       .example = "kraft-admin topics trim orders --all-partitions --before 7d\n"
                  "kraft-admin topics trim orders -p 0 --before 120000"},
      topics_trim},
     {{.name = "log-dirs",
+      .flags = ADMIN_TABLES,
       .purpose = "show the brokers' log directories and what is set aside in them",
       .options = log_dirs_options,
       .example = "kraft-admin log-dirs"},

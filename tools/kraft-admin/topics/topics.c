@@ -235,7 +235,7 @@ int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool
 static int set_partitions(struct admin *a, const char *name, int32_t count)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = topics_add_partitions(a, name, count, dry_run);
+    int status = dry_run ? ADMIN_OK : topics_add_partitions(a, name, count, false);
     if (status == ADMIN_OK && !a->json)
         printf("%s %s: %d partitions\n", dry_run ? "would change" : "changed", name, count);
     return status;
@@ -256,6 +256,15 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
         configs_from_options(a, CONFIG_RESOURCE_TOPIC, c->topic, "config", "delete-config", &c->configs);
     if (status != ADMIN_OK)
         return status;
+    if (c->partitions > 0 && impact_report_is_wanted(a)) {
+        if ((status = topics_add_partitions(a, c->topic, c->partitions, true)) != ADMIN_OK)
+            return status;
+        impact_report_add(
+            a,
+            &(struct impact_change){IMPACT_ADD_PARTITIONS, slice_str(c->topic), .amount = c->partitions,
+                                    .partitions_count = look_at(a, slice_str(c->topic)).partitions_count},
+            NULL);
+    }
     c->changes_min_isr = c->factor > 0 && min_isr_find(&c->configs) >= 0;
     if (c->changes_min_isr) { // a bad value must show before the moves, not after them
         bool needed = false;
@@ -342,7 +351,6 @@ static const struct args_option create_options[] = {
     {"replica-assignment", "LIST", "the brokers of each partition, such as 1:2,2:3"},
     {"config", "KEY=VALUE", "set a topic config; repeatable"},
     {"if-not-exists", NULL, "succeed if the topic already exists"},
-    {"dry-run", NULL, "validate the request without changing anything"},
     {0},
 };
 static const struct args_option describe_options[] = {
@@ -355,8 +363,6 @@ static const struct args_option delete_options[] = {
     {"topic", "NAME", "the topic, or a pattern such as 'tmp-*' (required); repeatable"},
     NAMES_REGEX_OPTION,
     {"if-exists", NULL, "succeed if the topic does not exist"},
-    {"dry-run", NULL, "show the topics with their records and groups, and delete nothing"},
-    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option alter_options[] = {
@@ -366,7 +372,6 @@ static const struct args_option alter_options[] = {
     MOVE_OPTIONS,
     {"config", "KEY=VALUE", "set a topic config; repeatable"},
     {"delete-config", "KEY", "restore the default; repeatable"},
-    {"dry-run", NULL, "validate the request and show what it would destroy"},
     {0},
 };
 static const struct args_option offsets_options[] = {
@@ -378,18 +383,21 @@ static const struct args_option offsets_options[] = {
 
 const struct admin_verb topics_verbs[] = {
     {{.name = "topics list",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]...",
       .purpose = "list the topics and their sizes",
       .options = list_options,
       .example = "kraft-admin topics list"},
      topics_list},
     {{.name = "topics create",
+      .flags = ADMIN_CHANGES,
       .positional = "TOPIC...",
       .purpose = "create topics",
       .options = create_options,
       .example = "kraft-admin topics create orders -p 12 -r 3 -c retention.ms=7d"},
      topics_create},
     {{.name = "topics describe",
+      .flags = ADMIN_TABLES,
       .positional = "[TOPIC]...",
       .operands_repeat = true,
       .purpose = "show partitions, replicas and config overrides",
@@ -400,16 +408,19 @@ const struct admin_verb topics_verbs[] = {
       .positional = "TOPIC...",
       .purpose = "delete topics and their records",
       .options = delete_options,
-      .flags = ADMIN_DELETES,
+      .flags = ADMIN_CHANGES | ADMIN_DELETES,
       .example = "kraft-admin topics delete orders"},
      topics_delete},
     {{.name = "topics alter",
+      .operands_first = true,
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "TOPIC",
       .purpose = "add partitions, or change the replication factor or configs",
       .options = alter_options,
       .example = "kraft-admin topics alter orders --config retention.ms=1h"},
      topics_alter},
     {{.name = "topics offsets",
+      .flags = ADMIN_TABLES,
       .positional = "TOPIC",
       .purpose = "show the start and end offset of each partition",
       .options = offsets_options,

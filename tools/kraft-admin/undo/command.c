@@ -70,24 +70,20 @@ static const struct args_option undo_options[] = {
     {"since", "TIME", "all deletions, trims, retentions and resets from this time on, such as 15m"},
     {"until", "TIME", "with --since: only those before this time"},
     {"as", "NAME", "the name of the topic that comes back, for one entry"},
-    {"dry-run", NULL, "say what would come back, and change nothing"},
-    ADMIN_YES_OPTION,
     MIRROR_SOURCE_OPTIONS,
     {0}};
-static const struct args_option accept_options[] = {
-    {"id", "ID", "the entry; repeatable"},
-    {"dry-run", NULL, "show what would be erased, and change nothing"},
-    ADMIN_YES_OPTION,
-    {0}};
+static const struct args_option accept_options[] = {{"id", "ID", "the entry; repeatable"}, {0}};
 
 const struct admin_verb history_verbs[] = {
     {{.name = "history",
+      .flags = ADMIN_TABLES,
       .positional = "[ID]",
       .purpose = "list what was deleted or lost, and can be undone or accepted",
       .options = list_options,
       .example = "kraft-admin history\nkraft-admin history 412"},
      list},
     {{.name = "undo",
+      .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[ID...]",
       .purpose = "bring back what entries of the history removed",
       .options = undo_options,
@@ -102,6 +98,7 @@ const struct admin_verb history_verbs[] = {
       .example = "kraft-admin undo 412 --as orders-old\nkraft-admin undo --since 15m --dry-run"},
      history_undo},
     {{.name = "accept",
+      .flags = ADMIN_CHANGES,
       .positional = "ID...",
       .purpose = "close entries of the history, and erase what is kept for them",
       .options = accept_options,
