@@ -176,7 +176,6 @@ static const struct args_alias aliases[] = {
     {"configs describe", "configs list", NULL},
     {"tier status", "tier describe", NULL},
     {"brokers list", "brokers status", NULL},
-    {"quotas list", "quotas describe", NULL},
     {"quotas list", "quotas ls", NULL},
     {"acls list", "acls describe", NULL},
     {"users list", "users describe", NULL},
