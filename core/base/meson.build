@@ -23,6 +23,7 @@ base_lib = static_library('base', files(
     'pmap.c',
     'properties.c',
     'quantity.c',
+  'rate_counter.c',
     'rope.c',
     'shell_word.c',
     'slice.c',

@@ -5,6 +5,7 @@ subdir('gen')
 
 protocol_lib = static_library('protocol',
   files(
+    'activity.c',
     'api.c',
     'client_tally.c',
     'mirror_report.c',

@@ -685,7 +685,7 @@ void server_broker_start(struct server *s)
     s->broker.tier = tier_create(&s->broker, s->incarnation, s->broker_loop, s->forwards);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
-    s->pace = pace_meter_start(&s->broker, s->broker_loop, server_pace_measured, s);
+    s->broker.pace = s->pace = pace_meter_start(&s->broker, s->broker_loop, server_pace_measured, s);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
     s->load_reports = load_reports_start(&s->broker, s->broker_loop, s->forwards);
     server_report_logins(s, s->broker_loop, s->forwards);

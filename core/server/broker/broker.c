@@ -77,6 +77,7 @@ int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops
 {
     MUST(loops_count > 0);
     b->magic = BROKER_MAGIC;
+    b->started = node_clock(b->node);
     atomic_store(&b->epoch, -1);
     mutex_init(&b->image_lock, LOCK_IMAGE);
     b->image = image_empty();

@@ -109,6 +109,8 @@ struct broker {
     struct node_pool *pool_stats;          // of DescribeBrokerStats
     atomic_int stats_collections;          // such requests in progress
     _Atomic(struct plot_source *) plots;   // for them; NULL without an HTTP listener
+    _Atomic(struct pace_meter *) pace;     // for them; NULL until it runs
+    mono_us started;
 };
 #define BROKER_MAGIC 0x42524f4bu
 

@@ -279,8 +279,11 @@ static void read_replicas(struct node_job *j)
         list_share_windows(c);
     list_backlogs(c);
     describe_damage(c);
-    if (c->in.details)
+    if (c->in.details) {
         describe_tier_and_problems(c);
+        client_census_add_activity(&c->clients);
+        c->out.clients = embed(c, &kp_describe_clients_response_type, &c->clients.report);
+    }
     if (c->transactions_loading)
         c->out.transactions_left_out = -1;
     if (kp_describe_broker_stats_response_encode(&c->out, &c->body, 0) != 0)
@@ -327,7 +330,6 @@ static bool visit_next(struct collection *c)
 static void counted_cb(struct client_census *census)
 {
     struct collection *c = LIST_ENTRY(census, struct collection, clients);
-    c->out.clients = embed(c, &kp_describe_clients_response_type, &census->report);
     node_pool_run(c->broker->pool_stats, &c->job);
 }
 

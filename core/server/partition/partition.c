@@ -15,6 +15,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_loan.h"
 
@@ -89,6 +90,7 @@ void partition_unref(struct partition *p)
     mem_free(p->mirror);
     mem_free(p->damage.given_up);
     partition_forget_outages(p);
+    partition_usage_fini(p);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
     mem_free(p);

@@ -61,12 +61,13 @@ struct move_progress {
 
 // For load reports (partition_usage.h). The lock guards what is not atomic.
 struct partition_meter {
-    int64_t written;           // bytes from producers since the last sample
-    _Atomic int64_t read;      // the same to consumers
-    int64_t rate_in, rate_out; // bytes per second
-    _Atomic mono_us moved;     // when the partition was last seen moving; 0 never
-    int64_t paced;             // `written` and `read` when the copy timers were last read
-    bool timed;                // broker_ops.time_copies has it
+    int64_t written;                             // bytes from producers since the last sample
+    _Atomic int64_t read;                        // the same to consumers
+    int64_t rate_in, rate_out;                   // bytes per second
+    _Atomic mono_us moved;                       // when the partition was last seen moving; 0 never
+    int64_t paced;                               // `written` and `read` when the copy timers were last read
+    bool timed;                                  // broker_ops.time_copies has it
+    struct partition_counters *_Atomic counters; // NULL until a client has written or read
 };
 
 // Of the present leadership (partition_outages.h).

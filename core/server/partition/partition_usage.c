@@ -2,14 +2,81 @@
 // Counts and samples the traffic of one replica.
 #include "core/server/partition/partition_usage.h"
 
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/base/rate_counter.h"
 #include "core/server/partition/partition_priv.h"
 
 #define SMOOTHING 4 // a sample has this fraction of the weight
 
+// By the wall clock, which an append has at hand.
+struct partition_counters {
+    struct rate_counter bytes_in, records_in; // under the partition's lock
+    struct mutex lock;                        // guards `bytes_out`
+    struct rate_counter bytes_out;
+};
+
+static void free_counters(struct partition_counters *c)
+{
+    if (c)
+        mutex_fini(&c->lock);
+    mem_free(c);
+}
+
+static struct partition_counters *counters_of(struct partition *p)
+{
+    struct partition_counters *found = atomic_load(&p->meter.counters);
+    if (found)
+        return found;
+    struct partition_counters *fresh = mem_zalloc(sizeof *fresh);
+    mutex_init(&fresh->lock, LOCK_TRAFFIC);
+    if (atomic_compare_exchange_strong(&p->meter.counters, &found, fresh))
+        return fresh;
+    free_counters(fresh);
+    return found;
+}
+
+void partition_usage_fini(struct partition *p)
+{
+    free_counters(atomic_load(&p->meter.counters));
+}
+
+void partition_usage_count_write_locked(struct partition *p, int64_t bytes, int64_t records, time_ms now)
+{
+    struct partition_counters *c = counters_of(p);
+    p->meter.written += bytes;
+    rate_counter_add(&c->bytes_in, (uint64_t)now * 1000, bytes);
+    rate_counter_add(&c->records_in, (uint64_t)now * 1000, records);
+}
+
 void partition_usage_count_read(struct partition *p, int64_t bytes)
 {
-    if (p)
-        atomic_fetch_add_explicit(&p->meter.read, bytes, memory_order_relaxed);
+    if (!p)
+        return;
+    atomic_fetch_add_explicit(&p->meter.read, bytes, memory_order_relaxed);
+    struct partition_counters *c = counters_of(p);
+    uint64_t now = (uint64_t)node_wall(p->env->node) * 1000;
+    mutex_lock(&c->lock);
+    rate_counter_add(&c->bytes_out, now, bytes);
+    mutex_unlock(&c->lock);
+}
+
+struct partition_rates partition_usage_rates(struct partition *p)
+{
+    struct partition_counters *c = atomic_load(&p->meter.counters);
+    const struct log_dir *dir = p->dir;
+    if (!c || !dir || log_dir_is_offline(dir))
+        return (struct partition_rates){0};
+    if (!partition_lock_soon(p))
+        return (struct partition_rates){-1, -1, -1};
+    uint64_t now = (uint64_t)node_wall(p->env->node) * 1000;
+    struct partition_rates rates = {.bytes_in = rate_counter_rate(c->bytes_in, 0, now),
+                                    .records_in = rate_counter_rate(c->records_in, 0, now)};
+    mutex_unlock(&p->lock);
+    mutex_lock(&c->lock);
+    rates.bytes_out = rate_counter_rate(c->bytes_out, 0, now);
+    mutex_unlock(&c->lock);
+    return rates;
 }
 
 void partition_usage_note_move(struct partition *p)

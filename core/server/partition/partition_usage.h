@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A replica's size and traffic, for the broker's load report. Any thread.
+// A replica's size and traffic, for the broker's load report and the operator's tables. Any thread.
 #ifndef KRAFT_SERVER_PARTITION_USAGE_H
 #define KRAFT_SERVER_PARTITION_USAGE_H
 
@@ -13,6 +13,14 @@ struct partition_usage {
     bool damaged;
 };
 
+// Per second, over the last seconds, without replication.
+struct partition_rates {
+    double bytes_in, bytes_out, records_in;
+};
+
+struct partition_rates partition_usage_rates(struct partition *p); // negative while its lock is stuck
+void partition_usage_count_write_locked(struct partition *p, int64_t bytes, int64_t records, time_ms now);
+void partition_usage_fini(struct partition *p);
 void partition_usage_count_read(struct partition *p, int64_t bytes); // to a consumer; `p` may be NULL
 void partition_usage_note_move(struct partition *p);
 // Ends a sample that has lasted `elapsed`. False: the replica has no log.

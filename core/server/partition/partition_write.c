@@ -4,6 +4,7 @@
 
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_prepare.h"
 
@@ -72,7 +73,7 @@ void partition_led_locked(struct partition *p, size_t bytes, size_t visible_byte
     MUST_HOLD(&p->lock);
     log_offset end = plog_end_offset(p->log);
     partition_appended_locked(p, bytes);
-    p->meter.written += (int64_t)bytes;
+    partition_usage_count_write_locked(p, (int64_t)bytes, end - p->state.log_end, now);
     traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)bytes);
     traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
     p->state.unsynced_from = partition_unsynced_from(p);

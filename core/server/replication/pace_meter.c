@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/metadata/demotion.h"
+#include "core/protocol/gen/describe_clients_response.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/liveness/failure_detector.h"
 #include "core/server/partition/partition_isr.h"
@@ -39,6 +40,11 @@ struct window {
     mono_us ended;
 };
 
+// The waits for one follower, over several windows.
+struct follower_waits {
+    struct rate_counter samples, ms;
+};
+
 struct pace_meter {
     struct broker *broker;
     struct node_loop *loop;
@@ -50,8 +56,9 @@ struct pace_meter {
     mono_us acked_early;      // 0 never
     bool knows_demotion;      // as the timers were read
     struct window last, next; // the second belongs to the job
-    struct mutex lock;        // guards `timed`
+    struct mutex lock;        // guards the rest
     struct strbuf timed;      // struct partition_key
+    struct hmap followers;    // broker id -> struct follower_waits
 };
 
 // What the job has gathered.
@@ -249,6 +256,41 @@ static void measure(struct node_job *job)
     strbuf_fini(&timed);
 }
 
+static void remember_waits(struct pace_meter *m, const struct window *w)
+{
+    mutex_lock(&m->lock);
+    for (const row *r = w->rows; r < w->rows + w->report.replicas_count; r++) {
+        if (r->broker_id == m->broker->settings.id)
+            continue;
+        struct follower_waits *f = hmap_get_u64(&m->followers, (uint64_t)r->broker_id);
+        if (!f) {
+            f = mem_zalloc(sizeof *f);
+            (void)hmap_put_u64(&m->followers, (uint64_t)r->broker_id, f);
+        }
+        rate_counter_add(&f->samples, w->ended, r->partitions);
+        rate_counter_add(&f->ms, w->ended, (int64_t)r->partitions * r->wait_ms);
+    }
+    mutex_unlock(&m->lock);
+}
+
+void pace_meter_list_waits(struct pace_meter *m, struct arena *arena,
+                           struct kp_describe_clients_response *out)
+{
+    mono_us now = node_clock(m->broker->node);
+    size_t at = 0;
+    mutex_lock(&m->lock);
+    out->waits = arena_alloc(arena, hmap_count(&m->followers) * sizeof *out->waits);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&m->followers, &at));) {
+        const struct follower_waits *f = slot->value;
+        double samples = rate_counter_rate(f->samples, 0, now);
+        if (samples > 0)
+            out->waits[out->waits_count++] = (struct kp_describe_clients_response_wait){
+                .broker_id = (broker_id)slot->key.u64,
+                .wait_ms = (int32_t)rate_round(rate_counter_rate(f->ms, 0, now) / samples)};
+    }
+    mutex_unlock(&m->lock);
+}
+
 static void publish(struct node_job *job)
 {
     struct pace_meter *m = LIST_ENTRY(job, struct pace_meter, job);
@@ -257,6 +299,7 @@ static void publish(struct node_job *job)
     m->last = m->next;
     m->last.report.replicas = m->last.rows;
     m->last.ended = node_now(m->loop);
+    remember_waits(m, &m->last);
     if (m->last.report.acks_early)
         m->acked_early = m->last.ended;
     // Until it knows of its demotion, the next early acknowledgement can come at any moment.
@@ -300,6 +343,7 @@ struct pace_meter *pace_meter_start(struct broker *b, struct node_loop *loop, vo
                              .timer.fire = window_cb,
                              .job = {.work = measure, .done = publish, .loop = loop}};
     mutex_init(&m->lock, LOCK_PACE_METER);
+    hmap_init(&m->followers, HMAP_U64);
     node_timer_start(loop, &m->timer, WINDOW_MS);
     return m;
 }
@@ -314,6 +358,10 @@ void pace_meter_free(struct pace_meter *m)
 {
     if (!m)
         return;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&m->followers, &at));)
+        mem_free(slot->value);
+    hmap_fini(&m->followers);
     strbuf_fini(&m->timed);
     mutex_fini(&m->lock);
     mem_free(m);

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/pace_report.h"
 #include "core/server/broker/broker.h"
 
+struct kp_describe_clients_response;
 struct pace_meter;
 
 // On `loop`, like `measured`, which is called after each second.
@@ -20,5 +21,8 @@ void pace_meter_free(struct pace_meter *m); // after the loops and pools have en
 void pace_meter_add(struct pace_meter *m, struct partition *p); // implements broker_ops.time_copies
 // The leader's part of the report. Its rows are valid during this turn of the loop.
 struct kp_pace_report pace_meter_report(const struct pace_meter *m);
+// Fills in `waits`, the means of the last seconds. Any thread.
+void pace_meter_list_waits(struct pace_meter *m, struct arena *arena,
+                           struct kp_describe_clients_response *out);
 
 #endif

@@ -229,7 +229,7 @@ static void finish(struct request *rq)
 static void send_replies(struct request_conn *c)
 {
     if (c->out.len > 0) {
-        c->usage.out.bytes += (int64_t)c->out.len;
+        rate_counter_add(&c->usage.out, node_now(c->loop->loop), (int64_t)c->out.len);
         request_memory_sending(c);
         node_conn_send(c->conn, &c->out);
     }
@@ -243,12 +243,29 @@ static void send_replies(struct request_conn *c)
     }
 }
 
+// What the loop has done since the last call belongs to the slot that was current then.
+static void count_busy_time(struct request_loop *l)
+{
+    l->busy_us.total = (int64_t)node_loop_busy_us(l->loop);
+    rate_counter_add(&l->busy_us, node_now(l->loop), 0);
+}
+
+double request_loop_load(struct request_loop *l, mono_us since)
+{
+    count_busy_time(l);
+    double share = rate_counter_rate(l->busy_us, since, node_now(l->loop)) / 1e6;
+    return share < 1 ? share : 1;
+}
+
 static void flush_dirty(struct node_hook *h)
 {
     struct request_loop *l =
         (struct request_loop *)(void *)((char *)h - offsetof(struct request_loop, turn_end));
     if (l->stats != NULL) {
         request_stats_flush(l);
+    }
+    if (rate_counter_is_behind(&l->busy_us, node_now(l->loop))) {
+        count_busy_time(l);
     }
     while (l->dirty != NULL) {
         struct request_conn *c = l->dirty;
@@ -307,6 +324,9 @@ void request_loop_fini(struct request_loop *l)
 static void log_too_large(struct request *rq, size_t bytes)
 {
     budget_count_refusal(rq->loop->memory.share);
+    if (rq->conn != NULL) {
+        client_usage_refuse_frame(rq->conn, KE_MESSAGE_TOO_LARGE, rq->api_key);
+    }
     const struct kp_api_info *api = kp_api_find(rq->api_key);
     log_warn(rq->loop->log, "request", "request needs too much memory, connection closed",
              "api=%s version=%d client=" SLICE_FMT
@@ -398,6 +418,7 @@ static __attribute__((cold, noinline)) bool refuse_undecoded(struct request *rq,
         refuse_size(rq, rq->frame.len);
         return false;
     }
+    client_usage_refuse(rq, KE_INVALID_REQUEST);
     log_warn(rq->loop->log, "request", "malformed request, connection closed",
              "api=%s version=%d client=" SLICE_FMT " error=%s", kp_apis[KP_API_SLOT(rq->api_key)].name,
              rq->version, SLICE_ARG(rq->ctx->client_host), err_text(err));
@@ -574,10 +595,15 @@ static void take_certificate_principal(struct request_conn *c)
     c->has_spoken = true;
 }
 
-// The client sees only a closed connection, so this line is all that explains it.
-static __attribute__((cold, noinline)) void log_refusal(const struct request_conn *c,
-                                                        const struct request *rq, int err)
+// The client sees only a closed connection, so only this line and its row explain it.
+static __attribute__((cold, noinline)) void note_refusal(struct request_conn *c, const struct request *rq,
+                                                         int err)
 {
+    if (c->usage.client_id == NULL && err == ERR_UNSUPPORTED) {
+        client_usage_set_id(&c->usage, rq->client_id);
+    }
+    client_usage_refuse_frame(c, err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_INVALID_REQUEST,
+                              rq->api_key);
     bool stopping = c->listener->controller && c->listener->controller_node == NULL; // not the peer's fault
     const struct kp_api_info *info = kp_api_find(rq->api_key);
     char served[sizeof "-32768..-32768"] = "none";
@@ -598,7 +624,7 @@ static inline __attribute__((always_inline)) int run(struct request_conn *c, str
     c->current = rq;
     int err = start(rq, rq->frame);
     if (err != 0) {
-        log_refusal(c, rq, err);
+        note_refusal(c, rq, err);
         c->current = NULL;
         rq->answered = true; // given back when the connection closes
         return err;
@@ -704,6 +730,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
         take_certificate_principal(c);
     }
     if (c->login != NULL && login_screen(rq) != 0) {
+        client_usage_refuse_frame(c, KE_ILLEGAL_SASL_STATE, -1);
         release(rq);
         return ERR_LOGIN;
     }
@@ -724,8 +751,10 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     }
     c->last = rq;
     c->unanswered++;
-    c->usage.in.bytes += (int64_t)(sizeof(int32_t) + len);
-    atomic_store_explicit(&c->ticket.last_used, node_now(c->loop->loop), memory_order_relaxed);
+    mono_us now = node_now(c->loop->loop);
+    rate_counter_add(&c->usage.in, now, (int64_t)(sizeof(int32_t) + len));
+    rate_counter_add(&c->usage.requests, now, 1);
+    atomic_store_explicit(&c->ticket.last_used, now, memory_order_relaxed);
     if (!produce && (defer_after_appends(rq) || (c->loop->memory.pressed && request_memory_defer(rq)))) {
         rq->paused = true;
         node_conn_pause(conn);
@@ -813,6 +842,9 @@ static void closed_cb(struct node_conn *conn, int reason)
         c->watches = w->next;
         w->conn = NULL;
         w->gone(w);
+    }
+    if (reason == ERR_MALFORMED) { // above socket.request.max.bytes, unless note_refusal has seen it
+        client_usage_refuse_frame(c, KE_MESSAGE_TOO_LARGE, -1);
     }
     client_usage_close(c);
     mem_free(c->delegation);

@@ -27,6 +27,7 @@
 #include "core/base/list.h"
 #include "core/base/logline.h"
 #include "core/base/node.h"
+#include "core/base/rate_counter.h"
 #include "core/base/rope.h"
 #include "core/base/slice.h"
 #include "core/base/types.h"
@@ -145,9 +146,10 @@ struct request_loop {
 
     struct {
         struct list connected, departed; // of client_usage
-        size_t departed_count;
-        size_t topics_count[2]; // by enum client_role
+        size_t topics_count[2];          // by enum client_role
+        mono_us turn, answered;          // the last turn that answered a write, and when it first did
     } clients;
+    struct rate_counter busy_us; // see request_loop_load
 
     unsigned image_borrowers; // requests whose `acls` is `*image`; they get references when that is replaced
 
@@ -160,6 +162,8 @@ struct request_loop {
 void request_loop_init(struct request_loop *l, struct node_loop *loop, struct broker_loop *data,
                        struct log_sink *log);
 void request_loop_fini(struct request_loop *l);
+// On the loop: the share of the last seconds, but not before `since`, in which it had work. From 0 to 1.
+double request_loop_load(struct request_loop *l, mono_us since);
 // Before the first connection. `loops_count` loops draw on the share.
 void request_loop_set_budget(struct request_loop *l, struct budget_share *share, unsigned loops_count);
 
@@ -246,11 +250,11 @@ bool request_has_room(struct request *rq, size_t count, size_t each);
 #define REQUEST_REPLY(rq, message, out_message)                                                              \
     ({                                                                                                       \
         const struct kp_##message *message_out = (out_message);                                              \
-        if ((rq)->loop->stats && (rq)->api_key != KP_API_PRODUCE)                                            \
+        if ((rq)->api_key != KP_API_PRODUCE)                                                                 \
             request_count_errors((rq), &kp_##message##_type, message_out);                                   \
         request_reply((rq), &kp_##message##_type, message_out);                                              \
     })
-// Counts a response's error codes; needs rq->loop->stats. Produce has a faster way (traffic.h).
+// Counts a response's error codes, for the metrics and the client's row. Produce has a faster way.
 void request_count_errors(struct request *rq, const struct kp_message_type *type, const void *response);
 
 // The same in two steps, for replies that are written by hand: the rope has length and header written; append

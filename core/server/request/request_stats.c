@@ -91,6 +91,10 @@ void request_stats_end(struct request *rq)
 
 void request_stats_error(struct request *rq, int16_t error)
 {
+    if (error != KE_NONE)
+        client_usage_refuse(rq, error);
+    if (!rq->loop->stats)
+        return;
     struct kind_stats *k = request_stats_kind(rq->loop->stats, KP_API_SLOT(rq->api_key));
     if (error >= KAFKA_ERROR_MIN && error <= KAFKA_ERROR_MAX)
         metric_add_owned(&k->errors[error - KAFKA_ERROR_MIN], 1);
@@ -120,7 +124,7 @@ static void count_errors(struct request *rq, const struct kp_message_type *t, un
 
 void request_count_errors(struct request *rq, const struct kp_message_type *type, const void *response)
 {
-    if (kp_message_has_version(type, rq->version))
+    if ((rq->loop->stats || rq->loop->data) && kp_message_has_version(type, rq->version))
         count_errors(rq, type, type->by_version[rq->version - type->min_version], response, 1);
 }
 

@@ -64,10 +64,11 @@ void request_stats_init(struct request_stats *s);
 void request_stats_fini(struct request_stats *s);
 struct kind_stats *request_stats_kind(struct request_stats *s, int kind); // creates it if necessary
 
+void request_stats_error(struct request *rq, int16_t error); // also for the client's row
+
 // These need rq->loop->stats.
 void request_stats_begin(struct request *rq);
 void request_stats_end(struct request *rq);
-void request_stats_error(struct request *rq, int16_t error);
 void request_stats_flush(struct request_loop *l); // at the end of a turn
 
 // Counts the connection under this software from now on; a null name is "unknown".

@@ -64,16 +64,15 @@ static void add_endpoints(struct request *rq, struct produce_op *op)
     }
 }
 
-static bool has_error(const struct kp_produce_response *out)
+__attribute__((cold)) static void note_refusals(struct request *rq, const struct kp_produce_response *out)
 {
     for (int32_t i = 0; i < out->responses_count; i++) {
-        for (int32_t k = 0; k < out->responses[i].partition_responses_count; k++) {
-            if (out->responses[i].partition_responses[k].error_code != KE_NONE) {
-                return true;
-            }
+        const topic_answer *t = &out->responses[i];
+        for (int32_t k = 0; k < t->partition_responses_count; k++) {
+            client_usage_refuse_topic(rq, t->partition_responses[k].error_code, CLIENT_WRITER, t->topic_id,
+                                      t->name);
         }
     }
-    return false;
 }
 
 __attribute__((cold)) static void count_failure(struct request *rq,
@@ -103,7 +102,7 @@ static void count_errors(struct request *rq, const struct kp_produce_response *o
 __attribute__((cold)) static void name_mirror(struct request *rq, const struct produce_part *part)
 {
     const struct image *image = request_image(rq);
-    const struct image_topic *t = image_topic(image, partition_topic_id(part->partition));
+    const struct image_topic *t = image_topic(image, part->topic);
     struct errmsg why;
     if (mirror_explain_read_only(image, t, part->answer->index, &why))
         part->answer->error_message = arena_dup_slice(&rq->arena, slice_str(why.text));
@@ -120,6 +119,8 @@ static void answer(struct produce_op *op)
             int16_t error = a->error_code;
             if (part->commit.entry.error != KE_NONE) { // else it is in the log, though not acknowledged
                 refuse(a, error);
+                client_usage_revoke_write(rq->conn, part->topic, (int64_t)part->commit.entry.size,
+                                          part->records_count);
             } else {
                 a->base_offset = part->commit.entry.base_offset;
             }
@@ -135,16 +136,21 @@ static void answer(struct produce_op *op)
         } else {
             a->base_offset = part->commit.entry.base_offset;
             a->log_start_offset = part->commit.entry.log_start;
+            op->unwritten--;
             bool stored = part->commit.entry.duplicate; // as in Kafka, also under CreateTime
             a->log_append_time_ms = stored ? part->commit.entry.stored_time : part->append_time;
         }
     }
     op->parts_count = 0;
+    client_usage_end_write(rq->conn, op->began);
+    if (op->unwritten > 0) {
+        note_refusals(rq, &op->out);
+    }
     if (rq->loop->stats != NULL) {
         count_errors(rq, &op->out);
     }
     if (op->acks == 0) {
-        if (has_error(&op->out)) {
+        if (op->unwritten > 0) {
             request_close(rq);
         } else {
             request_reply_none(rq);
@@ -293,6 +299,7 @@ static void take_topic(struct produce_op *op, const struct kp_produce_request_to
         struct produce_part *part = &op->parts[op->parts_count++];
         part->answer = a;
         part->partition = p;
+        part->topic = id;
         part->records = records;
         preload_add(&op->preload, p);
     }
@@ -327,7 +334,7 @@ static void refuse_unverified(struct produce_op *op, const struct produce_part *
     partition_answer *a = part->answer;
     int16_t version = op->rq->version;
     if (error == KE_NOT_LEADER_OR_FOLLOWER) {
-        refuse_missing(op, a, image_topic(request_image(op->rq), partition_topic_id(part->partition)), false);
+        refuse_missing(op, a, image_topic(request_image(op->rq), part->topic), false);
     } else if (error == KE_COORDINATOR_NOT_AVAILABLE ||
                (error == KE_CONCURRENT_TRANSACTIONS && version < EPOCH_BUMP_FROM)) {
         refuse(a, KE_NOT_ENOUGH_REPLICAS); // which every client retries
@@ -416,8 +423,8 @@ static void submit(struct produce_op *op)
         if (part != &op->parts[i]) {
             *part = op->parts[i];
         }
-        client_usage_add_write(rq->conn, partition_topic_id(part->partition),
-                               (int64_t)part->commit.entry.size, batch_count(part->commit.entry.batch));
+        part->records_count = batch_count(part->commit.entry.batch);
+        client_usage_add_write(rq->conn, part->topic, (int64_t)part->commit.entry.size, part->records_count);
         commit_add(&op->commit, &part->commit, part->partition);
     }
     op->parts_count = kept;
@@ -453,6 +460,8 @@ void api_produce(struct request *rq)
     struct produce_op *op = arena_zalloc(&rq->arena, sizeof *op);
     op->rq = op->preload.rq = rq;
     op->acks = in->acks;
+    op->unwritten = parts;
+    op->began = atomic_load_explicit(&rq->conn->ticket.last_used, memory_order_relaxed);
     if (in->acks == 0) {
         quota_meter_exempt(rq);
     }

@@ -131,6 +131,9 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         client_usage_add_read(rq->conn, partition_topic_id(s->item->partition),
                               fetch_slot_has_records(s) ? (int64_t)r->range.len : 0);
     }
+    if (a->error_code != KE_NONE && !reader_is_replica(op->reader)) {
+        client_usage_refuse_topic(rq, a->error_code, CLIENT_READER, s->item->topic_id, s->item->topic);
+    }
     if (r->epoch_limit > 0 && op->reader == READER_FOLLOWER && rq->version >= TAGS_FROM) {
         kp_tag_add_epoch_limit(&a->unknown_tags, r->epoch_limit, &rq->arena);
     }

@@ -20,6 +20,8 @@ struct produce_part {
     partition_answer *answer;    // its place in the answer
     producer_guard guard;        // of a transactional batch
     time_ms append_time;         // with LogAppendTime, else -1
+    struct uuid topic;
+    int32_t records_count; // once it is submitted
 };
 
 struct produce_op {
@@ -32,8 +34,10 @@ struct produce_op {
     struct produce_window_entry window;    // with acks=all
     bool deferred;                         // a batch waits for new files, and the connection with it
     int16_t acks;                          // as asked
-    struct kp_produce_response out;        // the answer; zeros are its defaults
-    struct leader_hints hints;             // leaders to name in it
+    int32_t unwritten;                     // partitions that have not succeeded
+    mono_us began;
+    struct kp_produce_response out; // the answer; zeros are its defaults
+    struct leader_hints hints;      // leaders to name in it
 };
 
 static inline void refuse(partition_answer *a, int16_t error)

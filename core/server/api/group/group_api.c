@@ -26,8 +26,9 @@ void group_api_reset(struct request *rq)
 void group_api_reply(struct request *rq)
 {
     struct exchange *x = rq->state;
-    request_reply_end(rq, kp_message_encode(kp_message_of_api(rq->api_key, KP_RESPONSE), x->out,
-                                            request_reply_begin(rq), rq->version));
+    const struct kp_message_type *type = kp_message_of_api(rq->api_key, KP_RESPONSE);
+    request_count_errors(rq, type, x->out);
+    request_reply_end(rq, kp_message_encode(type, x->out, request_reply_begin(rq), rq->version));
 }
 
 struct coordinator_item *group_api_items(struct request *rq, const struct slice *ids, int32_t count,

@@ -28,6 +28,7 @@ static void deny_whole_request(struct request *rq)
                                           acl_code_name(ACL_FIELD_OPERATION, (int)rq->api->operation)));
     if (throttle_ms)
         *throttle_ms = rq->throttle_ms;
+    request_count_errors(rq, type, out);
     request_reply_end(rq, kp_message_encode(type, out, request_reply_begin(rq), rq->version));
 }
 

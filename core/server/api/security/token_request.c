@@ -35,8 +35,7 @@ void token_request_refuse(struct request *rq, enum kafka_error error)
     void *out = arena_alloc(&rq->arena, type->size);
     kp_message_init(type, out);
     *(int16_t *)kp_message_field(type, out, "errorCode") = (int16_t)error;
-    if (rq->loop->stats)
-        request_count_errors(rq, type, out);
+    request_count_errors(rq, type, out);
     request_reply(rq, type, out);
 }
 

@@ -51,8 +51,7 @@ static void send_response(struct request *rq)
     void *out = arena_alloc(&rq->arena, type->size);
     kp_message_init(type, out);
     share_wire_pack(r->op, KP_RESPONSE, r->list, out, &rq->arena);
-    if (rq->loop->stats)
-        request_count_errors(rq, type, out);
+    request_count_errors(rq, type, out);
     request_reply(rq, type, out);
 }
 

@@ -170,8 +170,7 @@ static void finish(struct share_op *op)
     add_hints(op);
     if (r->answers_count > 1)
         qsort((void *)r->answers, (size_t)r->answers_count, sizeof(void *), by_partition);
-    if (rq->loop->stats)
-        count_errors(rq, r);
+    count_errors(rq, r);
     request_reply_end(rq, op->encode(rq, r));
 }
 

@@ -9,6 +9,7 @@
 #include "core/base/broker_list.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
+#include "core/server/request/client_usage.h"
 #include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/liveness/suspects.h"
@@ -193,8 +194,10 @@ static void answer_named(struct request *rq, struct metadata_op *op, const struc
             if (may_create) {
                 op->missing[op->missing_count] = asked->name;
                 op->missing_at[op->missing_count++] = op->out.topics_count - 1;
+                continue;
             }
         }
+        client_usage_refuse_topic(rq, to->error_code, CLIENT_WRITER, to->topic_id, to->name);
     }
     hmap_fini(&named.names);
     hmap_fini(&named.ids);
@@ -209,6 +212,7 @@ static void created(struct request *rq, const int16_t *errors, unsigned count)
         bool there =
             errors[i] == KE_NONE || errors[i] == KE_TOPIC_ALREADY_EXISTS || errors[i] == KE_REQUEST_TIMED_OUT;
         to->error_code = there ? KE_UNKNOWN_TOPIC_OR_PARTITION : errors[i];
+        client_usage_refuse_topic(rq, to->error_code, CLIENT_WRITER, UUID_ZERO, to->name);
     }
     op->out.throttle_time_ms = rq->throttle_ms;
     const struct image *image = op->image;

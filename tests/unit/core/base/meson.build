@@ -9,6 +9,7 @@ groups = [
   'log_throttle',
   'pmap',
   'properties',
+  'rate_counter',
   'rope',
   'shell_word',
   'small',

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['codec', 'hostile', 'kraft_tags', 'messages', 'tables']
+groups = ['activity', 'codec', 'hostile', 'kraft_tags', 'messages', 'tables']
 sources = []
 foreach group : groups
   sources += f'test_@group@.c'
