@@ -70,6 +70,8 @@ static json_t *cell_json(struct cell c)
 {
     if (c.kind == CELL_TEXT)
         return reply_string(text_of(c));
+    if (c.kind == CELL_THOUSANDTHS)
+        return activity_json((double)c.number / 1000);
     if (c.kind != CELL_IDS && c.kind != CELL_NUMBERS)
         return c.kind == CELL_BOOL ? json_boolean(c.number) : reply_number(c.number);
     json_t *ids = json_array();

@@ -5,9 +5,9 @@
 
 #include "core/console/view.h"
 
-#define TABLE_COLUMNS_MAX 20
+#define TABLE_COLUMNS_MAX 32
 
-enum cell_kind { CELL_NUMBER, CELL_BOOL, CELL_TEXT, CELL_IDS, CELL_NUMBERS };
+enum cell_kind { CELL_NUMBER, CELL_THOUSANDTHS, CELL_BOOL, CELL_TEXT, CELL_IDS, CELL_NUMBERS };
 
 // Borrows from the view or from the table's arena.
 struct cell {
@@ -19,6 +19,11 @@ struct cell {
 static inline struct cell cell_number(int64_t number) // null if negative
 {
     return (struct cell){CELL_NUMBER, number, NULL};
+}
+static inline struct cell cell_fraction(double figure) // the same
+{
+    return (struct cell){CELL_THOUSANDTHS, figure >= 0 && figure < 1e15 ? (int64_t)(figure * 1000) : UNKNOWN,
+                         NULL};
 }
 static inline struct cell cell_bool(bool value)
 {

@@ -1,22 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tables of connected clients, and of a topic's writers and readers. They name users and their
-// addresses, so the viewer needs the same right as for DescribeClients.
+// addresses, so the viewer needs the same rights as for DescribeClients.
 #include "core/console/table.h"
 #include "core/console/viewer.h"
 #include "core/protocol/client_tally.h"
+#include "core/security/authorize.h"
+
+#define REFUSED_MS 60000 // for which a refusal puts its client at the top
+
+static bool may_see(const struct request_context *viewer, struct slice topic)
+{
+    return slice_is_null(topic) || authorize_quiet(viewer, ACL_DESCRIBE, ACL_TOPIC, topic);
+}
+
+// Those in trouble come first.
+static int64_t urgency_of(const client_row *c)
+{
+    bool refused = !c->node && c->refusals > 0 && c->last_error_age_ms < REFUSED_MS;
+    return (!c->node && c->connections > 0) + c->throttled + (refused ? 2 : 0);
+}
 
 static void add_report(struct table *t, const struct report *r, enum client_role role,
                        struct client_tally *tally)
 {
-    client_report report;
-    struct kp_reader reader;
-    kp_reader_init(&reader, r->stats.clients, t->arena, NULL);
-    if (r->stats.clients.len == 0 || kp_describe_clients_response_decode(&report, &reader, 0) != 0) {
+    const client_report *report = t->view->clients[r - t->view->round->reports];
+    if (!report) {
         t->lacks_rows |= !r->broker->fenced;
         return;
     }
-    t->lacks_rows |= role == CLIENT_READER && report.readers_count < 0;
-    client_tally_add_report(tally, &report, role, t->topic);
+    t->lacks_rows |= role == CLIENT_READER && report->readers_count < 0;
+    client_tally_add_report(tally, report, role, t->topic);
 }
 
 // The connections between nodes are listed only for a single broker.
@@ -35,6 +48,7 @@ static void add_role(struct table *t, enum client_role role)
             continue;
         bool reads = role == CLIENT_READER;
         bool writes = !reads && !slice_is_null(c->topic);
+        struct client_figures f = client_figures_of(c);
         struct cell row[] = {cell_slice(c->client_id),
                              cell_slice(c->user),
                              cell_slice(c->host),
@@ -50,8 +64,16 @@ static void add_role(struct table *t, enum client_role role)
                              cell_number(c->idle_ms),
                              cell_bool(c->node),
                              cell_bool(c->throttled),
-                             cell_number(c->throttle_ms)};
-        TABLE_ADD(t, (!c->node && c->connections > 0) + c->throttled, row);
+                             cell_number(c->throttle_ms),
+                             cell_fraction(f.request_rate),
+                             cell_fraction(f.batch_records),
+                             cell_number(reads ? UNKNOWN : f.latency_us),
+                             cell_number(f.refusals),
+                             cell_text(f.error),
+                             cell_text(f.error_api),
+                             cell_slice(may_see(t->data, f.error_topic) ? f.error_topic : SLICE_NULL),
+                             cell_number(f.error_age_ms)};
+        TABLE_ADD(t, urgency_of(c), row);
     }
 }
 
@@ -67,18 +89,29 @@ static void fill_readers(struct table *t)
 
 #define COLUMNS                                                                                              \
     "client_id", "user", "host", "software", "brokers", "connections", "bytes_in", "bytes_out", "total_in",  \
-        "total_out", "records", "age_ms", "idle_ms", "node", "throttled", "throttle_ms"
+        "total_out", "records", "age_ms", "idle_ms", "node", "throttled", "throttle_ms", "request_rate",     \
+        "batch_records", "latency_us", "refusals", "last_error", "last_error_api", "last_error_topic",       \
+        "last_error_age_ms"
 static const struct table_type table_clients = {fill_clients, {COLUMNS}, SOURCE_METADATA};
 static const struct table_type table_readers = {fill_readers, {COLUMNS}, SOURCE_METADATA};
 
+static void serve(const struct table_type *type, struct monitor *m, struct http_call *call)
+{
+    struct request_context viewer;
+    if (!viewer_may_describe(m, call, false) || !viewer_identify(m, call, &viewer))
+        return;
+    if (may_see(&viewer, slice_str(http_parameter(call, "topic", NULL))))
+        table_serve_data(type, view_of(m), call, &viewer);
+    else
+        reply_error(call, 403, "denied", "This needs the right Describe on the topic.");
+}
+
 void clients_serve(struct monitor *m, struct http_call *call)
 {
-    if (viewer_may_describe(m, call, false))
-        table_serve(&table_clients, view_of(m), call);
+    serve(&table_clients, m, call);
 }
 
 void readers_serve(struct monitor *m, struct http_call *call)
 {
-    if (viewer_may_describe(m, call, false))
-        table_serve(&table_readers, view_of(m), call);
+    serve(&table_readers, m, call);
 }

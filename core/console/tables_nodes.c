@@ -40,6 +40,7 @@ static void fill_brokers(struct table *t)
             if (d->free_bytes >= 0 && (least_free < 0 || d->free_bytes < least_free))
                 least_free = d->free_bytes;
         }
+        struct broker_activity activity = activity_of_broker(&v->activity, b->id);
         bool scrubs = r && r->answered;
         struct restart_blockers restart = restart_check_estimate(v->monitor, b->id);
         struct cell row[] = {
@@ -62,7 +63,10 @@ static void fill_brokers(struct table *t)
             cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
             cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR]),
             cell_number(size),
-            cell_text(release_name_of_node(v->image, b->id))};
+            cell_text(release_name_of_node(v->image, b->id)),
+            cell_number(activity.uptime_ms),
+            cell_number(activity.load_percent),
+            cell_number(activity.wait_ms)};
         if (table_wants_broker(t, b->id))
             TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
@@ -88,7 +92,10 @@ const struct table_type table_brokers = {fill_brokers,
                                           "restart_offline",
                                           "restart_under_min_isr",
                                           "size_reported",
-                                          "release"},
+                                          "release",
+                                          "uptime_ms",
+                                          "load_percent",
+                                          "wait_ms"},
                                          SOURCE_METADATA};
 
 static int64_t distance(int64_t from, int64_t to)

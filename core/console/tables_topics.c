@@ -9,6 +9,14 @@
 static const char *const health_names[HEALTH_LEVELS] = {"healthy", "under-replicated", "under min ISR",
                                                         "offline"};
 
+// The overview's order: by urgency, and then the busiest first.
+static int64_t rank_of(int64_t urgency, struct flow flow)
+{
+    const int64_t step = (int64_t)1 << 48;
+    int64_t traffic = add_known(0, add_known(flow.bytes_in, flow.bytes_out));
+    return (urgency * step) + (traffic < step ? traffic : step - 1);
+}
+
 static void fill_topics(struct table *table)
 {
     size_t at = 0;
@@ -17,6 +25,8 @@ static void fill_topics(struct table *table)
         if (!slice_is_null(table->topic) && !slice_equal(table->topic, topic_name(t->topic)))
             continue;
         const struct image_partition *first = topic_partition(t->topic, 0);
+        struct flow flow = t->flow.bytes_in >= 0 ? t->flow : t->sampled;
+        int64_t urgency = (2 * t->health) + !topic_name_is_internal(topic_name(t->topic));
         struct cell row[] = {cell_slice(topic_name(t->topic)),
                              cell_text(health_names[t->health]),
                              cell_number(topic_partition_count(t->topic)),
@@ -24,16 +34,17 @@ static void fill_topics(struct table *table)
                              cell_number(first ? first->replicas_count - first->adding_count : UNKNOWN),
                              cell_number(t->records),
                              cell_number(t->size),
-                             cell_number(t->bytes_in),
-                             cell_number(t->bytes_out),
+                             cell_number(flow.bytes_in),
+                             cell_number(flow.bytes_out),
                              cell_number(t->groups),
                              cell_slice(t->slowest_group),
                              cell_number(t->lag),
-                             cell_number(t->records_in),
+                             cell_fraction(flow.records_in),
                              cell_number(t->remote_size),
                              cell_number(t->lag_reported),
-                             cell_bool(topic_is_protected(table->view->image, topic_name(t->topic)))};
-        TABLE_ADD(table, 2 * t->health + !topic_name_is_internal(topic_name(t->topic)), row);
+                             cell_bool(topic_is_protected(table->view->image, topic_name(t->topic))),
+                             cell_number(rank_of(urgency, flow))};
+        TABLE_ADD(table, urgency, row);
     }
 }
 
@@ -41,7 +52,7 @@ const struct table_type table_topics = {fill_topics,
                                         {"topic", "state", "partitions", "unhealthy_partitions",
                                          "replication_factor", "records", "size", "bytes_in", "bytes_out",
                                          "groups", "slowest_group", "lag", "records_in", "remote_size",
-                                         "lag_reported", "protected"},
+                                         "lag_reported", "protected", "rank"},
                                         SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)
@@ -100,6 +111,7 @@ static void add_partitions(struct table *table, const struct topic_view *t, enum
             (table->broker >= 0 && !partition_has_replica(p, (broker_id)table->broker)))
             continue;
         const replica_stats *r = view_partition(table->view, t->topic, i);
+        struct flow flow = activity_of_partition(&table->view->activity, topic_id(t->topic), i, p->leader);
         struct cell row[] = {cell_slice(topic_name(t->topic)),
                              cell_number(i),
                              cell_text(health_names[health]),
@@ -108,7 +120,10 @@ static void add_partitions(struct table *table, const struct topic_view *t, enum
                              cell_ids(partition_isr(p), p->isr_count),
                              cell_number(r ? r->log_start : UNKNOWN),
                              cell_number(r ? r->high_watermark : UNKNOWN),
-                             cell_number(r ? r->size : UNKNOWN)};
+                             cell_number(r ? r->size : UNKNOWN),
+                             cell_number(flow.bytes_in),
+                             cell_number(flow.bytes_out),
+                             cell_fraction(flow.records_in)};
         TABLE_ADD(table, 2 * health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
@@ -126,10 +141,11 @@ static void fill_partitions(struct table *table)
     }
 }
 
-const struct table_type table_partitions = {
-    fill_partitions,
-    {"topic", "partition", "state", "leader", "replicas", "isr", "start_offset", "end_offset", "size"},
-    SOURCE_METADATA};
+const struct table_type table_partitions = {fill_partitions,
+                                            {"topic", "partition", "state", "leader", "replicas", "isr",
+                                             "start_offset", "end_offset", "size", "bytes_in", "bytes_out",
+                                             "records_in"},
+                                            SOURCE_METADATA};
 
 static void add_reassignment(struct table *table, const struct image_walk *w)
 {

@@ -6,12 +6,15 @@
 #include "core/base/mem.h"
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
+#include "core/protocol/activity.h"
 
 #define SLOT_US (4900 * 1000ull)     // a little less than the pause between quiet rounds
 #define PLOT_SLOT_MS 5000            // between the slots of a plot that is sent
 #define PLOT_GAP_US (12 * SECOND_US) // a longer time without a round was not recorded
 #define FIGURES_MAX 6
 #define TREND_POINTS 31
+
+#define RECORDS_FIGURE 2 // the only one with decimals
 
 // A slot has the mean of each rate, and the maximum of the other figures.
 static const struct kind {
@@ -63,14 +66,20 @@ static uint64_t first_slot(const struct history *h)
 }
 
 // `s` may be NULL. A broker that had no requests has no latency.
-static int64_t figure_at(const struct history *h, enum series_kind kind, const struct series *s,
-                         uint64_t slot, unsigned figure)
+static double exact_at(const struct history *h, enum series_kind kind, const struct series *s, uint64_t slot,
+                       unsigned figure)
 {
     if (!s && kinds[kind].rates == 0 && h->slots[slot % HISTORY_SLOTS].partial)
         return UNKNOWN;
     if (!s)
         return slot < h->full_until[kind] || (kind == OF_BROKER && figure >= kinds[kind].rates) ? UNKNOWN : 0;
-    double value = (double)s->values[slot % HISTORY_SLOTS * kinds[kind].figures + figure];
+    return (double)s->values[(slot % HISTORY_SLOTS * kinds[kind].figures) + figure];
+}
+
+static int64_t figure_at(const struct history *h, enum series_kind kind, const struct series *s,
+                         uint64_t slot, unsigned figure)
+{
+    double value = exact_at(h, kind, s, slot, figure);
     return value < 0 ? UNKNOWN : value >= (double)INT64_MAX ? INT64_MAX : (int64_t)(value + 0.5);
 }
 
@@ -121,8 +130,7 @@ static struct series *add_series(struct history *h, enum series_kind kind, struc
     return s;
 }
 
-static void record(const struct sample *sample, enum series_kind kind, struct uuid key,
-                   const int64_t *figures)
+static void record(const struct sample *sample, enum series_kind kind, struct uuid key, const double *figures)
 {
     struct history *h = sample->history;
     struct series *s = hmap_get_uuid(&h->series[kind], key);
@@ -162,20 +170,20 @@ static void add_topic_rates(const struct report *before, const struct report *no
         from = from ? from : &unused;
         const int64_t growth[] = {to->bytes_in - from->bytes_in, to->bytes_out - from->bytes_out,
                                   to->records_in - from->records_in};
-        int64_t *sum = hmap_get_uuid(sums, to->topic_id);
+        double *sum = hmap_get_uuid(sums, to->topic_id);
         if (!sum) {
-            sum = arena_zalloc(arena, sizeof growth);
+            sum = arena_zalloc(arena, COUNT_OF(growth) * sizeof *sum);
             (void)hmap_put_uuid(sums, to->topic_id, sum);
         }
         for (size_t k = 0; k < COUNT_OF(growth); k++)
-            sum[k] = add_known(sum[k], report_rate(before, now, growth[k]));
+            sum[k] += report_exact_rate(before, now, growth[k]);
     }
 }
 
 static void record_traffic(const struct sample *sample, const struct round *previous,
                            const struct round *latest)
 {
-    static const int64_t none[FIGURES_MAX];
+    static const double none[FIGURES_MAX];
     struct history *h = sample->history;
     struct arena arena;
     struct hmap sums; // topic id -> its rates
@@ -192,8 +200,9 @@ static void record_traffic(const struct sample *sample, const struct round *prev
             continue;
         add_topic_rates(before, now, &sums, &arena);
         record(sample, OF_BROKER, key_of_broker(now->broker->id),
-               (const int64_t[]){now->rates.bytes_in, now->rates.bytes_out, now->rates.records_in,
-                                 now->latency.produce_p50, now->latency.produce_p99, now->latency.fetch_p99});
+               (const double[]){(double)now->rates.bytes_in, (double)now->rates.bytes_out,
+                                now->rates.records_in, (double)now->latency.produce_p50,
+                                (double)now->latency.produce_p99, (double)now->latency.fetch_p99});
     }
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&h->series[OF_TOPIC], &at));)
@@ -215,12 +224,12 @@ static void record_lag(const struct sample *sample, const struct group_lag *g)
         int64_t lag = 0;
         for (; i < g->offsets_count && g->offsets[i].topic == topic; i++)
             lag = g->offsets[i].committed < 0 ? lag : add_whole(lag, g->offsets[i].lag);
-        record(sample, OF_GROUP_IN_TOPIC, key_of(topic, g->stats->name), &lag);
-        record(sample, OF_TOPIC_LAG, key_of(topic, SLICE_NULL), &lag);
+        record(sample, OF_GROUP_IN_TOPIC, key_of(topic, g->stats->name), &(double){(double)lag});
+        record(sample, OF_TOPIC_LAG, key_of(topic, SLICE_NULL), &(double){(double)lag});
         total = add_whole(total, lag);
     }
     if (!g->partial)
-        record(sample, OF_GROUP, key_of(NULL, g->stats->name), &total);
+        record(sample, OF_GROUP, key_of(NULL, g->stats->name), &(double){(double)total});
 }
 
 // The part of each share group's lag whose positions this broker stores.
@@ -305,8 +314,7 @@ static plot export_series(const struct history *h, enum series_kind kind, const 
     out.values = arena_alloc(arena, (size_t)HISTORY_SLOTS * kinds[kind].figures * sizeof *out.values);
     for (unsigned slot = 0; slot < HISTORY_SLOTS; slot++)
         for (unsigned i = 0; i < kinds[kind].figures; i++) {
-            float value =
-                chosen[slot] < 0 ? UNKNOWN : (float)figure_at(h, kind, s, (uint64_t)chosen[slot], i);
+            float value = chosen[slot] < 0 ? UNKNOWN : (float)exact_at(h, kind, s, (uint64_t)chosen[slot], i);
             memcpy(&out.values[out.values_count++], &value, sizeof value);
         }
     return out;
@@ -398,6 +406,17 @@ void history_join(struct history *h, const struct round *r, mono_us now)
             join_plot(h, &r->reports[i].stats.plots[k]);
 }
 
+static double total_records(const struct history *h, uint64_t slot)
+{
+    double sum = 0;
+    size_t at = 0;
+    for (const struct hmap_slot *entry; (entry = hmap_next(&h->series[OF_BROKER], &at));) {
+        double rate = exact_at(h, OF_BROKER, entry->value, slot, RECORDS_FIGURE);
+        sum += rate > 0 ? rate : 0;
+    }
+    return sum;
+}
+
 void history_total(const struct history *h, uint64_t slot, struct traffic_point *out)
 {
     int64_t all[FIGURES_MAX] = {0, 0, 0, UNKNOWN, UNKNOWN, UNKNOWN};
@@ -411,7 +430,7 @@ void history_total(const struct history *h, uint64_t slot, struct traffic_point 
                 all[i] = value;
         }
     *out = (struct traffic_point){.time = h->slots[slot % HISTORY_SLOTS].time,
-                                  .rates = {all[0], all[1], all[2]},
+                                  .rates = {all[0], all[1], total_records(h, slot)},
                                   .latency = {all[3], all[4], all[5]},
                                   .partial = slot < h->full_until[OF_BROKER]};
 }
@@ -440,7 +459,9 @@ static void add_figures(json_t *points, const struct history *h, enum series_kin
     for (size_t n = 0; n < json_array_size(points); n++)
         for (unsigned i = 0; i < kinds[kind].figures; i++)
             json_object_set_new(json_array_get(points, n), kinds[kind].names[i],
-                                reply_number(figure_at(h, kind, s, first_slot(h) + n, i)));
+                                i == RECORDS_FIGURE
+                                    ? activity_json(exact_at(h, kind, s, first_slot(h) + n, i))
+                                    : reply_number(figure_at(h, kind, s, first_slot(h) + n, i)));
 }
 
 void history_serve(struct monitor *m, struct http_call *call)

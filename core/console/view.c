@@ -81,8 +81,9 @@ static void add_topic(struct view *v, const struct image_topic *topic)
         t->health = health > t->health ? health : t->health;
         t->records = add_whole(t->records, r ? r->high_watermark - r->log_start : UNKNOWN);
         t->size = add_whole(t->size, r ? r->size : UNKNOWN);
+        t->flow = flow_sum(t->flow, activity_of_partition(&v->activity, topic_id(topic), i, p->leader));
         if (p->leader != LEADER_NONE && !has_rates(v, p->leader, topic))
-            t->bytes_in = t->bytes_out = t->records_in = UNKNOWN;
+            t->sampled = FLOW_UNKNOWN;
     }
 }
 
@@ -95,12 +96,15 @@ static void add_traffic(struct view *v, const struct report *now)
         struct topic_view *t = hmap_get_uuid(&v->topics, to->topic_id);
         if (!from && before->stats.topics_listed)
             from = &unused;
-        if (from && t) {
-            t->bytes_in = add_whole(t->bytes_in, report_rate(before, now, to->bytes_in - from->bytes_in));
-            t->bytes_out = add_whole(t->bytes_out, report_rate(before, now, to->bytes_out - from->bytes_out));
-            int64_t records = report_rate(before, now, to->records_in - from->records_in);
-            t->records_in = add_whole(t->records_in, from->records_in < 0 ? UNKNOWN : records);
-        }
+        if (!from || !t)
+            continue;
+        bool has_records = from->records_in >= 0 && t->sampled.records_in >= 0;
+        t->sampled = flow_sum(
+            t->sampled, (struct flow){report_rate(before, now, to->bytes_in - from->bytes_in),
+                                      report_rate(before, now, to->bytes_out - from->bytes_out),
+                                      report_exact_rate(before, now, to->records_in - from->records_in)});
+        if (!has_records)
+            t->sampled.records_in = UNKNOWN;
     }
 }
 
@@ -152,6 +156,22 @@ static void judge_sources(struct view *v)
         coordinators_have_reported(v->round, &txn_shard_type, SOURCE_TRANSACTIONS);
 }
 
+static void add_clients(struct view *v)
+{
+    activity_init(&v->activity, &v->arena);
+    v->clients = arena_zalloc(&v->arena, (size_t)v->round->reports_count * sizeof *v->clients);
+    for (int32_t i = 0; i < v->round->reports_count; i++) {
+        const struct report *r = &v->round->reports[i];
+        client_report *clients = arena_alloc(&v->arena, sizeof *clients);
+        struct kp_reader reader;
+        kp_reader_init(&reader, r->stats.clients, &v->arena, NULL);
+        if (r->stats.clients.len == 0 || kp_describe_clients_response_decode(clients, &reader, 0) != 0)
+            continue;
+        v->clients[i] = clients;
+        activity_add(&v->activity, r->broker->id, clients);
+    }
+}
+
 struct view *view_of(struct monitor *m)
 {
     if (m->view && (m->view->image == m->image || monitor_now(m) - m->view->created < FRESH_US))
@@ -164,6 +184,7 @@ struct view *view_of(struct monitor *m)
     hmap_init(&v->topics, HMAP_UUID);
     hmap_init(&v->tables, HMAP_U64);
     judge_sources(v);
+    add_clients(v);
     for (const struct image_topic *t = NULL; (t = image_topic_next(v->image, t));)
         add_topic(v, t);
     view_add_remote_sizes(v);
@@ -180,6 +201,7 @@ void view_drop(struct monitor *m)
         return;
     hmap_fini(&m->view->topics);
     hmap_fini(&m->view->tables);
+    activity_fini(&m->view->activity);
     arena_fini(&m->view->arena);
     image_unref(m->view->image);
     mem_free(m->view);

@@ -5,6 +5,7 @@
 
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
+#include "core/protocol/activity.h"
 
 // From best to worst.
 enum partition_health { HEALTHY, UNDER_REPLICATED, UNDER_MIN_ISR, OFFLINE, HEALTH_LEVELS };
@@ -22,8 +23,8 @@ struct topic_view {
     int64_t records, size;        // on the leaders
     int64_t remote_size;          // in the object store; UNKNOWN unless the topic is tiered
     int32_t tiers_reported;       // partitions in that sum
-    int64_t bytes_in, bytes_out;  // per second
-    int64_t records_in;           // the same
+    struct flow flow;             // the sum of its partitions
+    struct flow sampled;          // between the last two rounds, which brokers before 0.6 tell too
     int64_t groups;               // with offsets in it
     int64_t lag;                  // of the group that is furthest behind ...
     struct slice slowest_group;   // ... which is this one
@@ -36,7 +37,9 @@ struct view {
     const struct round *round;
     mono_us created;
     struct arena arena;
-    struct hmap topics;                // id -> struct topic_view
+    struct hmap topics; // id -> struct topic_view
+    struct activity activity;
+    const client_report **clients;     // for each report of the round; NULL if it has none
     struct hmap tables;                // address of a table_type -> its rows, once they were needed
     int64_t partitions[HEALTH_LEVELS]; // in the cluster
     bool complete[SOURCES];            // every broker that has a part of it has reported that

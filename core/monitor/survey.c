@@ -81,10 +81,14 @@ const struct report *round_baseline(const struct round *previous, const struct r
                                                                                                       : NULL;
 }
 
+double report_exact_rate(const struct report *before, const struct report *now, int64_t growth)
+{
+    return growth > 0 ? (double)growth * SECOND_US / (double)(now->received - before->received + 1) : 0;
+}
+
 int64_t report_rate(const struct report *before, const struct report *now, int64_t growth)
 {
-    return growth > 0 ? (int64_t)((double)growth * SECOND_US / (double)(now->received - before->received + 1))
-                      : 0;
+    return (int64_t)report_exact_rate(before, now, growth);
 }
 
 static void take_mirrors(struct round *r, broker_id id, struct slice body)
@@ -220,10 +224,10 @@ static void record_traffic(struct monitor *m)
         const struct report *before = round_baseline(s->previous, now);
         now->rates = before ? before->rates : now->rates;
         if (before && now->received - before->received >= SECOND_US) { // an early round would give a spike
-            now->rates =
-                (struct rates){report_rate(before, now, now->stats.bytes_in - before->stats.bytes_in),
-                               report_rate(before, now, now->stats.bytes_out - before->stats.bytes_out),
-                               report_rate(before, now, now->stats.records_in - before->stats.records_in)};
+            now->rates = (struct rates){
+                report_rate(before, now, now->stats.bytes_in - before->stats.bytes_in),
+                report_rate(before, now, now->stats.bytes_out - before->stats.bytes_out),
+                report_exact_rate(before, now, now->stats.records_in - before->stats.records_in)};
             point.time = node_wall(m->opts.node);
         }
         if (now->rates.bytes_in == UNKNOWN) {

@@ -62,7 +62,8 @@ static inline bool is_share_group(const group_stats *g)
 }
 
 struct rates {
-    int64_t bytes_in, bytes_out, records_in; // per second
+    int64_t bytes_in, bytes_out; // per second
+    double records_in;
 };
 
 // Microseconds; UNKNOWN without requests. A fetch's wait for records does not count.
@@ -184,6 +185,7 @@ bool survey_want_details(struct monitor *m);                      // true: the l
 struct report *round_report(const struct round *r, broker_id id); // NULL: not registered
 // The report of the previous round if rates can be computed from it, else NULL.
 const struct report *round_baseline(const struct round *previous, const struct report *now);
+double report_exact_rate(const struct report *before, const struct report *now, int64_t growth);
 int64_t report_rate(const struct report *before, const struct report *now, int64_t growth);
 // Decodes a copy in the round's arena. False unless it is a good response of that broker.
 bool round_decode(struct round *r, broker_id id, struct slice body, stats_response *out);

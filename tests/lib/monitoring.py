@@ -121,3 +121,19 @@ def add_awkward_group(nodes, topic):
     commit(nodes, AWKWARD, topic, 0)
     with AwkwardMember(group_wire.coordinator(nodes, AWKWARD).port, AWKWARD) as member:
         member.join_alone(session_ms=600000)
+
+
+class Named(wire.Client):
+    """Has a client id of its own, and tells its software."""
+
+    def __init__(self, port, name):
+        super().__init__(port)
+        self.name, self.sent = name, 0
+        self.call(18, 3, b'\0\x05test\x041.2\0')
+
+    def send(self, api, version, body):
+        self.correlation += 1
+        frame = wire.data(struct.pack('>hhi', api, version, self.correlation) + wire.string(self.name) + body)
+        self.socket.sendall(frame)
+        self.sent += len(frame)
+        return self.correlation

@@ -61,7 +61,8 @@ const SUBJECTS = {
   broker: {
     tabs: {overview: ['disks', 'clients', 'partitions'], config: ['broker-configs']}, plots: NODE_PLOTS, buttons: () => [],
     facts: row => [state(row.state), span('', row.address), ...row.rack ? [span('', `rack ${row.rack}`)] : [], counted(row.leaders, 'leader'),
-      counted(row.replicas, 'replica'), fact(row.size, bytes, 'stored'), span('', 'restart: ', restart(row.restart, row))],
+      counted(row.replicas, 'replica'), fact(row.size, bytes, 'stored'), span('', 'restart: ', restart(row.restart, row)),
+      fact(row.uptime_ms, duration, 'up'), fact(row.load_percent, percent, 'load'), ...row.wait_ms === null ? [] : [fact(row.wait_ms, duration, 'waited for')]],
   },
   topic: {
     tabs: {overview: ['partitions', 'writers', 'readers', 'groups', 'offsets', 'shares'], records: [], config: ['configs']}, buttons: topicButtons,

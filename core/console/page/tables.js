@@ -4,6 +4,7 @@
 const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 5;
 const UNBROKEN_CHARACTERS = 24; // longer names may wrap
 const TREND_POINTS_MIN = 3;
+const FRESH_ERROR_MS = 60000;
 const ENTRIES_PAUSE_MS = 10000; // each look at the history has all brokers list their directories
 
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
@@ -84,18 +85,29 @@ function configValue(value, {name}) {
 
 const offsetLink = (at, {topic, partition}) =>
   el('a', {href: hashOf({topic, tab: 'records', partition, from: 'offset', at}), title: 'Show the records from here'}, count(at));
-const NUMERIC = [count, bytes, rate, duration, offsetLink];
+const percent = value => `${value}%`;
+const NUMERIC = [percent, latency, count, bytes, rate, duration, offsetLink];
 const unlisted = rows => `${rows} may be missing: a coordinator has not reported, or has too many to list.`;
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
+const RECORD_RATE = ['Records/s', 'records_in', count, false];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
 const MIRROR_LAG = [['Lag', 'lag_records', count], LAG[1]];
 const CONFIG = [['Key', 'name', (name, row) => titled(name, row.description ?? '')], ['Value', 'value', configValue],
   ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
-const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [],
-  ...row.throttled ? [el('span', {class: 'state warning aside', title: `Paused for ${duration(row.throttle_ms)} in all`}, 'throttled')] : [])],
-  ['User', 'user', text], ['Host', 'host', text], ['Software', 'software', text]];
-const PRESENCE = ['State', 'connections', open => span(`state ${open ? 'good' : 'idle'}`, open ? 'connected' : 'has left')];
+const visible = name => name.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, sign => `\\u{${sign.codePointAt(0).toString(16)}}`);
+const twoLines = (first, second) => span('lines', first, span('soft', second));
+const clientName = (id, row) => twoLines(span('', text(visible(id) || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [],
+  ...row.connections ? [] : [span('state idle aside', 'has left')],
+  ...row.throttled ? [el('span', {class: 'state warning aside', title: `Paused for ${duration(row.throttle_ms)} in all`}, 'throttled')] : []), text(row.software ?? ''));
+const CLIENT = [['Client', 'client_id', clientName], ['User', 'user', (user, row) => twoLines(text(user), row.host)]];
+const lastError = (error, {last_error_age_ms: age, last_error_api: api, last_error_topic: topic}) =>
+  twoLines(span(`state ${age < FRESH_ERROR_MS ? 'critical' : 'idle'}`, error), text([api, topic && visible(topic), recently(age)].filter(Boolean).join(' · ')));
+const REQUEST_RATE = ['Requests/s', 'request_rate', count], WRITES = [['Records/batch', 'batch_records', count], ['Latency', 'latency_us', latency]];
+const REFUSALS = [['Refused', 'refusals', count], ['Last error', 'last_error', lastError]];
+const withTotal = field => (value, row) => twoLines(rate(value), el('span', {title: 'In all'}, bytes(row[field])));
+const CLIENT_TRAFFIC = [['In', 'bytes_in', withTotal('total_in')], ['Out', 'bytes_out', withTotal('total_out')]];
+NUMERIC.push(...CLIENT_TRAFFIC.map(([, , format]) => format));
 const UNLISTED_CLIENTS = 'Clients may be missing: a broker has not reported them, or has too many to list.';
 const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
 
@@ -108,9 +120,9 @@ const TABLES = {
     title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', brokerLink], STATE, ['Address', 'address', (address, {id}) => el('a', {href: hashOf({broker: id})}, text(address))], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
-      ['Restart', 'restart', restart], RELEASE,
+      ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Waited for', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE,
       ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
-      ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent => `${percent}%`, false]],
+      ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent, false]],
   },
   quorum: {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
@@ -119,16 +131,16 @@ const TABLES = {
       ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', text, false], RELEASE],
   },
   topics: {
-    title: 'Topics', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
+    title: 'Topics', overviewOrder: '-rank', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
     actions: () => [actionButton('Create a topic', createTopic, 'primary')],
     columns: [TOPIC, STATE, ['Partitions', 'partitions', count], ['Replicas', 'replication_factor', count], ['Records', 'records', count],
-      SIZE, ...TRAFFIC, ['Groups', 'groups', count, false], ['Slowest group', 'slowest_group', link('group')], LAG[0]],
+      SIZE, ...TRAFFIC, RECORD_RATE, ['Groups', 'groups', count, false], ['Slowest group', 'slowest_group', link('group')], LAG[0]],
   },
   partitions: {
     title: 'Partitions', empty: 'There are none to show.', searchable: true, note: (_, {topic, broker}) => !topic && !broker && 'unhealthy only',
     command: ({topic}) => topic ? `topics describe --topic ${shellWord(topic)}` : 'partitions explain --topic NAME --partition N',
     columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', brokerLink], ['Replicas', 'replicas', chips],
-      ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE],
+      ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE, ...TRAFFIC, RECORD_RATE],
   },
   groups: {
     title: 'Groups', empty: 'There are no groups.', searchable: true, partial: unlisted('Groups'),
@@ -164,18 +176,18 @@ const TABLES = {
   },
   clients: {
     title: 'Clients', empty: 'No client is connected.', searchable: true, partial: UNLISTED_CLIENTS, command: () => 'clients list',
-    columns: [...CLIENT, ['Brokers', 'brokers', chips], ...TRAFFIC, ['Total in', 'total_in', bytes], ['Total out', 'total_out', bytes],
-      ['Connected', 'age_ms', duration], ['Last request', 'idle_ms', recently]],
+    columns: [...CLIENT, ['Brokers', 'brokers', chips], ...CLIENT_TRAFFIC, REQUEST_RATE, ...WRITES, ...REFUSALS,
+      ['Last request', 'idle_ms', (ms, row) => twoLines(recently(ms), row.connections ? `open ${duration(row.age_ms)}` : '')]],
   },
   writers: {
     title: 'Writers', path: 'clients', empty: 'No connected or recent client has written to this topic.', partial: UNLISTED_CLIENTS,
     command: ({topic = 'NAME'}) => `clients list --topic ${shellWord(topic)}`,
-    columns: [...CLIENT, PRESENCE, TRAFFIC[0], ['Total in', 'total_in', bytes], ['Records', 'records', count], ['Last write', 'idle_ms', recently]],
+    columns: [...CLIENT, CLIENT_TRAFFIC[0], ['Records', 'records', count], REQUEST_RATE, ...WRITES, ...REFUSALS, ['Last write', 'idle_ms', recently]],
   },
   readers: {
     title: 'Readers', empty: 'No connected or recent client has fetched this topic.', partial: UNLISTED_CLIENTS, optional: true,
     command: ({topic = 'NAME'}) => `clients list --topic ${shellWord(topic)}`,
-    columns: [...CLIENT, PRESENCE, TRAFFIC[1], ['Total out', 'total_out', bytes], ['Last fetch', 'idle_ms', recently]],
+    columns: [...CLIENT, CLIENT_TRAFFIC[1], REQUEST_RATE, ...REFUSALS, ['Last fetch', 'idle_ms', recently]],
   },
   transactions: {
     title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
@@ -230,6 +242,12 @@ const TABLES = {
   },
 };
 
+const COLUMN_HINTS = {
+  load_percent: 'The share of the time in which its busiest network thread has work.',
+  wait_ms: 'How long leaders wait until this broker has copied a write.',
+  latency_us: 'The mean time that a broker takes to answer a write, with the wait for replicas.',
+};
+
 const alignment = format => NUMERIC.includes(format) ? 'number' : '';
 
 // On a phone, a long table must not bury those below it.
@@ -253,6 +271,7 @@ class Card {
     Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false, dueAt: 0});
     const sort = this.type.columns.flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
     this.query = {offset: 0, limit: pageRows(name, brief, shared), sort, search: shared?.get('search') ?? ''};
+    this.usualOrder = (brief && this.type.overviewOrder) || '';
     this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
     this.note = span('soft');
     this.headers = this.columns.map(column => this.header(column));
@@ -273,7 +292,7 @@ class Card {
   header([label, field, format]) {
     const button = el('button', {}, label), orders = alignment(format) ? [`-${field}`, field, ''] : [field, `-${field}`, ''];
     button.onclick = () => this.change({sort: orders[(orders.indexOf(this.query.sort) + 1) % orders.length]});
-    return el('th', {class: alignment(format)}, format === trend || !label ? label : button);
+    return el('th', {class: alignment(format), title: COLUMN_HINTS[field] ?? ''}, format === trend || !label ? label : button);
   }
 
   // Stands in for the headers while the table is a list.
@@ -307,7 +326,8 @@ class Card {
 
   async load() {
     if (this.refused || performance.now() < this.dueAt) return;
-    const asked = ++this.asked, answer = await get(this.type.path ?? this.name, {...this.filter, ...this.query}).catch(error => this.refuse(error));
+    const query = {...this.filter, ...this.query, sort: this.query.sort || this.usualOrder};
+    const asked = ++this.asked, answer = await get(this.type.path ?? this.name, query).catch(error => this.refuse(error));
     if (asked !== this.asked || !answer) return;
     const {total, rows, complete} = answer;
     if (!rows.length && this.query.offset) return this.change({});

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients, writers, readers, throttles, latency, history and blocking transactions, as the console and kraft-admin report them."""
 import json
-import struct
 import time
 
 import group_wire
@@ -11,26 +10,10 @@ import pytest
 import txn_wire
 import viewing
 import wire
-from monitoring import AWKWARD, get, until
+from monitoring import AWKWARD, Named, get, until
 from viewing import Viewer
 
 BATCH = wire.batch([b'v' * 100] * 10)
-
-
-class Named(wire.Client):
-    """Has a client id of its own, and tells its software."""
-
-    def __init__(self, port, name):
-        super().__init__(port)
-        self.name, self.sent = name, 0
-        self.call(18, 3, b'\0\x05test\x041.2\0')
-
-    def send(self, api, version, body):
-        self.correlation += 1
-        frame = wire.data(struct.pack('>hhi', api, version, self.correlation) + wire.string(self.name) + body)
-        self.socket.sendall(frame)
-        self.sent += len(frame)
-        return self.correlation
 
 
 @pytest.fixture(scope='module')

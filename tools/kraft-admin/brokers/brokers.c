@@ -5,13 +5,16 @@
 #include <stdlib.h>
 
 #include "core/health/lost_racks.h"
+#include "core/protocol/activity.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/moves/move_advice.h"
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/session/dry_run.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/releases.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define DRAIN_BROKERS_MAX 1000 // in one command
 
@@ -21,7 +24,8 @@ struct listing {
     bool last_known; // there is no active controller, which every hint needs
     struct kp_describe_cluster_response addresses;
     struct releases releases;
-    struct broker_list fillable; // a rebalance would give them replicas
+    struct broker_activity *activity; // in the order of the inventory
+    struct broker_list fillable;      // a rebalance would give them replicas
 };
 
 static bool is_empty(const struct inventory_broker *b)
@@ -70,9 +74,40 @@ static struct kp_describe_cluster_response read_addresses(struct admin *a)
     return admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &r) == 0 ? r : (struct kp_describe_cluster_response){0};
 }
 
+// Does not wait again for a broker that has not told its sizes.
+static void read_activity(struct admin *a, struct listing *l)
+{
+    struct kclient_errands errands = {.arena = &a->arena};
+    for (int32_t i = 0; i < l->inv.brokers_count; i++)
+        if (l->inv.brokers[i].bytes >= 0)
+            admin_ask_activity(&errands, l->inv.brokers[i].info.broker_id);
+    struct activity all;
+    activity_init(&all, &a->arena);
+    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
+        admin_take_activity(a, e, &all);
+    l->activity = arena_alloc(&a->arena, (size_t)l->inv.brokers_count * sizeof *l->activity);
+    for (int32_t i = 0; i < l->inv.brokers_count; i++)
+        l->activity[i] = activity_of_broker(&all, l->inv.brokers[i].info.broker_id);
+    activity_fini(&all);
+}
+
+static void show_activity(const struct admin *a, struct broker_activity b, json_t *row)
+{
+    json_object_update_new(row, json_pack("{s:o, s:o, s:o}", "uptime_ms", activity_json((double)b.uptime_ms),
+                                          "load_percent", activity_json((double)b.load_percent), "wait_ms",
+                                          activity_json((double)b.wait_ms)));
+    if (!a->json && b.uptime_ms >= 0) {
+        json_object_set_new(row, "uptime", json_string(units_period(b.uptime_ms / 1000 * 1000).text));
+        json_object_set_new(row, "load", json_sprintf("%d%%", (int)b.load_percent));
+    }
+    if (!a->json && b.wait_ms >= 0)
+        json_object_set_new(row, "wait", json_sprintf("%d ms", (int)b.wait_ms));
+}
+
 static void complete_listing(struct admin *a, struct listing *l)
 {
     inventory_measure(a, &l->inv);
+    read_activity(a, l);
     l->addresses = read_addresses(a);
     l->releases = releases_read(a);
     bool any_empty = false;
@@ -90,13 +125,15 @@ static json_t *broker_json(struct admin *a, const struct listing *l, const struc
         if (addresses->brokers[i].broker_id == b->info.broker_id)
             address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
                                    addresses->brokers[i].port);
-    return json_pack(
+    json_t *row = json_pack(
         "{s:i, s:o, s:s, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?, s:o, s:o}", "broker",
         b->info.broker_id, "address", admin_text(slice_str(address)), "state", inventory_broker_state(b),
         "status", inventory_broker_status(b), "drained", b->info.drained, "rack", admin_text(b->info.rack),
         "replicas", b->replicas, "in_sync", b->in_sync, "leaders", b->leaders, "bytes", (json_int_t)b->bytes,
         "bytes_partial", b->bytes_partial, "free_bytes", (json_int_t)b->free_bytes, "hint", hint_for(a, l, b),
         "release", releases_json(l->releases, b->info.broker_id), "demotion", admin_text(b->info.demotion));
+    show_activity(a, l->activity[b - l->inv.brokers], row);
+    return row;
 }
 
 static void print_hint(const struct admin *a, const json_t *broker)
@@ -135,17 +172,21 @@ static void print_hints(struct admin *a, const struct listing *l, const json_t *
 
 static int list(struct admin *a)
 {
-    static const struct view view = {.empty = "no broker is registered",
-                                     .columns = {{"BROKER", "{broker}"},
-                                                 {"ADDRESS", "{address|-}"},
-                                                 {"STATE", "{status}"},
-                                                 {"RACK", "{rack|-}"},
-                                                 {"REPLICAS", "{replicas}"},
-                                                 {"IN SYNC", "{in_sync}"},
-                                                 {"LEADERS", "{leaders}"},
-                                                 {"SIZE", "{bytes_partial?at least :}{bytes/size}"},
-                                                 {"FREE", "{free_bytes/size}"},
-                                                 {"RELEASE", "{release|-}"}}};
+    static const struct view view = {
+        .empty = "no broker is registered",
+        .columns = {{"BROKER", "{broker}"},
+                    {TABLE_MINOR "ADDRESS", "{address|-}"},
+                    {"STATE", "{status}"},
+                    {TABLE_MINOR "RACK", "{rack|-}"},
+                    {"REPLICAS", "{replicas}"},
+                    {TABLE_MINOR "IN SYNC", "{in_sync}"},
+                    {"LEADERS", "{leaders}"},
+                    {TABLE_MINOR "SIZE", "{bytes_partial?at least :}{bytes/size}"},
+                    {"FREE", "{free_bytes/size}"},
+                    {TABLE_MINOR "RELEASE", "{release|-}"},
+                    {"UPTIME", "{uptime|-}"},
+                    {"LOAD", "{load|-}"},
+                    {"WAITED-FOR", "{wait|-}"}}};
     struct listing l = {0};
     a->impatient = true;
     int status = inventory_read_overview(a, &l.inv);
@@ -216,7 +257,8 @@ static int describe(struct admin *a)
         .line = "broker {broker}  {address|-}  {status}  rack {rack|-}  release {release|-}\n"
                 "{replicas} replica{replicas#}, "
                 "{in_sync} in sync, {leaders} leader{leaders#}, {bytes_partial?at least :}{bytes/size} used, "
-                "{free_bytes/size} free",
+                "{free_bytes/size} free\n"
+                "uptime {uptime|-}  load {load|-}  waited for {wait|-}",
         .pairs = "log_dirs",
         .rows = "topics",
         .columns = {{"TOPIC", "{topic}"},

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin clients list: the clients of all brokers, or those that write to a topic or fetch it.
-#include "core/protocol/client_tally.h"
+#include "core/protocol/activity.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/text/units.h"
 
-#define SAMPLE_MS 1000 // a broker's rates cover the time since it was last asked
+#define SAMPLE_MS 1000 // before 0.6, a broker's rates cover the time since it was last asked
 
 // A broker that fails is named, and the others are still listed.
 static int take_report(struct admin *a, const struct kclient_errand *e, client_report *out)
@@ -23,24 +23,39 @@ static int take_report(struct admin *a, const struct kclient_errand *e, client_r
     return ADMIN_OK;
 }
 
+static bool needs_sample(const client_report *r)
+{
+    return r->readers_count < 0 || (r->clients_count > 0 && !r->clients[0].detailed) ||
+           (r->readers_count > 0 && !r->readers[0].detailed);
+}
+
+static void add_report(struct client_tally tallies[CLIENT_ROLES], const client_report *r, const char *topic)
+{
+    for (enum client_role role = 0; role < CLIENT_ROLES; role++)
+        client_tally_add_report(&tallies[role], r, role, slice_str(topic));
+}
+
 static int collect(struct admin *a, const struct kp_metadata_response *m, const char *topic,
                    client_report all[CLIENT_ROLES])
 {
     int status = ADMIN_OK;
     const struct kp_describe_clients_request request = {.topic = slice_str(topic)};
     struct kclient_errands errands = {.arena = &a->arena};
-    client_report report;
-    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_DESCRIBE_CLIENTS, &request); e;
-         e = e->next) {
-        if (take_report(a, e, &report) == ADMIN_OK)
-            (void)kclient_errands_add(&errands, e->node, KP_API_DESCRIBE_CLIENTS, &request);
-        else
-            status = ADMIN_REFUSED;
-    }
-    sleep_ms(SAMPLE_MS);
     struct client_tally tallies[CLIENT_ROLES];
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         client_tally_init(&tallies[role], &a->arena, SIZE_MAX);
+    client_report report;
+    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_DESCRIBE_CLIENTS, &request); e;
+         e = e->next) {
+        if (take_report(a, e, &report) != ADMIN_OK)
+            status = ADMIN_REFUSED;
+        else if (needs_sample(&report))
+            (void)kclient_errands_add(&errands, e->node, KP_API_DESCRIBE_CLIENTS, &request);
+        else
+            add_report(tallies, &report, topic);
+    }
+    if (errands.first)
+        sleep_ms(SAMPLE_MS);
     for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
         if (take_report(a, e, &report) != ADMIN_OK) {
             status = ADMIN_REFUSED;
@@ -50,12 +65,44 @@ static int collect(struct admin *a, const struct kp_metadata_response *m, const 
             (void)admin_refused(
                 a, "warning: broker %d does not tell who fetches or is throttled; that needs Kraft 0.5.0",
                 e->node);
-        for (enum client_role role = 0; role < CLIENT_ROLES; role++)
-            client_tally_add_report(&tallies[role], &report, role, slice_str(topic));
+        add_report(tallies, &report, topic);
     }
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         all[role] = client_tally_finish(&tallies[role]);
     return status;
+}
+
+static json_t *error_text(const struct client_figures *f)
+{
+    return json_sprintf("%s (%s%s" SLICE_FMT ", %s ago)", f->error, f->error_api ? f->error_api : "request",
+                        f->error_topic.len > 0 ? " " : "", SLICE_ARG(f->error_topic),
+                        units_duration(f->error_age_ms).text);
+}
+
+static void show_figures(const struct admin *a, const client_row *c, enum client_role role, json_t *row)
+{
+    struct client_figures f = client_figures_of(c);
+    double latency_us = role == CLIENT_READER ? -1 : (double)f.latency_us;
+    json_object_update_new(
+        row,
+        json_pack("{s:o, s:o, s:o, s:o, s:s?, s:s?, s:o, s:o}", "request_rate", activity_json(f.request_rate),
+                  "batch_records", activity_json(f.batch_records), "latency_us", activity_json(latency_us),
+                  "refusals", activity_json((double)f.refusals), "last_error", f.error, "last_error_api",
+                  f.error_api, "last_error_topic", admin_text(f.error_topic), "last_error_age_ms",
+                  activity_json((double)f.error_age_ms)));
+    if (!a->json && latency_us >= 0)
+        json_object_set_new(
+            row, "latency",
+            json_sprintf("%.*f ms", latency_us < 1e3 ? 2 : latency_us < 1e4, latency_us / 1000));
+    if (!a->json && f.error)
+        json_object_set_new(row, "error", error_text(&f));
+}
+
+// A client that was denied a topic's metadata has not shown what it wants with it.
+static const char *role_of(const client_row *c, enum client_role role)
+{
+    return c->writes == 0 && c->refusals > 0 && c->last_error_api == KP_API_METADATA ? "unknown"
+                                                                                     : client_role_name(role);
 }
 
 static json_t *row_json(const struct admin *a, const client_row *c, enum client_role role)
@@ -73,9 +120,10 @@ static json_t *row_json(const struct admin *a, const client_row *c, enum client_
     if (slice_is_null(c->topic))
         json_object_set_new(row, "node", json_boolean(c->node));
     else
-        json_object_set_new(row, "role", json_string(client_role_name(role)));
+        json_object_set_new(row, "role", json_string(role_of(c, role)));
     if (role == CLIENT_READER) // a broker does not count the records that it sends
         json_object_set_new(row, "records", json_null());
+    show_figures(a, c, role, row);
     if (a->json)
         return row;
     json_object_set_new(row, "idle", json_string(units_duration(c->idle_ms).text));
@@ -92,28 +140,38 @@ static int clients_list(struct admin *a)
 {
     static const struct view clients = {.empty = "no clients",
                                         .columns = {{"CLIENT", "{client_id|-}"},
-                                                    {"USER", "{user}"},
-                                                    {"HOST", "{host}"},
-                                                    {"SOFTWARE", "{software|-}"},
-                                                    {"BROKERS", "{brokers}"},
+                                                    {TABLE_MINOR "USER", "{user}"},
+                                                    {TABLE_MINOR "HOST", "{host}"},
+                                                    {TABLE_MINOR "SOFTWARE", "{software|-}"},
+                                                    {TABLE_MINOR "BROKERS", "{brokers}"},
                                                     {"IN/S", "{bytes_in/size}"},
                                                     {"OUT/S", "{bytes_out/size}"},
-                                                    {"TOTAL-IN", "{total_in/size}"},
-                                                    {"TOTAL-OUT", "{total_out/size}"},
-                                                    {"IDLE", "{idle}"},
-                                                    {"THROTTLED", "{pauses|-}"}}};
+                                                    {TABLE_MINOR "TOTAL-IN", "{total_in/size}"},
+                                                    {TABLE_MINOR "TOTAL-OUT", "{total_out/size}"},
+                                                    {TABLE_MINOR "IDLE", "{idle}"},
+                                                    {"THROTTLED", "{pauses|-}"},
+                                                    {"LATENCY", "{latency|-}"},
+                                                    {"REFUSED", "{refusals|unknown}"},
+                                                    {"LAST-ERROR", "{error|-}"},
+                                                    {"REQ/S", "{request_rate|unknown}"},
+                                                    {"REC/BATCH", "{batch_records|-}"}}};
     static const struct view of_topic = {.empty = "no client writes to this topic or fetches it",
                                          .columns = {{"CLIENT", "{client_id|-}"},
                                                      {"ROLE", "{role}"},
-                                                     {"USER", "{user}"},
-                                                     {"HOST", "{host}"},
-                                                     {"SOFTWARE", "{software|-}"},
-                                                     {"CONNECTIONS", "{connections}"},
+                                                     {TABLE_MINOR "USER", "{user}"},
+                                                     {TABLE_MINOR "HOST", "{host}"},
+                                                     {TABLE_MINOR "SOFTWARE", "{software|-}"},
+                                                     {TABLE_MINOR "CONNECTIONS", "{connections}"},
                                                      {"BYTES/S", "{rate/size}"},
-                                                     {"TOTAL", "{total/size}"},
-                                                     {"RECORDS", "{records|-}"},
-                                                     {"IDLE", "{idle}"},
-                                                     {"THROTTLED", "{pauses|-}"}}};
+                                                     {TABLE_MINOR "TOTAL", "{total/size}"},
+                                                     {TABLE_MINOR "RECORDS", "{records|-}"},
+                                                     {TABLE_MINOR "IDLE", "{idle}"},
+                                                     {"THROTTLED", "{pauses|-}"},
+                                                     {"LATENCY", "{latency|-}"},
+                                                     {"REFUSED", "{refusals|unknown}"},
+                                                     {"LAST-ERROR", "{error|-}"},
+                                                     {"REQ/S", "{request_rate|unknown}"},
+                                                     {"REC/BATCH", "{batch_records|-}"}}};
     const char *topic = args_value(&a->args, "topic");
     struct kp_metadata_response m;
     int status = admin_metadata(a, topic, &m);
@@ -152,9 +210,10 @@ const struct admin_verb clients_verbs[] = {
       .positional = "[TOPIC]",
       .purpose = "list connected clients, or the writers and readers of a topic",
       .options = options,
-      .details = "Connections with the same client id, user, host and software share a line. Rates are "
-                 "measured for one second. A topic's list includes clients that have left in the last ten "
-                 "minutes. Exits with 1 if a broker does not answer.",
+      .details = "Connections with the same client id, user, host and software share a line. Rates cover the "
+                 "last 10 to 15 seconds. LATENCY is the mean time that a broker takes to answer a write, and "
+                 "REFUSED counts the requests that met an error. Refused clients, and those of a topic, stay "
+                 "listed for ten minutes after they leave. Exits with 1 if a broker does not answer.",
       .example = "kraft-admin clients list\nkraft-admin clients list --topic orders"},
      clients_list},
     {.run = NULL},

@@ -2,6 +2,8 @@
 // Errands and retries of a command.
 #include "tools/kraft-admin/session/asking.h"
 
+#include "core/protocol/activity.h"
+#include "core/protocol/gen/describe_clients_request.h"
 #include "core/base/hmap.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/session/no_quorum.h"
@@ -67,4 +69,19 @@ static bool lacks_quorum(void *a, int64_t since_ms)
 struct kclient_retries admin_retries(struct admin *a, enum kclient_patience patience)
 {
     return (struct kclient_retries){patience, patience == KCLIENT_BRIEF ? NULL : lacks_quorum, a};
+}
+
+void admin_ask_activity(struct kclient_errands *errands, broker_id broker)
+{
+    // An older broker lists the clients of the topic instead, so the request names one that cannot exist.
+    static const struct kp_describe_clients_request request = {.topic = {(const uint8_t *)".", 1},
+                                                               .activity = true};
+    (void)kclient_errands_add(errands, broker, KP_API_DESCRIBE_CLIENTS, &request);
+}
+
+void admin_take_activity(struct admin *a, const struct kclient_errand *e, struct activity *into)
+{
+    client_report report;
+    if (admin_answer(a, e, &report) == 0)
+        activity_add(into, e->node, &report);
 }

@@ -14,6 +14,10 @@ struct kclient_errand *admin_ask_listed(struct admin *a, const struct kp_metadat
                                         const void *request);
 // Copies the errand's response, or returns its error with a->err.
 int admin_answer(struct admin *a, const struct kclient_errand *e, void *response);
+// For core/protocol/activity.h. The figures of a broker that fails or is too old stay unknown.
+struct activity;
+void admin_ask_activity(struct kclient_errands *errands, broker_id broker);
+void admin_take_activity(struct admin *a, const struct kclient_errand *e, struct activity *into);
 // The metadata of an array of topic names, in one request: an array in that order, with NULL for what the
 // response lacks. Returns 0 or an ERR_ code.
 typedef struct kp_metadata_response_metadata_response_topic named_topic;

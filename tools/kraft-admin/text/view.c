@@ -50,7 +50,7 @@ static void add_field(struct strbuf *b, const json_t *object, const char *field)
         break;
     case '/':
         if (*text == 's')
-            strbuf_add_str(b, units_bytes(json_integer_value(value)).text);
+            strbuf_add_str(b, units_bytes(json_is_null(value) ? -1 : json_integer_value(value)).text);
         else
             strbuf_printf(b, "%.15g", json_number_value(value));
         break;

@@ -8,7 +8,7 @@
 //   {key?yes:no}  one of two texts, by a boolean
 //   {key#}        the plural ending: "s" unless the number is 1
 //   {key/exact}   a number with all its decimals
-//   {key/size}    bytes with a suitable unit; "-" if negative
+//   {key/size}    bytes with a suitable unit; "-" if null or negative
 #ifndef KRAFT_TOOLS_ADMIN_VIEW_H
 #define KRAFT_TOOLS_ADMIN_VIEW_H
 

@@ -341,7 +341,7 @@ static const struct args_option list_options[] = {
     NAMES_REGEX_OPTION,
     {"internal", NULL, "include internal topics"},
     {"ids", NULL, "show the topic ids"},
-    {"size", NULL, "add sizes to JSON output too"},
+    {"size", NULL, "add sizes and rates to JSON output too"},
     {0},
 };
 static const struct args_option create_options[] = {
@@ -357,6 +357,7 @@ static const struct args_option describe_options[] = {
     {"topic", "NAME", "the topic or a pattern; name several as operands (default: all)"},
     NAMES_REGEX_OPTION,
     {"unhealthy", NULL, "show only offline and under-replicated partitions"},
+    {"size", NULL, "add sizes and rates to JSON output too"},
     {0},
 };
 static const struct args_option delete_options[] = {
@@ -385,7 +386,7 @@ const struct admin_verb topics_verbs[] = {
     {{.name = "topics list",
       .flags = ADMIN_TABLES,
       .positional = "[TOPIC]...",
-      .purpose = "list the topics and their sizes",
+      .purpose = "list the topics with their sizes and rates",
       .options = list_options,
       .example = "kraft-admin topics list"},
      topics_list},
@@ -400,7 +401,7 @@ const struct admin_verb topics_verbs[] = {
       .flags = ADMIN_TABLES,
       .positional = "[TOPIC]...",
       .operands_repeat = true,
-      .purpose = "show partitions, replicas and config overrides",
+      .purpose = "show partitions with their replicas and rates, and config overrides",
       .options = describe_options,
       .example = "kraft-admin topics describe orders"},
      topics_describe},

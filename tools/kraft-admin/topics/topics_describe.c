@@ -5,6 +5,7 @@
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/topics/topic_figures.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
@@ -42,14 +43,18 @@ static bool is_shown(const topic_metadata *topic, bool unhealthy_only)
 }
 
 static int describe_one(struct admin *a, const topic_metadata *topic, const json_t *read_ahead,
-                        bool unhealthy_only, json_t *out)
+                        const struct topic_figures *figures, bool unhealthy_only, json_t *out)
 {
     char id[UUID_TEXT_BYTES];
     json_t *partitions = json_array(), *configs = json_object();
     qsort(topic->partitions, (size_t)topic->partitions_count, sizeof(*topic->partitions), by_index);
-    for (int32_t i = 0; i < topic->partitions_count; i++)
-        if (!unhealthy_only || is_unhealthy(&topic->partitions[i]))
-            json_array_append_new(partitions, partition_json(&topic->partitions[i]));
+    for (int32_t i = 0; i < topic->partitions_count; i++) {
+        if (unhealthy_only && !is_unhealthy(&topic->partitions[i]))
+            continue;
+        json_t *row = partition_json(&topic->partitions[i]);
+        topic_figures_show(figures, topic, i, 1, row);
+        json_array_append_new(partitions, row);
+    }
     int status = configs_of_topic(a, read_ahead, topic->name, configs);
     for (void *it = json_object_iter(configs); it; it = json_object_iter_next(configs, it))
         json_object_iter_set_new(
@@ -95,10 +100,14 @@ int topics_describe(struct admin *a)
         .rows = "partitions",
         .columns = {{"  PARTITION", "  {partition}"},
                     {"LEADER", "{leader|none}"},
-                    {"EPOCH", "{leader_epoch}"},
+                    {TABLE_MINOR "EPOCH", "{leader_epoch}"},
                     {"REPLICAS", "{replicas}"},
                     {"IN SYNC", "{isr}"},
-                    {"STATE", "{state}"}}};
+                    {"STATE", "{state}"},
+                    {"SIZE", "{bytes/size}"},
+                    {"IN/S", "{bytes_in/size}"},
+                    {TABLE_MINOR "OUT/S", "{bytes_out/size}"},
+                    {"RECORDS/S", "{records_in|-}"}}};
     bool unhealthy_only = args_flag(&a->args, "unhealthy");
     json_t *names;
     int status = names_select(a, NAMES_TOPIC, true, &names);
@@ -118,11 +127,15 @@ int topics_describe(struct admin *a)
         m.topics[shown++] = m.topics[i];
     }
     configs_read_ahead(a, configs);
+    struct topic_figures figures;
+    m.topics_count = shown;
+    topic_figures_read(a, &m, &figures);
     for (int32_t i = 0; status != ADMIN_UNREACHABLE && i < shown; i++) {
-        int one = describe_one(a, &m.topics[i], configs, unhealthy_only, out);
+        int one = describe_one(a, &m.topics[i], configs, &figures, unhealthy_only, out);
         status = one == ADMIN_OK ? status : one;
     }
     json_decref(configs);
+    topic_figures_fini(&figures);
     if (all)
         admin_sort(out, "topic");
     (void)admin_print(a, out, &view);

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rates, latencies and refusals of clients, and the activity of brokers and partitions, in kraft-admin and the console."""
+import json
+import signal
+import socket
+import struct
+import subprocess
+import time
+
+import guarded
+import kraft
+import monitoring
+import pytest
+import quorum
+import releases
+import replicated
+import viewing
+import wire
+from monitoring import AWKWARD, Named, rows, until
+from viewing import Viewer
+
+BATCH, LARGE = wire.batch([b'v' * 100] * 10), wire.batch([b'v' * 5000])
+SMALL_RECORDS = {'max.message.bytes': 2000}
+
+
+def ask(node, command):
+    return json.loads(kraft.admin(node.address, *command.split(), '-o', 'json').stdout)
+
+
+def by_id(clients):
+    return {row['client_id']: row for row in clients}
+
+
+def refusal(row):
+    return row['refusals'], row['last_error'], row['last_error_api'], row['last_error_topic']
+
+
+def ask_metadata(client, topic):
+    client.call(3, 4, wire.array([wire.string(topic)]) + b'\0')
+
+
+def wait_closed(client):
+    assert client.socket.recv(1) == b''
+
+
+@pytest.fixture
+def node(cluster):
+    """It has no HTTP listener, and so no request metrics."""
+    node = cluster.add(1, extra={'kraft.network.loops': 1})
+    node.format(cluster.cluster_id, '--standalone')
+    brokers = replicated.Brokers([node.start()])
+    brokers.create_topic('images', [[1]], SMALL_RECORDS)
+    brokers.produce('images', BATCH)
+    return node
+
+
+def test_each_kind_of_refusal_outlives_its_connection(node):
+    kinds = {
+        'large': (lambda c: c.produce('images', LARGE), 'MESSAGE_TOO_LARGE', 'Produce', 'images'),
+        'unacked': (lambda c: (c.send_produce('images', LARGE, acks=0), wait_closed(c)), 'MESSAGE_TOO_LARGE', 'Produce', 'images'),
+        'acks': (lambda c: c.produce('images', BATCH, acks=5), 'INVALID_REQUIRED_ACKS', 'Produce', 'images'),
+        'partition': (lambda c: c.produce('images', BATCH, 9), 'UNKNOWN_TOPIC_OR_PARTITION', 'Produce', 'images'),
+        'reader': (lambda c: c.fetch('images', 999), 'OFFSET_OUT_OF_RANGE', 'Fetch', 'images'),
+        'topic': (lambda c: c.produce('imgaes', BATCH), 'UNKNOWN_TOPIC_OR_PARTITION', 'Produce', 'imgaes'),
+        '\x1b[2J\x9b': (lambda c: ask_metadata(c, '\x1b[2J'), 'INVALID_TOPIC_EXCEPTION', 'Metadata', '\x1b[2J'),
+        'group': (lambda c: c.call(12, 0, wire.string('') + bytes(4) + wire.string('m')), 'INVALID_GROUP_ID', 'Heartbeat', None),
+        'version': (lambda c: (c.send(1, 0, b''), wait_closed(c)), 'UNSUPPORTED_VERSION', 'Fetch', None),
+        'garbled': (lambda c: (c.send(0, 7, b'x'), wait_closed(c)), 'INVALID_REQUEST', 'Produce', None),
+        'huge': (lambda c: (c.socket.sendall(struct.pack('>i', 200 << 20)), wait_closed(c)), 'MESSAGE_TOO_LARGE', None, None),
+    }
+    for name, (attempt, *_) in [*kinds.items()] * 2:
+        with Named(node.port, name) as client:
+            attempt(client)
+    clients, of_topic = by_id(ask(node, 'clients list')), by_id(ask(node, 'clients list images'))
+    for name, (_, error, api, topic) in kinds.items():
+        assert refusal(clients[name]) == (2, error, api, topic), name
+        assert refusal(of_topic[name]) == (2, error, api, None) if topic == 'images' else name not in of_topic
+    table = kraft.admin(node.address, 'clients', 'list').stdout
+    assert 'MESSAGE_TOO_LARGE (Produce images, ' in table and table.replace('\n', '').isprintable()
+
+
+def test_a_batch_that_the_log_refuses_is_not_counted_as_written(node):
+    with Named(node.port, 'skipper') as client:
+        for sequence in 0, 7:
+            client.produce('images', wire.batch(producer=(5, 0, sequence)))
+        row = by_id(ask(node, 'clients list images'))['skipper']
+    assert (row['records'], row['refusals'], row['last_error']) == (1, 1, 'OUT_OF_ORDER_SEQUENCE_NUMBER')
+
+
+@pytest.mark.parametrize('count', [1000, pytest.param(100000, marks=[pytest.mark.extended, pytest.mark.timeout(500)])])
+def test_a_flood_of_client_ids_takes_bounded_memory_and_hides_nobody(node, count):
+    def visit(name, batch):
+        with Named(node.port, name) as client:
+            client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))  # frees its port
+            client.produce('images', batch)
+    for _ in range(5):
+        visit('thumbnailer', LARGE)
+        visit('nightly', BATCH)
+    batches, before = (wire.batch(), wire.batch(crc=1)), node.memory_kib()[1]
+    for i in range(count):
+        visit(f'{i:0100}', batches[i % 2])
+    clients = by_id(ask(node, 'clients list images'))
+    assert (clients['thumbnailer']['refusals'], clients['nightly']['records']) == (5, 50) and len(clients) < 300
+    assert kraft.SANITIZED or node.memory_kib()[1] - before < 8000
+
+
+def test_rates_and_waits_point_to_the_partition_and_the_broker(cluster):
+    brokers = monitoring.trio(cluster, settings={**viewing.RECORDS_ON, 'kraft.failover.silence.ms': 0, 'kraft.demotion.mode': 'advise'})
+    one = brokers[1]
+    brokers.create_topic('idle', [[1]])
+    brokers.create_topic('orders', [[1, 2, 3], [1, 2, 3], [2, 3, 1]])
+    brokers.produce('orders', BATCH, 1)
+    with Named(one.port, AWKWARD) as client:
+        def is_waited_for():
+            brokers[3].signal(signal.SIGSTOP)
+            client.send_produce('orders', BATCH, 1)
+            time.sleep(0.5)
+            brokers[3].signal(signal.SIGCONT)
+            client.produced()
+            tables = ask(one, 'brokers list'), rows(one, 'brokers')
+            return all(table[1]['wait_ms'] and (table[2]['wait_ms'] or 0) > max(200, 2 * table[1]['wait_ms']) for table in tables)
+        until('the wait for broker 3', is_waited_for)
+        client.fetch('orders', 0, 1)
+        brokers.produce('orders', wire.batch())
+        until('the small rate', lambda: rows(one, 'partitions', topic='orders')[0]['records_in'])
+        for clients in ask(one, 'clients list'), Viewer(one).ask('clients')['rows']:
+            row = by_id(clients)[AWKWARD]
+            assert row['batch_records'] == 10 and row['latency_us'] > 100000 and row['request_rate'] > 0 and refusal(row) == (0, None, None, None)
+    for rare, hot, idle in ask(one, 'topics describe orders --size')[0]['partitions'], rows(one, 'partitions', topic='orders'):
+        assert 0 < rare['records_in'] <= 0.1 < hot['records_in'] and hot['bytes_out'] > 0 == rare['bytes_out'] == idle['bytes_in']
+    assert [row['bytes_in'] > 0 for row in ask(one, 'topics list --size')] == [False, True]
+    assert [row['topic'] for row in rows(one, 'topics', sort='-rank')] == ['orders', 'idle']
+    assert all(row['uptime_ms'] > 500 and 0 <= row['load_percent'] <= 100 for row in ask(one, 'brokers list') + rows(one, 'brokers'))
+
+
+def test_a_single_record_shows_in_the_plots(cluster):
+    node = monitoring.single(cluster)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('rare', [[1]])
+    until('a first point', lambda: monitoring.get(node, '/api/v1/overview')['traffic'])
+    brokers.produce('rare', wire.batch())
+    until('the record', lambda: any(point['records_in'] for point in monitoring.get(node, '/api/v1/overview')['traffic']))
+    assert any(0 < (point['records_in'] or 0) < 1 for point in monitoring.get(node, '/api/v1/history', topic='rare')['points'])
+
+
+def test_a_viewer_learns_nothing_of_a_topic_that_it_may_not_describe(cluster):
+    node = monitoring.single(cluster, {**viewing.RECORDS_ON, **guarded.AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true'})
+    replicated.Brokers([node]).create_topic('secret', [[1]])
+    guarded.acls(node, 'add', '--principal', 'User:alice', '--operation', 'write', '--topic', 'secret')
+    until('the ACL', lambda: not ask(node, 'topics list'))
+    with Named(node.port, 'denied') as client:
+        ask_metadata(client, 'secret')
+    viewer = Viewer(node)
+    for clients in ask(node, 'clients list'), until('the row', lambda: viewer.ask('clients', search='denied')['rows']):
+        assert refusal(by_id(clients)['denied']) == (1, 'TOPIC_AUTHORIZATION_FAILED', 'Metadata', None)
+    assert viewer.refusal('clients', topic='secret') == 'denied' and not viewer.ask('clients', search='secret')['rows']
+    guarded.acls(node, 'add', '--principal', 'User:ANONYMOUS', '--operation', 'describe', '--topic', 'secret')
+    until('the name', lambda: by_id(ask(node, 'clients list'))['denied']['last_error_topic'] == 'secret')
+    assert by_id(ask(node, 'clients list secret'))['denied']['role'] == 'unknown'
+
+
+@pytest.mark.slow
+def test_the_figures_of_an_old_broker_are_unknown(cluster):
+    old = releases.release_tools('0.5.0')
+    _, nodes = quorum.build(cluster, 3, 3, True, replicated.SETTINGS)
+    nodes[2].program = old / 'kraft-server'
+    kraft.start_all([monitoring.enable(node, viewing.RECORDS_ON) for node in nodes])
+    one, brokers = nodes[0], replicated.Brokers(nodes)
+    until('three brokers', lambda: len(kraft.live_brokers(one.port)) == 3)
+    brokers.create_topic('orders', [[1], [3]])
+    with Named(nodes[2].port, 'far') as client:
+        until('the rate of the topic', lambda: client.produce('orders', BATCH, 1) and rows(one, 'topics', topic='orders')[0]['bytes_in'])
+        for clients in ask(one, 'clients list'), Viewer(one).ask('clients')['rows']:
+            assert [by_id(clients)['far'][key] for key in ('request_rate', 'batch_records', 'latency_us', 'refusals')] == [None] * 4
+        assert 'far' in subprocess.check_output([old / 'kraft-admin', '--bootstrap-server', one.address, 'clients', 'list'], text=True)
+    for table in ask(one, 'brokers list'), rows(one, 'brokers'):
+        assert [row['uptime_ms'] is row['load_percent'] is None for row in table] == [False, False, True]
+    for table in ask(one, 'topics describe orders --size')[0]['partitions'], rows(one, 'partitions', topic='orders'):
+        assert [row['bytes_in'] for row in table] == [0, None]
+    assert ask(one, 'topics list --size')[0]['bytes_in'] is None
