@@ -90,7 +90,7 @@ admin_sources = files(
   'kraft-admin/storage/restores.c',
   'kraft-admin/undo/accept.c', 'kraft-admin/undo/aside_fetch.c', 'kraft-admin/undo/command.c',
   'kraft-admin/undo/survey.c', 'kraft-admin/undo/undo.c', 'kraft-admin/undo/undo_event.c',
-  'kraft-admin/undo/undo_many.c', 'kraft-admin/undo/undo_files.c',
+  'kraft-admin/undo/undo_many.c', 'kraft-admin/undo/undo_files.c', 'kraft-admin/undo/timeline.c',
   'kraft-admin/storage/log_dirs_retry.c', 'kraft-admin/storage/replay.c', 'kraft-admin/tier/tier_adopt.c',
   'kraft-admin/tier/tier_check.c', 'kraft-admin/tier/tier_restore.c', 'kraft-admin/tier/tier_status.c',
   'kraft-admin/mirror/mirror_drill.c', 'kraft-admin/mirror/mirror_plan.c', 'kraft-admin/mirror/mirror_switch.c',

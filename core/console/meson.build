@@ -29,6 +29,7 @@ console_sources = files(
   'tables_groups.c',
   'tables_nodes.c',
   'tables_shares.c',
+  'tables_timeline.c',
   'tables_topics.c',
   'tables_transactions.c',
   'time_series.c',

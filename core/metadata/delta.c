@@ -3,6 +3,7 @@
 #include "core/metadata/delta.h"
 
 #include "core/metadata/image_priv.h"
+#include "core/metadata/private_state.h"
 
 // A list in an arena that grows by doubling.
 static void *grow(struct arena *arena, void *items, int64_t count, size_t size)
@@ -107,7 +108,9 @@ static int config_changed(void *data, void *before, void *after)
     struct walk *w = data;
     struct image_delta *d = w->out;
     const struct image_config *c = after ? after : before;
-    if (same_config(before, after))
+    struct private_section section;
+    if (private_section_parse(PRIVATE_TIMELINE, c->type, c->name, &section) || // no broker acts on it
+        same_config(before, after))
         return 0;
     d->configs = grow(w->arena, d->configs, d->configs_count, sizeof *d->configs);
     d->configs[d->configs_count++] = (struct delta_config){c->type, c->name, before, after};

@@ -74,3 +74,6 @@ PRIVATE(DRILL, "drill/", NAME, KEPT,
 PRIVATE(COPIED_TOPIC, "copied/topic/", NAME, KEPT, "CLUSTER [SHARE-GROUP] = VERSION VALUE", "metadata/mirror/copied.h")
 PRIVATE(COPIED_GROUP, "copied/group/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/mirror/copied.h")
 PRIVATE(COPIED_ACL, "copied/acl/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/mirror/copied.h")
+
+PRIVATE(TIMELINE, "timeline/", NAME, KEPT,
+    "SLOT = CHANGE; KIND = COUNT; epoch = EPOCH; VOTER = PRESENCE", "controller/timeline/timeline.h")

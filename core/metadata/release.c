@@ -49,6 +49,7 @@ static const struct {
     [CAPABILITY_HISTORY] = {RELEASE_0_5, false, "keep a history for an undo", NULL, NULL},
     [CAPABILITY_LINKED_SEEDS] = {RELEASE_0_6, false, "undo a removal without a copy", NULL, NULL},
     [CAPABILITY_STORED_DEFAULTS] = {RELEASE_0_6, false, "follow the cluster's defaults", NULL, NULL},
+    [CAPABILITY_TIMELINE] = {RELEASE_0_6, false, "record changes", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

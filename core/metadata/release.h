@@ -73,6 +73,7 @@ enum capability {
     CAPABILITY_LINKED_SEEDS,    // seeds keep their epochs; keepers tell expiry and worth; stock nodes lack it
                                 // too
     CAPABILITY_STORED_DEFAULTS, // a broker tells and obeys the defaults of topics; stock nodes lack it too
+    CAPABILITY_TIMELINE,        // an active controller records what changes; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

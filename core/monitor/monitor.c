@@ -6,6 +6,7 @@
 #include "core/config/pools.h"
 #include "core/group/pattern.h"
 #include "core/console/autopilot_view.h"
+#include "core/console/tables_timeline.h"
 #include "core/console/undo/entries_query.h"
 #include "core/metrics/exposition.h"
 #include "core/console/console_client.h"
@@ -75,6 +76,7 @@ static const struct route {
     {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
     {"/api/v1/acls", CONSOLE, .handle = acls_serve},
     {"/api/v1/entries", CONSOLE, .handle = entries_serve},
+    {"/api/v1/timeline", CONSOLE, .handle = timeline_serve},
     {"/api/v1/clients", CONSOLE_API, .handle = clients_serve},
     {"/api/v1/readers", CONSOLE_API, .handle = readers_serve},
     {"/api/v1/broker-configs", CONSOLE, .handle = broker_configs_serve},

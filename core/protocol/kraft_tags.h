@@ -85,6 +85,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_KEEPS_PLACE 10000
 // TransactionLogValue in state Empty: the producer of the epoch before has asked for this one.
 #define KP_TAG_SAME_PRODUCER 10000
+// CreateTopics request: a broker sends it because a client has used these topics.
+#define KP_TAG_AUTOMATIC 10000
 
 void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *arena);
 

@@ -315,3 +315,19 @@ def test_the_history(cluster, background):
         page.submit('Accept', 'accept')
         until('the empty list', lambda: page.texts('#table-history .empty:not([hidden])') == ['Nothing was deleted or lost.'])
         assert page.errors() == []
+
+
+def test_the_timeline(cluster, background):
+    node = monitoring.single(cluster)
+    for line in 'topics create orders old', 'topics alter orders -c max.message.bytes=200000', 'topics alter orders -p 6', 'topics delete old':
+        kraft.admin(node.address, *line.split())
+    kraft.admin(node.address, 'quotas', 'set', '--client', f'{AWKWARD}\x1b[2J\u202e', '--quota', 'producer_byte_rate=1M')
+    with Console(background, node) as page:
+        page.visit('history')
+        shown = until('the quota', lambda: next((text for text in page.texts('#table-timeline td') if 'producer_byte_rate' in text), None))
+        assert '<img src=x' in shown and r'\x0d\x0aforged' in shown and r'\x1b[2J\u202e' in shown
+        page.picture('timeline')
+        assert page.fits()
+        page.visit('timeline&search=max.message')
+        until('one change', lambda: len(page.texts('#table-timeline tbody tr')) == 1)
+        assert page.errors() == []

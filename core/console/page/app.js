@@ -151,7 +151,7 @@ function navigate() {
   const tabs = Object.hasOwn(SUBJECTS, page) && (page !== 'broker' || /^\d{1,9}$/.test(name)) ? SUBJECTS[page].tabs : {};
   const tab = Object.hasOwn(tabs, parameters.get('tab')) ? parameters.get('tab') : 'overview';
   const details = tabs[tab], brief = !details && !Object.hasOwn(TABLES, page) && page !== 'autopilot';
-  const own = page === 'mirrors' ? [page, 'mirrored', 'uncopied'] : [page];
+  const own = [page, ...TABLES[page]?.beside ?? []];
   const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : own);
   subject = !details ? null : subject?.kind === page && subject.name === name ? subject : {kind: page, name, history: []};
   cards = names.map(table => table === 'autopilot' ? new AutopilotPanel() : new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));

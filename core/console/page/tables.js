@@ -203,10 +203,16 @@ const TABLES = {
       ['Type', 'resource_type', word], ['Resource', 'resource', text], ['Pattern', 'pattern', word], ['Host', 'host', text], ['', 'principal', aclButtons]],
   },
   history: {
-    title: 'History', path: 'entries', empty: 'Nothing was deleted or lost.', searchable: true, command: () => 'history',
+    title: 'History', path: 'entries', beside: ['timeline'], empty: 'Nothing was deleted or lost.', searchable: true, command: () => 'history',
     partial: 'The files of brokers that do not answer are missing.', pauseMs: ENTRIES_PAUSE_MS,
     columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => titled(what, next)], ['By', 'by', by => text(by || '–')],
       ['Kept', 'bytes', bytes], ['Undo', 'state', undoState], ['', 'id', entryButtons]],
+  },
+  timeline: {
+    title: 'Timeline', empty: 'No change that you may see is recorded.', searchable: true, command: () => 'history --since 12h',
+    columns: [['Time', 'time_ms', moment], ['Kind', 'kind', kind => span(`state ${kind === 'gap' ? 'warning' : 'idle'}`, kind)],
+      ['What', 'what', what => text(visible(what))], ['By', 'by', by => text(visible(by))], ['Client', 'client_id', id => text(visible(id))],
+      ['Host', 'host', text], ['Undo', 'entry', id => `entry ${id}`]],
   },
   moves: {
     title: 'Moves', empty: 'No replica is moving.', command: () => 'rebalance --status',
@@ -221,7 +227,7 @@ const TABLES = {
       ['Segments', 'remote_segments', count], ['Pending', 'pending_size', bytes], ['Upload lag', 'lag_ms', duration], ['Problem', 'error', text]],
   },
   mirrors: {
-    title: 'Mirrors', empty: 'This cluster mirrors no other.', command: () => 'mirror status', partial: 'A broker does not answer, so the lag may be larger.',
+    title: 'Mirrors', beside: ['mirrored', 'uncopied'], empty: 'This cluster mirrors no other.', command: () => 'mirror status', partial: 'A broker does not answer, so the lag may be larger.',
     columns: [['Mirror', 'mirror', text], STATE, ['Source', 'source', text], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
       ['Stopped', 'stopped', count], ...MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', text]],
   },

@@ -5,6 +5,7 @@
 
 #include "core/controller/controller.h"
 
+struct event;
 struct kp_alter_history_request;
 struct kp_alter_history_response;
 struct kp_describe_history_request;
@@ -17,6 +18,7 @@ enum history_action { HISTORY_UNDO, HISTORY_ACCEPT };
 // Begins the last part of a removal's outcome, which holds only if its undo creates a topic.
 #define OUTCOME_OF_RECORDS "The records that were removed"
 
+struct slice controller_describe_event(struct controller *c, const struct event *e);
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
                                  struct kp_describe_history_response *out);
 void controller_alter_history(struct controller *c, const struct kp_alter_history_request *in,

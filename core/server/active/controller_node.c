@@ -7,6 +7,8 @@
 //
 // Invariant: `latest` is the committed image when `batches` is empty, else the image behind the last batch.
 #include "core/controller/controller_defaults.h"
+#include "core/controller/timeline/timeline.h"
+#include "core/server/active/change_timeline.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_size.h"
 #include "core/server/active/removal_log.h"
@@ -162,6 +164,8 @@ static void decide_expire(struct controller_op *op, struct controller *c, struct
         retired_controllers_forget(op->node, c, records);
     if (records->count == 0)
         sweep_history(op->node, c, records);
+    if (records->count == 0)
+        controller_node_watch_voters(op->node, c, records);
 }
 
 static void decide_fence(struct controller_op *op, struct controller *c, struct record_list *records)
@@ -371,6 +375,20 @@ static void replay_own(struct controller_node *cn, const struct controller_op *o
     set_latest(cn, next);
 }
 
+static void batch_add(struct controller_batch *b, struct controller_op *op, const struct record_list *records)
+{
+    struct image *before = image_ref(b->node->latest);
+    replay_own(b->node, op, records, b->base_offset + b->count);
+    batch_add_values(b, records);
+    struct record_list changes = change_timeline_records(op, b, before, records);
+    image_unref(before);
+    if (changes.count > 0) {
+        replay_own(b->node, op, &changes, b->base_offset + b->count);
+        batch_add_values(b, &changes);
+    }
+    list_add_tail(&b->ops, &op->link);
+}
+
 void controller_node_context(struct controller_node *cn, struct arena *arena, struct controller *out)
 {
     *out = (struct controller){.opts = cn->opts.controller,
@@ -463,7 +481,7 @@ void controller_node_process(struct controller_node *cn)
             b = batch_create(cn);
         struct record_list records;
         decide(cn, op, b->base_offset + b->count, &records);
-        if (b->count > 0 && b->count + records.count > QUORUM_BATCH_RECORDS_MAX) {
+        if (b->count > 0 && b->count + records.count + TIMELINE_RECORDS_MAX > QUORUM_BATCH_RECORDS_MAX) {
             // The operation stays queued and is decided again: if the batch is refused, its image is void.
             cn->sessions.repair = true;
             go = batch_propose(cn, b);
@@ -476,9 +494,7 @@ void controller_node_process(struct controller_node *cn)
             attach(cn, b, op);
             continue;
         }
-        replay_own(cn, op, &records, b->base_offset + b->count);
-        batch_add_values(b, &records);
-        list_add_tail(&b->ops, &op->link);
+        batch_add(b, op, &records);
         if (b->count >= CONTROLLER_TURN_RECORDS) // the rest waits for the next turn, which its write brings
             break;
         if (b->bytes >= CONTROLLER_BATCH_BYTES) {

@@ -41,6 +41,11 @@ struct controller_batch {
     mono_us created;              // for the metrics
 };
 
+struct voter_watch {
+    mono_us due;     // the next look
+    uint32_t silent; // at the last one; a bit for each member of the quorum
+};
+
 struct controller_node {
     struct controller_node_opts opts;    // as given
     struct quorum *quorum;               // the log and its voters
@@ -90,6 +95,7 @@ struct controller_node {
     unsigned observers_count;                                       // in use
     struct standby_reports standby_reports;
     struct other_quorums other_quorums;
+    struct voter_watch voter_watch;
     struct critical_count critical;
     struct node_pool *health_pool;   // of controller_examine
     struct examination *examination; // the one under way; NULL none
@@ -119,6 +125,9 @@ void controller_node_log_elections(struct controller_node *cn, const struct imag
 // The same for brokers that are fenced or unfenced.
 void controller_node_log_fencings(struct controller_node *cn, const struct image *after,
                                   const struct record_list *records);
+// Appends the timeline's records for what has changed in the quorum.
+void controller_node_watch_voters(struct controller_node *cn, struct controller *c,
+                                  struct record_list *records);
 // Describes an operation's records, before they are replayed on `latest`.
 void controller_audit_prepare(struct controller_op *op, const struct record_list *records);
 // Logs the descriptions of a proposed batch. If it is not `committed`, the next leader may still commit it.

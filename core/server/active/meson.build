@@ -2,6 +2,7 @@
 server_sources += files(
   'autopilot_host.c',
   'change_audit.c',
+  'change_timeline.c',
   'controller_demotion.c',
   'controller_fitness.c',
   'controller_mover.c',
@@ -21,4 +22,5 @@ server_sources += files(
   'retired_controllers.c',
   'standby_reports.c',
   'voter_replacement.c',
+  'voter_watch.c',
 )

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/header.h"
 #include "core/server/controller_client/forward.h"
@@ -138,6 +139,7 @@ void auto_topics_create(struct forwarder *fw, const struct server_config *config
     struct kp_create_topics_request q;
     kp_create_topics_request_init(&q);
     q.timeout_ms = CREATE_TIMEOUT_MS;
+    kp_tag_add_flag(&q.unknown_tags, KP_TAG_AUTOMATIC, &arena);
     q.topics = arena_alloc(&arena, (count + 1) * sizeof *q.topics);
     for (unsigned i = 0; i < count; i++) {
         memcpy(at, names[i].data, names[i].len);

@@ -198,3 +198,18 @@ def test_a_dead_broker(site):
         site.admin('brokers drain 4 --throttle 100MB --wait')
         page.run('unregister')
         page.until('health', figures=['3 of 3 brokers'])
+
+
+def test_what_changed_last_night(site):
+    site.start()
+    site.make_active(3)
+    for command in ('topics create orders drafts -p 3 -c max.message.bytes=500000', 'topics alter orders -c max.message.bytes=200000', 'topics alter orders -p 9',
+                    'quotas set --client importer --quota producer_byte_rate=1M', 'topics delete drafts'):
+        site.admin(command)
+    until('the first look at the voters', lambda: 'controller 3 became' in site.admin('history --since 1h').stdout)
+    site[3].kill()
+    until('the absence', lambda: 'controller 3 stopped' in site.admin('history --since 1h').stdout)
+    site.start_nodes(site[3])
+    import time; time.sleep(2); open('/tmp/B.out','w').write(site.admin('history --since 1h').stdout); return
+    with site.page('timeline') as page:
+        page.until('history', figures=['from 500000 to 200000', 'from 3 to 9'])

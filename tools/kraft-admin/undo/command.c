@@ -4,6 +4,8 @@
 #include "tools/kraft-admin/undo/history.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 
+#include <unistd.h>
+
 static void print_next_step(const json_t *row)
 {
     static const struct view view = {.line = "{text}"};
@@ -45,6 +47,8 @@ static int list(struct admin *a)
                                                   {"BY", "{by|-}"},
                                                   {"UNDO", "{undo}"},
                                                   {"KEPT", "{bytes/size}"}}};
+    if (args_value(&a->args, "since") || args_value(&a->args, "until"))
+        return history_timeline(a);
     const char *id = args_value(&a->args, "id");
     struct history h;
     int status = history_read(a, id, true, &h);
@@ -60,11 +64,16 @@ static int list(struct admin *a)
         (void)printf("Deletions, trims and resets are not kept: %s.\n",
                      h.has_events ? UNDO_TIME_KEY " is 0, or not every node knows it"
                                   : "the cluster's release keeps none");
+    if (!a->json && isatty(STDOUT_FILENO))
+        (void)puts("For all changes, such as configs, users and restarts: kraft-admin history --since 12h");
     return status;
 }
 
 static const struct args_option list_options[] = {
-    {"id", "ID", "show this entry with its partitions, its files and its next step"}, {0}};
+    {"id", "ID", "show this entry with its partitions, its files and its next step"},
+    {"since", "TIME", "list all changes from this time on, such as 12h: configs, topics, access and nodes"},
+    {"until", "TIME", "list all changes before this time"},
+    {0}};
 static const struct args_option undo_options[] = {
     {"id", "ID", "the entry; repeatable"},
     {"since", "TIME", "all deletions, trims, retentions and resets from this time on, such as 15m"},
@@ -78,9 +87,9 @@ const struct admin_verb history_verbs[] = {
     {{.name = "history",
       .flags = ADMIN_TABLES,
       .positional = "[ID]",
-      .purpose = "list what was deleted or lost, and can be undone or accepted",
+      .purpose = "list what can be undone or accepted; with --since, all that changed",
       .options = list_options,
-      .example = "kraft-admin history\nkraft-admin history 412"},
+      .example = "kraft-admin history\nkraft-admin history 412\nkraft-admin history --since 12h"},
      list},
     {{.name = "undo",
       .flags = ADMIN_CHANGES | ADMIN_TABLES,

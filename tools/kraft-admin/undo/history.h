@@ -27,6 +27,7 @@ int history_find(struct admin *a, const struct history *h, const char *id, const
 int history_refusal(struct admin *a, const struct entry *e, int error, struct slice message);
 // With `in_full`, it has the partitions and files too.
 json_t *history_entry_json(struct admin *a, const struct entry *e, bool in_full);
+json_t *history_time_json(int64_t ms); // null if it is not known
 void history_print_entry(json_t *in_full, FILE *out);
 
 // ---- aside_fetch.c
@@ -60,6 +61,7 @@ bool entry_is_in_state(const struct entry *e, enum event_state state);
 
 // ---- the commands
 
+int history_timeline(struct admin *a);
 int history_undo(struct admin *a);
 int history_undo_many(struct admin *a);
 int history_undo_files(struct admin *a, const struct history *h, const struct entry *e);

@@ -124,7 +124,7 @@ int history_refusal(struct admin *a, const struct entry *e, int error, struct sl
 
 // ---- showing
 
-static json_t *time_json(int64_t ms)
+json_t *history_time_json(int64_t ms)
 {
     char text[64];
     struct tm parts;
@@ -184,7 +184,7 @@ static json_t *tell_undo(const struct entry *e, const struct entry_text *text)
         return e->event && !slice_equal_str(text->state, event_state_name(EVENT_GONE))
                    ? admin_text(text->state)
                    : json_string("no");
-    json_t *time = time_json(text->until),
+    json_t *time = history_time_json(text->until),
            *told = json_sprintf("until %s", json_is_string(time) ? json_string_value(time) : "accepted");
     json_decref(time);
     return told;
@@ -195,8 +195,8 @@ json_t *history_entry_json(struct admin *a, const struct entry *e, bool in_full)
     struct entry_text text = entry_text_of(e, &a->arena);
     json_t *row = json_pack("{s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", e->id,
                             "type", admin_text(text.type), "state", admin_text(text.state), "time",
-                            time_json(e->time), "time_ms", (json_int_t)e->time, "until",
-                            time_json(text.until), "subject", admin_text(text.subject), "by",
+                            history_time_json(e->time), "time_ms", (json_int_t)e->time, "until",
+                            history_time_json(text.until), "subject", admin_text(text.subject), "by",
                             admin_text(text.by), "what", admin_text(text.what), "undo", tell_undo(e, &text),
                             "bytes", number_json(e->bytes), "next", admin_text(slice_str(text.next)));
     if (in_full)

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The timeline of changes, in kraft-admin history --since and in the console."""
+import json
+import re
+from pathlib import Path
+
+import guarded
+import kraft
+import monitoring
+import pytest
+import quorum
+import releases
+import replicated
+import wire
+from viewing import Viewer
+
+
+def run(node, line, *more, **options):
+    return kraft.admin(node.address, *line.split(), *more, **options)
+
+
+def timeline(node):
+    return json.loads(run(node, 'history --since 1h -o json').stdout)
+
+
+def told(rows, *kinds):
+    return [row['what'] for row in rows if row['kind'] in kinds]
+
+
+def wait_told(node, pattern):
+    return monitoring.until(pattern, lambda: next(filter(None, (re.search(pattern, row['what']) for row in reversed(timeline(node)))), None))
+
+
+def test_changes_are_listed_with_their_former_values_and_no_secret(cluster):
+    node = monitoring.single(cluster, {**guarded.AUTHORIZER, 'super.users': 'User:ANONYMOUS', 'auto.create.topics.enable': 'true'})
+    acl, quota = '--principal User:bob --operation read --topic t', 'quotas set --user bob --client app --quota producer_byte_rate'
+    run(node, 'topics create t -p 1 -c max.message.bytes=1000')
+    replicated.Brokers([node]).produce('t', wire.batch())
+    steps = {
+        'topics alter t -c max.message.bytes=2000': 'topic t: max.message.bytes went from 1000 to 2000',
+        'topics alter t -c max.message.bytes=3000 --dry-run': None,
+        'topics alter t -p 3': 'topic t went from 1 to 3 partitions',
+        'configs alter --broker 1 --set listener.name.x.ssl.key.password=hunter1': 'broker 1: listener.name.x.ssl.key.password went from the default to [hidden]',
+        'configs alter --broker 1 --set listener.name.x.ssl.key.password=hunter2': 'broker 1: listener.name.x.ssl.key.password went from [hidden] to [hidden]',
+        f'{quota}=5000': 'user bob, client-id app: producer_byte_rate went from the default to 5000',
+        f'{quota}=6000': 'user bob, client-id app: producer_byte_rate went from 5000 to 6000',
+        f'acls add {acl}': 'ACL added: ALLOW User:bob to READ TOPIC:LITERAL:t from *',
+        f'acls remove {acl}': 'ACL removed: ALLOW User:bob to READ TOPIC:LITERAL:t from *',
+        'users set bob --password-file /dev/stdin --mechanism SCRAM-SHA-256': 'user bob was created for SCRAM-SHA-256',
+        'users delete bob': 'user bob was deleted for SCRAM-SHA-256',
+        'autopilot pause': 'autopilot: paused',
+        'topics trim t -p 0 --before 1': 't was trimmed by 1 offset in 1 partition',
+        'topics delete t': 'topic t was deleted',
+    }
+    for line in steps:
+        run(node, line, input='hunter3\n')
+    with guarded.Connection(node.port) as client:
+        client.ask('Metadata', 12, {'topics': [{'name': 'typo'}], 'allowAutoTopicCreation': True})
+    wait_told(node, 'typo')
+    wait_told(node, 'became the active controller')
+    rows = timeline(node)
+    assert [row['what'] for row in rows if row['by'] == 'User:ANONYMOUS' and not row['subject'].startswith('__')] == [
+        'topic t was created with 1 partition', *filter(None, steps.values()), 'topic typo was auto-created with 1 partition']
+    assert 'hunter' not in json.dumps(rows)
+    monitoring.until('the same rows', lambda: Viewer(node).ask('timeline')['rows'][::-1] == [{key: row[key] for key in row.keys() - {'time'}} for row in timeline(node)])
+
+    entry, = (row['entry'] for row in rows if row['what'] == 'topic t was deleted')
+    run(node, f'undo {entry}')
+    assert entry not in [row['entry'] for row in timeline(node)]
+    assert 'no change' in run(node, 'history --since 2h --until 1h').stdout
+    for wrong in '--since soon', '--since 1h --until 2h', '5 --since 1h':
+        assert run(node, f'history {wrong}', check=False).returncode == 2
+
+
+def test_a_viewer_sees_only_what_it_may_describe(cluster):
+    node = guarded.Node(cluster, ['owner', 'reader', 'watcher', 'stranger'])
+    monitoring.enable(node.server)
+    node.server.stop()
+    node.server.start()
+    node.allow('owner', 'describe-configs', '--topic', 'mine')
+    node.allow('reader', 'describe', '--topic', 'mine')
+    node.allow('watcher', 'describe', '--cluster')
+    for line in 'topics create mine other', 'topics alter mine -c segment.ms=900000', 'topics alter other -c segment.ms=900000', 'quotas set --user u --quota producer_byte_rate=9':
+        run(node.server, line)
+    for user, wanted in {'owner': {'config'}, 'reader': {'topic'}, 'watcher': {'acl', 'node'}, 'stranger': set()}.items():
+        with node.connect(user) as client:
+            sent = client.ask('DescribeHistory', 0, {'wantsTimeline': True}).get('changes', [])
+        viewer = Viewer(node.server)
+        assert viewer.log_in(user, 'password') is None
+        for rows in sent, viewer.ask('timeline')['rows']:
+            assert {row['kind'] for row in rows} == wanted and 'other' not in json.dumps(rows), user
+            assert any(row['host'] for row in rows) == (user == 'watcher')
+    assert 'rows' not in Viewer(node.server).ask('timeline')
+
+
+def test_a_flood_pushes_out_only_its_own_kind_and_all_outlives_a_snapshot(cluster):
+    node = cluster.single(extra={'metadata.log.max.record.bytes.between.snapshots': 20000})
+    run(node, 'topics create t -p 1')
+    with guarded.Connection(node.port) as client:
+        for rate, count in enumerate([200, 200, 201, 10000], 1):  # the last leaves little room in its batch
+            entries = [{'entity': [{'entityType': 'client-id', 'entityName': f'\x1b\t\0{"é" * 200 * (i == 0)}{i}'}],
+                        'ops': [{'key': 'producer_byte_rate', 'value': float(rate)}]} for i in range(count)]
+            assert not any(guarded.error_codes(client.ask('AlterClientQuotas', 1, {'entries': entries})))
+    kraft.wait_for('a snapshot', lambda: any(int(path.name[:20]) > 10000 for path in Path(node.data).glob('*/0*.checkpoint')))
+    node.stop()
+    rows = timeline(node.start())
+    quotas = told(rows, 'quota')
+    assert len(quotas) == 500 and [what.split()[0] for what in quotas if 'at once' in what] == ['2', '9992']
+    assert all(what.isprintable() for what in quotas) and quotas[-2] == r'client-id \x1b\x09\x007: producer_byte_rate went from 3 to 4'
+    assert told(rows, 'topic', 'gap') == ['topic t was created with 1 partition', 'earlier changes of the kind quota are no longer kept']
+
+
+def test_it_outlives_the_active_controller_and_tells_of_its_end(cluster):
+    brokers = monitoring.trio(cluster)
+    former = brokers[int(wait_told(brokers[1], r'controller (\d) became')[1])]
+    other = brokers[former.id % 3 + 1]
+    run(other, 'topics create t')
+    former.kill()
+    for words in f'controller [^{former.id}] became', f'controller {former.id} stopped answering', f'broker {former.id} left':
+        wait_told(other, words)
+    former.start()
+    for words in f'controller {former.id} answers again', f'broker {former.id} restarted', 'topic t was created':
+        wait_told(other, words)
+    run(other, f'brokers demote {other.id}')
+    wait_told(former, f'broker {other.id} was demoted for maintenance')
+
+
+@pytest.mark.slow
+def test_an_older_controller_keeps_it_and_the_tool_says_what_is_missing(cluster):
+    old, new = releases.release_tools('0.5.0') / 'kraft-server', kraft.tool('kraft-server')
+    (controller,), (broker,) = quorum.build(cluster, 1, 1, False, replicated.SETTINGS)
+    kraft.start_all([controller, broker])
+    releases.restart_as(broker, old)
+    run(broker, 'topics create t --replication-factor 1')
+    wait_told(broker, 'restarted, and went from .* to 0.5.0')
+    releases.restart_as(controller, old)
+    refused = run(broker, 'history --since 1h', check=False)
+    assert refused.returncode == 1 and '0.6.0' in refused.stderr
+    releases.restart_as(controller, new)
+    wait_told(broker, 'controller .* restarted, and went from 0.5.0')
+    wait_told(broker, 'topic t was created')
