@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The history: the cells of its table, and the dialogs that undo and accept an entry.
 
-const isStored = entry => entry.bytes === null; // the cluster undoes it by itself
+const isStored = entry => ['topic_deleted', 'records_removed', 'offsets_changed'].includes(entry.type); // the cluster undoes it by itself
 const moment = time => new Date(time).toLocaleString();
 const entryText = entry => el('p', {}, quotedName(entry.id), `: ${visible(entry.what)}`);
 
