@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/metadata/image.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
@@ -325,6 +326,15 @@ static void note_topic(struct unread *u, struct slice name)
         strbuf_add_str(&u->topics, word);
 }
 
+static bool is_change(const struct metadata_record *m)
+{
+    struct private_section s;
+    if (m->type != METADATA_CONFIG)
+        return m->type != METADATA_NO_OP;
+    return !private_section_parse(PRIVATE_TIMELINE, m->body.config.resource_type,
+                                  m->body.config.resource_name, &s);
+}
+
 static void count_batch(struct unread *u, const uint8_t *batch)
 {
     struct record_iter it;
@@ -333,7 +343,7 @@ static void count_batch(struct unread *u, const uint8_t *batch)
     record_iter_init(&it, batch, NULL, NULL);
     while (!batch_is_control(batch) && record_iter_next(&it, &r, NULL) == 0) {
         if (r.offset >= u->in->copy->end_offset &&
-            metadata_record_decode(&m, r.value, &u->in->arena, NULL) == 0 && m.type != METADATA_NO_OP &&
+            metadata_record_decode(&m, r.value, &u->in->arena, NULL) == 0 && is_change(&m) &&
             (unsigned)m.type < UNREAD_TYPES) {
             u->counts[m.type]++;
             if (m.type == METADATA_TOPIC)
