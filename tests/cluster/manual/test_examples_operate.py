@@ -210,6 +210,5 @@ def test_what_changed_last_night(site):
     site[3].kill()
     until('the absence', lambda: 'controller 3 stopped' in site.admin('history --since 1h').stdout)
     site.start_nodes(site[3])
-    import time; time.sleep(2); open('/tmp/B.out','w').write(site.admin('history --since 1h').stdout); return
     with site.page('timeline') as page:
         page.until('history', figures=['from 500000 to 200000', 'from 3 to 9'])
