@@ -191,11 +191,11 @@ def test_groups_clients_and_brokers(cluster, background):
         producer = txn_wire.Producer(brokers.nodes, '<b>billing')
         assert producer.send('orders', 'undecided') == wire.NONE
         page.visit('clients')
-        until('the client', lambda: AWKWARD in page.texts('#table-clients td') and page.texts('h1')[0].startswith('Transaction <b>billing has blocked'))
+        until('the client', lambda: AWKWARD in page.texts('#table-clients .name') and page.texts('h1')[0].startswith('Transaction <b>billing has blocked'))
         page.picture('clients')
         assert page.fits()
         page.visit('topic=orders')
-        until('the writer', lambda: 'wire' in page.texts('#table-writers td') and len(page.texts('.plot .area')) == 4)
+        until('the writer', lambda: 'wire' in page.texts('#table-writers .name') and len(page.texts('.plot .area')) == 4)
         page.picture('writers')
         page.click('#table-partitions td[data-label="Leader"] a')
         until('the broker', lambda: page.texts('h2 bdi') == ['1'] and page.texts('#table-partitions td') and page.texts('.produce_p99_us .lower'))

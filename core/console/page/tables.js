@@ -95,7 +95,6 @@ const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
 const MIRROR_LAG = [['Lag', 'lag_records', count], LAG[1]];
 const CONFIG = [['Key', 'name', (name, row) => titled(name, row.description ?? '')], ['Value', 'value', configValue],
   ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
-const visible = name => name.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, sign => `\\u{${sign.codePointAt(0).toString(16)}}`);
 const twoLines = (first, second) => span('lines', first, span('soft', second));
 const clientName = (id, row) => twoLines(span('', text(visible(id) || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [],
   ...row.connections ? [] : [span('state idle aside', 'has left')],
