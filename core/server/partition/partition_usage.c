@@ -43,6 +43,7 @@ void partition_usage_fini(struct partition *p)
 
 void partition_usage_count_write_locked(struct partition *p, int64_t bytes, int64_t records, time_ms now)
 {
+    MUST_HOLD(&p->lock);
     struct partition_counters *c = counters_of(p);
     p->meter.written += bytes;
     rate_counter_add(&c->bytes_in, (uint64_t)now * 1000, bytes);
