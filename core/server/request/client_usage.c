@@ -292,16 +292,25 @@ void client_usage_revoke_write(struct request_conn *c, struct uuid topic, int64_
 }
 
 // The writes of a turn are answered together, so they share one look at the clock.
-void client_usage_end_write(struct request_conn *c, mono_us began)
+static __attribute__((noinline)) void note_turn(struct request_conn *c, mono_us now)
 {
     struct request_loop *l = c->loop;
-    mono_us now = node_now(l->loop);
     if (l->clients.turn != now) {
         l->clients.turn = now;
         l->clients.answered = node_clock(node_loop_node(l->loop));
     }
-    rate_counter_add(&c->usage.writes, now, 1);
-    rate_counter_add(&c->usage.write_us, now, (int64_t)(l->clients.answered - began));
+    rate_counter_add(&c->usage.writes, now, 0);
+    rate_counter_add(&c->usage.write_us, now, 0);
+    c->usage.write_turn = now;
+}
+
+void client_usage_end_write(struct request_conn *c, mono_us began)
+{
+    mono_us now = node_now(c->loop->loop);
+    if (c->usage.write_turn != now)
+        note_turn(c, now);
+    c->usage.writes.total++;
+    c->usage.write_us.total += (int64_t)(c->loop->clients.answered - began);
 }
 
 void client_usage_add_read(struct request_conn *c, struct uuid topic, int64_t bytes)

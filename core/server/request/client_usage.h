@@ -44,6 +44,7 @@ struct client_usage {
     struct rate_counter in, out; // bytes
     struct rate_counter requests;
     struct rate_counter writes, write_us; // Produce requests that have ended, and their durations
+    mono_us write_turn;                   // in which the last one did
     struct refusals refusals;
     char *refused_topic; // of the last one; may be NULL
     char *client_id;     // of the first request; NULL before it
