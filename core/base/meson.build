@@ -21,6 +21,7 @@ base_lib = static_library('base', files(
     'page_alloc.c',
     'path.c',
     'pmap.c',
+    'progress.c',
     'properties.c',
     'quantity.c',
   'rate_counter.c',

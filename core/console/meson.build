@@ -2,7 +2,7 @@
 console_page = custom_target('console_page',
   input: ['../../tools/generate/embed_console.py', 'page/index.html', 'page/style.css', 'page/page.js', 'page/viewer.js',
     'page/contents.js', 'page/scan.js', 'page/records.js', 'page/dialog.js', 'page/actions.js',
-    'page/send.js', 'page/entries.js', 'page/tables.js', 'page/autopilot.js', 'page/app.js'],
+    'page/send.js', 'page/sorting.js', 'page/plots.js', 'page/entries.js', 'page/tables.js', 'page/autopilot.js', 'page/app.js'],
   output: 'console_page.c',
   command: [python, '@INPUT@', '@OUTPUT@'])
 
@@ -16,6 +16,9 @@ console_sources = files(
   'autopilot_view.c',
   'broker_configs.c',
   'console_client.c',
+  'day_query.c',
+  'day_series.c',
+  'day_track.c',
   'health.c',
   'overview.c',
   'reading.c',
@@ -32,6 +35,7 @@ console_sources = files(
   'tables_timeline.c',
   'tables_topics.c',
   'tables_transactions.c',
+  'tables_users.c',
   'time_series.c',
   'undo/action_entries.c',
   'undo/entries_query.c',

@@ -101,5 +101,6 @@ void overview_serve(struct monitor *m, struct http_call *call)
     json_object_set_new(out, "quorum", quorum_of(&v->round->quorum));
     json_object_set_new(out, "plan", plan_of(v->image));
     json_object_set_new(out, "traffic", traffic_since(&m->survey, since));
+    set_number(out, "traffic_joined", m->survey.join.time);
     reply_json(call, 200, out);
 }

@@ -68,6 +68,11 @@ static bool matches(const struct table *t, const struct table_row *row, struct s
 
 static json_t *cell_json(struct cell c)
 {
+    if (c.kind == CELL_REAL && c.number >= 0) {
+        double value;
+        memcpy(&value, &c.number, sizeof value);
+        return json_real(value);
+    }
     if (c.kind == CELL_TEXT)
         return reply_string(text_of(c));
     if (c.kind == CELL_THOUSANDTHS)

@@ -3,11 +3,13 @@
 #ifndef KRAFT_CONSOLE_TABLE_H
 #define KRAFT_CONSOLE_TABLE_H
 
+#include <float.h>
+
 #include "core/console/view.h"
 
 #define TABLE_COLUMNS_MAX 32
 
-enum cell_kind { CELL_NUMBER, CELL_THOUSANDTHS, CELL_BOOL, CELL_TEXT, CELL_IDS, CELL_NUMBERS };
+enum cell_kind { CELL_NUMBER, CELL_THOUSANDTHS, CELL_BOOL, CELL_TEXT, CELL_IDS, CELL_NUMBERS, CELL_REAL };
 
 // Borrows from the view or from the table's arena.
 struct cell {
@@ -28,6 +30,15 @@ static inline struct cell cell_fraction(double figure) // the same
 static inline struct cell cell_bool(bool value)
 {
     return (struct cell){CELL_BOOL, value, NULL};
+}
+// For a setting, which must not be rounded. Null if negative. The bits of the others have the order of their
+// values.
+static inline struct cell cell_real(double value)
+{
+    struct cell c = {CELL_REAL, UNKNOWN, NULL};
+    if (value >= 0 && value <= DBL_MAX)
+        memcpy(&c.number, &value, sizeof value);
+    return c;
 }
 static inline struct cell cell_slice(struct slice text)
 {
@@ -77,6 +88,7 @@ static inline bool table_wants_broker(const struct table *t, broker_id id)
 }
 
 extern const struct table_type table_brokers, table_quorum, table_disks, table_topics, table_partitions,
-    table_moves, table_groups, table_members, table_offsets, table_shares, table_configs, table_transactions;
+    table_moves, table_groups, table_members, table_rebalances, table_offsets, table_shares, table_configs,
+    table_transactions;
 
 #endif

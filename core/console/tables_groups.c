@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The tables of groups, their members and their offsets.
+// The tables of groups, their members, their offsets and their rebalances.
 #include "core/base/hash.h"
+#include "core/base/progress.h"
 #include "core/console/table.h"
 
 #define ASSIGNMENT_TEXT_BYTES 300 // a longer list ends in dots
@@ -41,6 +42,9 @@ static void add_group(struct table *t, const struct group_lag *g)
 {
     int64_t topics = 0, lag = g->has_gaps ? UNKNOWN : 0, lag_ms = UNKNOWN, reported = UNKNOWN,
             uncommitted = 0;
+    int64_t commits = 0;
+    int64_t read = 0;
+    int64_t written = 0;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         if (!passes(t->topic, topic_name(o->topic)))
             continue;
@@ -49,7 +53,15 @@ static void add_group(struct table *t, const struct group_lag *g)
         reported = add_known(reported, o->lag);
         uncommitted += is_uncommitted(o);
         lag_ms = o->lag_ms > lag_ms ? o->lag_ms : lag_ms;
+        if (o->committed >= 0) {
+            read = add_whole(read, o->read_per_hour);
+            written = add_whole(written, o->written_per_hour);
+            commits++;
+        }
     }
+    if (commits == 0)
+        read = written = UNKNOWN;
+    struct outlook outlook = progress_outlook(topics > 0 ? lag : UNKNOWN, read, written);
     size_t points = 0;
     const struct image_topic *only =
         slice_is_null(t->topic) ? NULL : image_topic_named(t->view->image, t->topic);
@@ -68,7 +80,12 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted),
                          cell_numbers(trend, topics > 0 ? points : 0),
                          cell_number(age_of(t, g->stats->commit_time_ms)),
-                         cell_number(age_of(t, g->stats->outside_commit_time_ms))};
+                         cell_number(age_of(t, g->stats->outside_commit_time_ms)),
+                         cell_fraction(progress_per_second(read)),
+                         cell_fraction(progress_per_second(written)),
+                         cell_text(outlook.name),
+                         cell_number(outlook.catch_up_ms),
+                         cell_number(g->stats->rebalances_last_hour)};
     t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
@@ -82,7 +99,8 @@ static void fill_groups(struct table *t)
 const struct table_type table_groups = {
     fill_groups,
     {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms", "lag_reported",
-     "lag_ms_reported", "uncommitted_partitions", "lag_trend", "commit_age_ms", "outside_commit_age_ms"},
+     "lag_ms_reported", "uncommitted_partitions", "lag_trend", "commit_age_ms", "outside_commit_age_ms",
+     "read_rate", "write_rate", "outlook", "catch_up_ms", "rebalances_last_hour"},
     SOURCE_GROUPS};
 
 // Such as "orders 0, 1; payments 3".
@@ -166,7 +184,9 @@ static void add_offsets(struct table *t, const struct group_lag *g)
                              cell_slice(m->client_id),
                              cell_slice(m->client_host),
                              cell_slice(m->name),
-                             cell_number(count_expired(t, o))};
+                             cell_number(count_expired(t, o)),
+                             cell_fraction(progress_per_second(o->read_per_hour)),
+                             cell_fraction(progress_per_second(o->written_per_hour))};
         if (passes(t->topic, topic_name(o->topic)) &&
             (o->committed >= 0 || is_uncommitted(o) || m != &nobody))
             TABLE_ADD(t, 0, row);
@@ -181,5 +201,26 @@ static void fill_offsets(struct table *t)
 
 const struct table_type table_offsets = {fill_offsets,
                                          {"group", "topic", "partition", "committed", "end_offset", "lag",
-                                          "lag_ms", "client_id", "host", "member_id", "expired"},
+                                          "lag_ms", "client_id", "host", "member_id", "expired", "read_rate",
+                                          "write_rate"},
                                          SOURCE_GROUPS};
+
+static void add_rebalances(struct table *t, const struct group_lag *g)
+{
+    t->lacks_rows |= g->stats->rebalances_last_hour < 0;
+    for (int32_t i = 0; i < g->stats->rebalances_count; i++) {
+        const struct kp_describe_broker_stats_response_rebalance *r = &g->stats->rebalances[i];
+        struct cell row[] = {cell_slice(g->stats->name), cell_number(r->time_ms),
+                             cell_number(r->generation), cell_slice(r->client_id),
+                             cell_slice(r->client_host), cell_slice(r->reason)};
+        TABLE_ADD(t, slice_is_null(t->group) ? r->time_ms : -i, row);
+    }
+}
+
+static void fill_rebalances(struct table *t)
+{
+    each_group(t, add_rebalances);
+}
+
+const struct table_type table_rebalances = {
+    fill_rebalances, {"group", "time_ms", "generation", "client_id", "host", "reason"}, SOURCE_GROUPS};

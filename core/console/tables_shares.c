@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The table of share partitions: their lag, the records in flight, and who holds the oldest.
+#include "core/base/progress.h"
 #include "core/console/table.h"
 #include "core/protocol/gen/errors.h"
 
@@ -47,7 +48,9 @@ static void add_share(struct table *t, const struct share_lag *s)
                          cell_number(w->oldest_offset),
                          cell_slice(m->client_id),
                          cell_slice(m->client_host),
-                         cell_slice(w->oldest_member.len > 0 ? w->oldest_member : SLICE_NULL)};
+                         cell_slice(w->oldest_member.len > 0 ? w->oldest_member : SLICE_NULL),
+                         cell_fraction(progress_per_second(o->read_per_hour)),
+                         cell_fraction(progress_per_second(o->written_per_hour))};
     TABLE_ADD(t, blocked, row);
 }
 
@@ -61,8 +64,9 @@ static void fill_shares(struct table *t)
             add_share(t, s);
 }
 
-const struct table_type table_shares = {
-    fill_shares,
-    {"group", "topic", "partition", "start_offset", "end_offset", "lag", "lag_ms", "in_flight", "redelivered",
-     "dead_letters_pending", "dead_letter_error", "oldest_offset", "client_id", "host", "member_id"},
-    SOURCE_METADATA};
+const struct table_type table_shares = {fill_shares,
+                                        {"group", "topic", "partition", "start_offset", "end_offset", "lag",
+                                         "lag_ms", "in_flight", "redelivered", "dead_letters_pending",
+                                         "dead_letter_error", "oldest_offset", "client_id", "host",
+                                         "member_id", "read_rate", "write_rate"},
+                                        SOURCE_METADATA};

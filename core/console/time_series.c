@@ -11,16 +11,9 @@
 #define SLOT_US (4900 * 1000ull)     // a little less than the pause between quiet rounds
 #define PLOT_SLOT_MS 5000            // between the slots of a plot that is sent
 #define PLOT_GAP_US (12 * SECOND_US) // a longer time without a round was not recorded
-#define FIGURES_MAX 6
 #define TREND_POINTS 31
 
-#define RECORDS_FIGURE 2 // the only one with decimals
-
-// A slot has the mean of each rate, and the maximum of the other figures.
-static const struct kind {
-    unsigned rates, figures;
-    const char *names[FIGURES_MAX];
-} kinds[SERIES_KINDS] = {
+const struct series_shape series_kinds[SERIES_KINDS] = {
     [OF_BROKER] =
         {3, 6, {"bytes_in", "bytes_out", "records_in", "produce_p50_us", "produce_p99_us", "fetch_p99_us"}},
     [OF_TOPIC] = {3, 3, {"bytes_in", "bytes_out", "records_in"}},
@@ -43,8 +36,7 @@ struct sample {
     bool is_part;  // for the series
 };
 
-// The topic's id, the hash of the group's name, or a mix of both.
-static struct uuid key_of(const struct image_topic *topic, struct slice group)
+struct uuid series_key_of(const struct image_topic *topic, struct slice group)
 {
     struct uuid key = topic ? topic_id(topic) : UUID_ZERO;
     uint64_t halves[2];
@@ -55,9 +47,9 @@ static struct uuid key_of(const struct image_topic *topic, struct slice group)
     return key;
 }
 
-static struct uuid key_of_broker(broker_id id)
+struct uuid series_key_of_broker(broker_id id)
 {
-    return key_of(NULL, slice_of(&id, sizeof id));
+    return series_key_of(NULL, slice_of(&id, sizeof id));
 }
 
 static uint64_t first_slot(const struct history *h)
@@ -69,31 +61,39 @@ static uint64_t first_slot(const struct history *h)
 static double exact_at(const struct history *h, enum series_kind kind, const struct series *s, uint64_t slot,
                        unsigned figure)
 {
-    if (!s && kinds[kind].rates == 0 && h->slots[slot % HISTORY_SLOTS].partial)
+    if (!s && series_kinds[kind].rates == 0 && h->slots[slot % HISTORY_SLOTS].partial)
         return UNKNOWN;
     if (!s)
-        return slot < h->full_until[kind] || (kind == OF_BROKER && figure >= kinds[kind].rates) ? UNKNOWN : 0;
-    return (double)s->values[(slot % HISTORY_SLOTS * kinds[kind].figures) + figure];
+        return slot < h->full_until[kind] || (kind == OF_BROKER && figure >= series_kinds[kind].rates)
+                   ? UNKNOWN
+                   : 0;
+    return (double)s->values[(slot % HISTORY_SLOTS * series_kinds[kind].figures) + figure];
+}
+
+static int64_t rounded(double value)
+{
+    if (value < 0)
+        return UNKNOWN;
+    return value >= (double)INT64_MAX ? INT64_MAX : (int64_t)(value + 0.5);
 }
 
 static int64_t figure_at(const struct history *h, enum series_kind kind, const struct series *s,
                          uint64_t slot, unsigned figure)
 {
-    double value = exact_at(h, kind, s, slot, figure);
-    return value < 0 ? UNKNOWN : value >= (double)INT64_MAX ? INT64_MAX : (int64_t)(value + 0.5);
+    return rounded(exact_at(h, kind, s, slot, figure));
 }
 
 // ---- recording
 
 static float *newest(const struct history *h, enum series_kind kind, struct series *s)
 {
-    return &s->values[(h->count - 1) % HISTORY_SLOTS * kinds[kind].figures];
+    return &s->values[(h->count - 1) % HISTORY_SLOTS * series_kinds[kind].figures];
 }
 
 static void clear_newest(const struct history *h, enum series_kind kind, struct series *s)
 {
     s->seconds = 0;
-    for (unsigned i = 0; i < kinds[kind].figures; i++)
+    for (unsigned i = 0; i < series_kinds[kind].figures; i++)
         newest(h, kind, s)[i] = UNKNOWN;
 }
 
@@ -116,7 +116,7 @@ static void begin_slot(struct history *h, mono_us now)
 // NULL at the limit.
 static struct series *add_series(struct history *h, enum series_kind kind, struct uuid key)
 {
-    unsigned figures = kinds[kind].figures;
+    unsigned figures = series_kinds[kind].figures;
     if (hmap_count(&h->series[kind]) >= (h->of == HISTORY_OF_ALL ? HISTORY_JOINED_MAX : HISTORY_SERIES_MAX)) {
         h->full_until[kind] = h->count;
         return NULL;
@@ -135,7 +135,7 @@ static void record(const struct sample *sample, enum series_kind kind, struct uu
     struct history *h = sample->history;
     struct series *s = hmap_get_uuid(&h->series[kind], key);
     bool active = false;
-    for (unsigned i = 0; i < kinds[kind].figures; i++)
+    for (unsigned i = 0; i < series_kinds[kind].figures; i++)
         active = active || figures[i] > 0;
     if (!s && active)
         s = add_series(h, kind, key);
@@ -145,9 +145,9 @@ static void record(const struct sample *sample, enum series_kind kind, struct uu
     s->is_part = sample->is_part && kind != OF_TOPIC_LAG;
     s->seconds += sample->seconds;
     float *values = newest(h, kind, s);
-    for (unsigned i = 0; i < kinds[kind].figures; i++) {
+    for (unsigned i = 0; i < series_kinds[kind].figures; i++) {
         float value = (float)figures[i];
-        if (i < kinds[kind].rates && value >= 0 && values[i] >= 0)
+        if (i < series_kinds[kind].rates && value >= 0 && values[i] >= 0)
             values[i] += (value - values[i]) * sample->seconds / s->seconds;
         else if (value > values[i])
             values[i] = value;
@@ -199,7 +199,7 @@ static void record_traffic(const struct sample *sample, const struct round *prev
         if (!before)
             continue;
         add_topic_rates(before, now, &sums, &arena);
-        record(sample, OF_BROKER, key_of_broker(now->broker->id),
+        record(sample, OF_BROKER, series_key_of_broker(now->broker->id),
                (const double[]){(double)now->rates.bytes_in, (double)now->rates.bytes_out,
                                 now->rates.records_in, (double)now->latency.produce_p50,
                                 (double)now->latency.produce_p99, (double)now->latency.fetch_p99});
@@ -224,12 +224,12 @@ static void record_lag(const struct sample *sample, const struct group_lag *g)
         int64_t lag = 0;
         for (; i < g->offsets_count && g->offsets[i].topic == topic; i++)
             lag = g->offsets[i].committed < 0 ? lag : add_whole(lag, g->offsets[i].lag);
-        record(sample, OF_GROUP_IN_TOPIC, key_of(topic, g->stats->name), &(double){(double)lag});
-        record(sample, OF_TOPIC_LAG, key_of(topic, SLICE_NULL), &(double){(double)lag});
+        record(sample, OF_GROUP_IN_TOPIC, series_key_of(topic, g->stats->name), &(double){(double)lag});
+        record(sample, OF_TOPIC_LAG, series_key_of(topic, SLICE_NULL), &(double){(double)lag});
         total = add_whole(total, lag);
     }
     if (!g->partial)
-        record(sample, OF_GROUP, key_of(NULL, g->stats->name), &(double){(double)total});
+        record(sample, OF_GROUP, series_key_of(NULL, g->stats->name), &(double){(double)total});
 }
 
 // The part of each share group's lag whose positions this broker stores.
@@ -311,9 +311,9 @@ static plot export_series(const struct history *h, enum series_kind kind, const 
 {
     const struct series *s = entry->value;
     plot out = {.kind = (int8_t)kind, .key = entry->key.uuid, .is_part = s->is_part || kind == OF_TOPIC};
-    out.values = arena_alloc(arena, (size_t)HISTORY_SLOTS * kinds[kind].figures * sizeof *out.values);
+    out.values = arena_alloc(arena, (size_t)HISTORY_SLOTS * series_kinds[kind].figures * sizeof *out.values);
     for (unsigned slot = 0; slot < HISTORY_SLOTS; slot++)
-        for (unsigned i = 0; i < kinds[kind].figures; i++) {
+        for (unsigned i = 0; i < series_kinds[kind].figures; i++) {
             float value = chosen[slot] < 0 ? UNKNOWN : (float)exact_at(h, kind, s, (uint64_t)chosen[slot], i);
             memcpy(&out.values[out.values_count++], &value, sizeof value);
         }
@@ -374,7 +374,7 @@ static void join_slots(struct history *h, const struct round *r)
 static void join_plot(struct history *h, const plot *p)
 {
     enum series_kind kind = (uint8_t)p->kind;
-    if (kind >= SERIES_KINDS || p->values_count != (int32_t)(HISTORY_SLOTS * kinds[kind].figures))
+    if (kind >= SERIES_KINDS || p->values_count != (int32_t)(HISTORY_SLOTS * series_kinds[kind].figures))
         return;
     struct series *s = hmap_get_uuid(&h->series[kind], p->key);
     bool is_first = !s;
@@ -382,13 +382,13 @@ static void join_plot(struct history *h, const plot *p)
     if (!s)
         return;
     s->active = h->count - 1;
-    size_t count = h->count * kinds[kind].figures;
+    size_t count = h->count * series_kinds[kind].figures;
     for (size_t i = 0; i < count; i++) {
         float value;
         memcpy(&value, &p->values[(size_t)p->values_count - count + i], sizeof value);
         value = value >= 0 ? value : UNKNOWN; // also if it is not a number
         // A broker that is missing may have had the group then, or a part of it.
-        if (kinds[kind].rates == 0 && h->slots[i].partial && (value <= 0 || p->is_part))
+        if (series_kinds[kind].rates == 0 && h->slots[i].partial && (value <= 0 || p->is_part))
             value = UNKNOWN;
         if (!is_first && p->is_part && value >= 0 && s->values[i] >= 0)
             s->values[i] += value;
@@ -424,7 +424,7 @@ void history_total(const struct history *h, uint64_t slot, struct traffic_point 
     for (const struct hmap_slot *entry; (entry = hmap_next(&h->series[OF_BROKER], &at));)
         for (unsigned i = 0; i < FIGURES_MAX; i++) {
             int64_t value = figure_at(h, OF_BROKER, entry->value, slot, i);
-            if (i < kinds[OF_BROKER].rates)
+            if (i < series_kinds[OF_BROKER].rates)
                 all[i] = add_known(all[i], value);
             else if (value > all[i])
                 all[i] = value;
@@ -437,12 +437,34 @@ void history_total(const struct history *h, uint64_t slot, struct traffic_point 
 
 // ---- reading
 
+struct series_fold history_fold(const struct history *h, enum series_kind kind, struct uuid key,
+                                uint64_t from, uint64_t to)
+{
+    const struct series *s = hmap_get_uuid(&h->series[kind], key);
+    struct series_fold fold = {.is_part = s && s->is_part};
+    for (unsigned i = 0; i < series_kinds[kind].figures; i++) {
+        int64_t sum = UNKNOWN;
+        int64_t most = UNKNOWN;
+        int64_t known = 0;
+        for (uint64_t slot = from; slot < to; slot++) {
+            int64_t value =
+                rounded(exact_at(h, kind, s, slot, i) * (i == RECORDS_FIGURE ? RECORDS_SCALE : 1));
+            sum = add_known(sum, value);
+            most = value > most ? value : most;
+            known += value >= 0;
+        }
+        fold.figures[i] =
+            i < series_kinds[kind].rates && known > 0 ? add_known(sum, known / 2) / known : most;
+    }
+    return fold;
+}
+
 const int64_t *history_trend(const struct history *h, struct slice group, const struct image_topic *topic,
                              struct arena *arena, size_t *count)
 {
     static const int64_t flat[TREND_POINTS];
     enum series_kind kind = topic ? OF_GROUP_IN_TOPIC : OF_GROUP;
-    const struct series *s = hmap_get_uuid(&h->series[kind], key_of(topic, group));
+    const struct series *s = hmap_get_uuid(&h->series[kind], series_key_of(topic, group));
     size_t slots = h->count - first_slot(h);
     *count = slots < TREND_POINTS ? slots : TREND_POINTS;
     if (!s && h->full_until[kind] <= first_slot(h))
@@ -457,8 +479,8 @@ static void add_figures(json_t *points, const struct history *h, enum series_kin
 {
     const struct series *s = hmap_get_uuid(&h->series[kind], key);
     for (size_t n = 0; n < json_array_size(points); n++)
-        for (unsigned i = 0; i < kinds[kind].figures; i++)
-            json_object_set_new(json_array_get(points, n), kinds[kind].names[i],
+        for (unsigned i = 0; i < series_kinds[kind].figures; i++)
+            json_object_set_new(json_array_get(points, n), series_kinds[kind].names[i],
                                 i == RECORDS_FIGURE
                                     ? activity_json(exact_at(h, kind, s, first_slot(h) + n, i))
                                     : reply_number(figure_at(h, kind, s, first_slot(h) + n, i)));
@@ -485,12 +507,12 @@ void history_serve(struct monitor *m, struct http_call *call)
                               json_pack("{s:I, s:b}", "time", (json_int_t)h->slots[slot % HISTORY_SLOTS].time,
                                         "partial", broker < 0 && h->slots[slot % HISTORY_SLOTS].partial));
     if (broker >= 0) {
-        add_figures(points, h, OF_BROKER, key_of_broker((broker_id)broker));
+        add_figures(points, h, OF_BROKER, series_key_of_broker((broker_id)broker));
     } else if (!slice_is_null(group)) {
-        add_figures(points, h, topic ? OF_GROUP_IN_TOPIC : OF_GROUP, key_of(topic, group));
+        add_figures(points, h, topic ? OF_GROUP_IN_TOPIC : OF_GROUP, series_key_of(topic, group));
     } else {
-        add_figures(points, h, OF_TOPIC, key_of(topic, SLICE_NULL));
-        add_figures(points, h, OF_TOPIC_LAG, key_of(topic, SLICE_NULL));
+        add_figures(points, h, OF_TOPIC, series_key_of(topic, SLICE_NULL));
+        add_figures(points, h, OF_TOPIC_LAG, series_key_of(topic, SLICE_NULL));
     }
     reply_json(call, 200, json_pack("{s:o}", "points", points));
 }

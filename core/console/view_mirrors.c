@@ -9,17 +9,19 @@ static void fill_mirrors(struct table *table)
     const mirrors_report *all = &table->view->round->mirrors;
     for (const mirror_report *m = all->mirrors; m < all->mirrors + all->mirrors_count; m++) {
         struct mirror_sum sum = mirror_sum_of(m);
+        bool reached = m->source_cluster_id.len > 0;
         struct cell cells[] = {cell_slice(m->name),
                                cell_slice(m->state),
                                cell_slice(mirror_report_setting(m, MIRROR_SOURCE)),
                                cell_number(m->topics_count),
                                cell_number(sum.partitions),
                                cell_number(sum.stopped),
-                               cell_number(sum.unmeasured > 0 ? UNKNOWN : sum.lag_records),
+                               cell_number(sum.unmeasured > 0 || !reached ? UNKNOWN : sum.lag_records),
                                cell_number(sum.lag_records),
-                               cell_number(sum.lag_ms),
+                               cell_number(reached ? sum.lag_ms : UNKNOWN),
                                cell_number(m->source_ahead),
-                               cell_slice(m->problems_count > 0 ? m->problems[0] : SLICE_NULL)};
+                               cell_slice(m->problems_count > 0 ? m->problems[0] : SLICE_NULL),
+                               cell_bool(reached)};
         TABLE_ADD(table, sum.stopped, cells);
     }
 }
@@ -27,7 +29,7 @@ static void fill_mirrors(struct table *table)
 const struct table_type table_mirrors = {fill_mirrors,
                                          {"mirror", "state", "source", "topics", "partitions", "stopped",
                                           "lag_records", "lag_records_reported", "lag_ms", "source_ahead",
-                                          "problem"},
+                                          "problem", "source_reached"},
                                          SOURCE_DISKS};
 
 static void add_partitions(struct table *table, const mirror_report *m, const mirror_topic_report *t)

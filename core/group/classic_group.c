@@ -96,6 +96,7 @@ void classic_remove_member(struct classic_member *m, const char *reason)
     log_info(c->group->shard->log, "group", "member removed",
              "group=" SLICE_FMT " member=" SLICE_FMT " reason=%s", SLICE_ARG(c->group->id),
              SLICE_ARG(m->base.id), reason);
+    rebalances_note(c->group, &m->base, reason);
     classic_answer_join(m, KE_UNKNOWN_MEMBER_ID);
     classic_answer_sync(m, KE_UNKNOWN_MEMBER_ID);
     bool was_leader = c->leader == m;

@@ -33,13 +33,17 @@ static struct slice make_member_id(const struct join *j, const struct member *pr
                                   bytes_load_be16(id.b + 10), bytes_load_be32(id.b + 12)));
 }
 
-static const char *describe_cause(const struct join *j, const char *event)
+static void start_rebalance(const struct join *j, const struct classic_member *m, const char *event)
 {
     struct slice stated = j->in->reason;
     if (stated.len > REASON_BYTES_MAX)
         stated.len = REASON_BYTES_MAX;
-    return arena_printf(&j->group->group->shard->scratch, "member " SLICE_FMT " %s%s" SLICE_FMT,
-                        SLICE_ARG(j->out->member_id), event, stated.len > 0 ? ": " : "", SLICE_ARG(stated));
+    struct group *g = j->group->group;
+    const char *cause = arena_printf(&g->shard->scratch, "%s%s" SLICE_FMT, event, stated.len > 0 ? ": " : "",
+                                     SLICE_ARG(stated));
+    rebalances_note(g, &m->base, cause);
+    classic_rebalance(j->group, arena_printf(&g->shard->scratch, "member " SLICE_FMT " %s",
+                                             SLICE_ARG(j->out->member_id), cause));
 }
 
 // Holds the request until the join phase ends.
@@ -56,7 +60,7 @@ static int16_t await_rebalance(const struct join *j, struct classic_member *m, c
     if (c->state == CLASSIC_PREPARING)
         classic_try_complete_join(c);
     else
-        classic_rebalance(c, describe_cause(j, event));
+        start_rebalance(j, m, event);
     return KE_NONE;
 }
 

@@ -169,6 +169,7 @@ static void start_join_phase(struct classic_group *c, const char *reason)
     struct shard *s = c->group->shard;
     log_info(s->log, "group", "rebalance started", "group=" SLICE_FMT " generation=%d members=%d reason=%s",
              SLICE_ARG(c->group->id), c->generation, roster_count(&c->roster), reason);
+    rebalances_note(c->group, NULL, reason);
     if (c->state == CLASSIC_COMPLETING) {
         LIST_FOR_EACH(it, &c->roster.members)
         {

@@ -3,6 +3,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/footprint.h"
+#include "core/group/outside_commit.h"
 
 int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_join_group_request *in,
                    struct kp_join_group_response *out)
@@ -160,14 +161,24 @@ static int16_t identify_leaver(const struct roster *r,
     return error;
 }
 
-static void leave_classic(struct classic_group *c, struct kp_leave_group_response *out)
+static const char *explain_leave(struct group *g, const struct member *m, const struct shard_call *call,
+                                 struct slice stated)
+{
+    if (group_client_is_tool(call->client_id) && !slice_equal(call->client_id, m->client_id))
+        return "removed by an administrator";
+    return rebalances_explain_leave(g, m, stated);
+}
+
+static void leave_classic(struct classic_group *c, const struct shard_call *call,
+                          const struct kp_leave_group_request *in, struct kp_leave_group_response *out)
 {
     int32_t before = roster_count(&c->roster);
     for (int32_t i = 0; i < out->members_count; i++) {
         struct member *m;
         out->members[i].error_code = identify_leaver(&c->roster, &out->members[i], &m);
         if (out->members[i].error_code == KE_NONE)
-            classic_remove_member(classic_member_of(m), "left");
+            classic_remove_member(classic_member_of(m),
+                                  explain_leave(c->group, m, call, in->members[i].reason));
         else if (classic_remove_pending(c, out->members[i].member_id))
             out->members[i].error_code = KE_NONE;
     }
@@ -177,14 +188,16 @@ static void leave_classic(struct classic_group *c, struct kp_leave_group_respons
         classic_try_complete_join(c);
 }
 
-static void leave_consumer(struct consumer_group *c, struct kp_leave_group_response *out)
+static void leave_consumer(struct consumer_group *c, const struct shard_call *call,
+                           const struct kp_leave_group_request *in, struct kp_leave_group_response *out)
 {
     int32_t before = roster_count(&c->roster);
     for (int32_t i = 0; i < out->members_count; i++) {
         struct member *m;
         out->members[i].error_code = identify_leaver(&c->roster, &out->members[i], &m);
         if (out->members[i].error_code == KE_NONE)
-            consumer_remove_member(consumer_member_of(m), "left");
+            consumer_remove_member(consumer_member_of(m),
+                                   explain_leave(c->group, m, call, in->members[i].reason));
     }
     if (roster_count(&c->roster) < before)
         consumer_members_removed(c);
@@ -202,8 +215,8 @@ int16_t group_leave(struct shard *s, struct shard_call *call, const struct kp_le
     }
     struct group *g = group_find(s, in->group_id);
     if (g && group_reconciled(g))
-        leave_consumer(group_reconciled(g), out);
+        leave_consumer(group_reconciled(g), call, in, out);
     else if (g && g->classic)
-        leave_classic(g->classic, out);
+        leave_classic(g->classic, call, in, out);
     return KE_NONE;
 }

@@ -135,6 +135,7 @@ void consumer_remove_member(struct consumer_member *m, const char *reason)
     struct group *g = m->group->group;
     log_info(g->shard->log, "group", "member removed", "group=" SLICE_FMT " member=" SLICE_FMT " reason=%s",
              SLICE_ARG(g->id), SLICE_ARG(m->base.id), reason);
+    rebalances_note(g, &m->base, reason);
     consumer_write_member_tombstones(m);
     consumer_free_member(m);
 }

@@ -96,7 +96,7 @@ void consumer_leave(struct consumer_member *m, int32_t epoch)
     if (epoch == EPOCH_STATIC_LEAVE) {
         suspend(m);
     } else {
-        consumer_remove_member(m, "left");
+        consumer_remove_member(m, rebalances_explain_leave(c->group, &m->base, SLICE_NULL));
         consumer_members_removed(c);
     }
 }

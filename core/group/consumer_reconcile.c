@@ -157,6 +157,9 @@ bool consumer_advance(struct consumer_member *m, struct member_change change,
     struct consumer_group *c = m->group;
     if (change.details || change.subscription)
         consumer_write_member(m);
+    if (change.epoch)
+        rebalances_note(c->group, &m->base,
+                        m->current.epoch == EPOCH_JOIN ? "joined" : "changed its subscription or assignor");
     if (change.epoch || c->topics_version != group_shard_of(c->group->shard)->topics_version)
         consumer_update_epoch(c, change.epoch);
     consumer_update_target(c);

@@ -64,6 +64,9 @@ void consumer_update_epoch(struct consumer_group *c, bool changed)
     c->topics_version = group_shard_of(c->group->shard)->topics_version;
     if (!changed && !c->target_is_stale && hash == c->topics_hash)
         return;
+    rebalances_note(c->group, NULL,
+                    c->target_is_stale ? "the group switched protocols"
+                                       : "the subscribed topics or their partitions changed");
     c->target_is_stale = false;
     c->epoch++;
     c->topics_hash = hash;

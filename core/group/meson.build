@@ -25,6 +25,7 @@ group_sources = files(
   'outside_commit.c',
   'partition_set.c',
   'pattern.c',
+  'rebalances.c',
   'records.c',
   'roster.c',
   'settings.c',

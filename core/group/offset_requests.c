@@ -10,6 +10,7 @@
 #include "core/group/streams/streams.h"
 #include "core/group/mirror/switched_offsets.h"
 #include "core/metadata/mirror/mirrors.h"
+#include "core/protocol/lag_tags.h"
 #include "core/security/authorize.h"
 
 #define MEMBER_EPOCH_FROM 9      // version of OffsetCommit that knows the consumer protocol
@@ -275,7 +276,8 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
     if (c.transactional)
         journal_begin_transactional(&s->journal, c.producer_id, c.producer_epoch);
     bool has_mirrors = mirror_count(s->image) > 0;
-    time_ms consumed_at = is_reset(call, &c) ? g->consumed_at : s->wall;
+    bool resets = is_reset(call, &c);
+    time_ms consumed_at = resets ? g->consumed_at : s->wall;
     struct kp_unknown_tags tags = first_use_tags(g, &c, call->arena);
     for (size_t i = 0; i < c.count; i++) {
         const commit_partition *p = c.accepted[i].partition;
@@ -295,6 +297,8 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
         if (c.transactional)
             offsets_write_pending(g, c.producer_id, topic_name(c.accepted[i].topic), p->partition_index,
                                   &value);
+        else if (!resets)
+            offsets_advance(g, topic_name(c.accepted[i].topic), p->partition_index, &value);
         else
             offsets_write(g, topic_name(c.accepted[i].topic), p->partition_index, &value);
     }
@@ -360,6 +364,7 @@ static void fetch_all(struct group *g, struct shard_call *call, const offset_que
 {
     bool for_mirror = kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR);
     bool with_ages = !for_mirror && kp_tag_has(&in->unknown_tags, KP_TAG_COMMIT_AGE);
+    bool with_rates = kp_tag_has(&in->unknown_tags, KP_TAG_PROGRESS);
     if (with_ages)
         tell_age(g->shard, call, offsets_outside_commit_time(g), &out->unknown_tags);
     out->topics = ARENA_ARRAY(call->arena, out->topics, hmap_count(&g->offsets));
@@ -381,6 +386,9 @@ static void fetch_all(struct group *g, struct shard_call *call, const offset_que
             tell_origin(g->shard, call, &stored->items[i], &to->partitions[i]);
         for (int32_t i = 0; with_ages && i < stored->count; i++)
             tell_age(g->shard, call, stored->items[i].committed_at, &to->partitions[i].unknown_tags);
+        for (int32_t i = 0; with_rates && i < stored->count; i++)
+            kp_tag_add_progress(&to->partitions[i].unknown_tags,
+                                offsets_read_per_hour(&stored->items[i], g->shard->wall), call->arena);
     }
 }
 
@@ -404,6 +412,15 @@ static int16_t fetch_topic(struct shard *s, struct group *g, struct shard_call *
     return error;
 }
 
+static void tell_rebalances(struct group *g, struct shard_call *call, offset_result *out)
+{
+    struct kp_describe_broker_stats_response_group row;
+    kp_describe_broker_stats_response_group_init(&row);
+    row.rebalances_last_hour = rebalances_last_hour(g, g->shard->wall);
+    rebalances_list(g, &g->shard->scratch, &row);
+    kp_tag_add_rebalances(&out->unknown_tags, row, call->arena);
+}
+
 int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offset_query *in,
                             offset_result *out)
 {
@@ -419,6 +436,8 @@ int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offs
         if (in->member_epoch != m->current.epoch)
             return stale_epoch_error(m);
     }
+    if (g && kp_tag_has(&in->unknown_tags, KP_TAG_REBALANCES))
+        tell_rebalances(g, call, out);
     if (in->topics_count < 0) {
         if (g)
             fetch_all(g, call, in, out);

@@ -113,6 +113,7 @@ static void store(struct group *g, struct committed_offset *o, const struct kp_o
         g->last_stored_at = value->commit_timestamp;
     o->epoch = value->leader_epoch;
     o->offset = value->offset;
+    o->read = (struct progress){0};
     o->committed_at = value->commit_timestamp;
     g->consumed_at = o->committed_at > g->consumed_at ? o->committed_at : g->consumed_at;
     o->expires_at = value->expire_timestamp;
@@ -145,15 +146,44 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
     }
 }
 
-void offsets_write(struct group *g, struct slice topic, partition_id partition,
-                   const struct kp_offset_commit_value *value)
+static void write_record(struct group *g, struct slice topic, partition_id partition,
+                         const struct kp_offset_commit_value *value)
 {
     int16_t version = value && value->expire_timestamp != -1 ? RECORD_VERSION_WITH_EXPIRY : RECORD_VERSION;
     group_write(g, (struct record_key){RECORD_OFFSET, topic, partition}, value, version);
     if (!value)
         journal_boundary(&g->shard->journal); // deletions need not be atomic, and there may be very many
     g->offsets_position = g->shard->journal.position;
+}
+
+void offsets_write(struct group *g, struct slice topic, partition_id partition,
+                   const struct kp_offset_commit_value *value)
+{
+    write_record(g, topic, partition, value);
     offsets_replay(g, topic, partition, value);
+}
+
+static struct progress read_up_to(const struct committed_offset *before, log_offset offset, time_ms time)
+{
+    struct progress read = before->read;
+    if (before->committed_at > 0 && time > 0)
+        progress_add(&read, before->offset, offset, time - before->committed_at);
+    return read;
+}
+
+void offsets_advance(struct group *g, struct slice topic, partition_id partition,
+                     const struct kp_offset_commit_value *value)
+{
+    write_record(g, topic, partition, value);
+    struct committed_offset *o = find_or_add(g, &g->offsets, topic, partition);
+    struct progress read = read_up_to(o, value->offset, value->commit_timestamp);
+    store(g, o, value);
+    o->read = read;
+}
+
+int64_t offsets_read_per_hour(const struct committed_offset *o, time_ms now)
+{
+    return progress_per_hour(&o->read, o->committed_at > 0 ? now - o->committed_at : now);
 }
 
 static void free_pending(struct pending_offsets *p)
@@ -250,6 +280,7 @@ static void commit_pending(struct pending_offsets *p)
                 continue;
             struct committed_offset replaced = *o;
             *o = t->items[i];
+            o->read = read_up_to(&replaced, o->offset, o->committed_at);
             t->items[i] = replaced; // freed with the rest
         }
     }

@@ -3,6 +3,7 @@
 #ifndef KRAFT_GROUP_OFFSETS_H
 #define KRAFT_GROUP_OFFSETS_H
 
+#include "core/base/progress.h"
 #include "core/group/state.h"
 #include "core/protocol/copied_offset.h"
 #include "core/protocol/gen/offset_commit_value.h"
@@ -18,6 +19,7 @@ struct committed_offset {
     uint64_t order;        // of its record in the log
     struct offset_origin origin;
     struct slice before_drill; // owned; empty unless it was committed in a drill (drill_offsets.h)
+    struct progress read;      // by the commits of consumers; in memory only
 };
 
 struct topic_offsets {
@@ -44,6 +46,10 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
                     const struct kp_offset_commit_value *value);
 void offsets_write(struct group *g, struct slice topic, partition_id partition,
                    const struct kp_offset_commit_value *value);
+// offsets_write for a consumer, whose step from the previous offset counts as reading.
+void offsets_advance(struct group *g, struct slice topic, partition_id partition,
+                     const struct kp_offset_commit_value *value);
+int64_t offsets_read_per_hour(const struct committed_offset *o, time_ms now); // -1: unknown
 void offsets_free(struct group *g);
 bool offsets_exist(const struct group *g); // committed or pending
 // When a consumer that assigns partitions itself last committed; 0 if members have had the group since.

@@ -33,6 +33,7 @@ struct group *group_find_or_add(struct shard *s, struct slice id)
     text_set(&g->id, id);
     hmap_init_for_peers(&g->offsets, HMAP_SLICE);
     list_init(&g->pending);
+    list_init(&g->rebalances.causes.items);
     group_charge(g, FOOTPRINT_GROUP_BYTES + (int64_t)id.len);
     hmap_put(&group_shard_of(s)->groups, g->id, g);
     return g;
@@ -45,6 +46,7 @@ void group_free(struct group *g)
     streams_free(g->streams);
     share_group_free(g->share);
     offsets_free(g);
+    rebalances_free(g);
     group_charge(g, -(FOOTPRINT_GROUP_BYTES + (int64_t)g->id.len));
     MUST(g->bytes == 0);
     leftover_remove(g->shard, &g->leftover);
@@ -161,6 +163,7 @@ static struct shard *create(void)
     struct group_shard *gs = mem_zalloc(sizeof *gs);
     shard_init(&gs->shard);
     hmap_init_for_peers(&gs->groups, HMAP_SLICE);
+    list_init(&gs->rebalance_causes.items);
     hmap_init_for_peers(&gs->pending, HMAP_U64);
     offset_history_init(&gs->history);
     gs->deletion_position = SHARD_POSITION_LOADED;

@@ -6,6 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/group/group.h"
 #include "core/group/names.h"
+#include "core/group/rebalances.h"
 #include "core/group/undo/offset_history.h"
 #include "core/group/settings.h"
 #include "core/metadata/image.h"
@@ -25,6 +26,7 @@ struct group_shard {
     uint64_t deletion_position;     // journal position of the last deletion of a group
     log_offset
         downgrade_offset; // while loading: the offset after the last consumer group's tombstone; 0 none
+    struct rebalance_causes rebalance_causes;
 };
 
 // At most one of `classic`, `consumer`, `streams` and `share` is set. With none, the group only stores
@@ -45,6 +47,7 @@ struct group {
     int64_t bytes;                   // charged to the shard; see footprint.h
     time_ms changed_at;              // last change of state or epoch; -1 unknown
     time_ms consumed_at;             // last commit that is not known to be a tool's reset; 0 none
+    struct rebalances rebalances;
 };
 
 static inline struct group_shard *group_shard_of(struct shard *s)

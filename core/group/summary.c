@@ -129,10 +129,11 @@ static void list_offsets(const struct group *g, struct group_summary *s, group_r
         for (int32_t i = 0; topic && offsets_of(g, t->name) && i < t->count; i++) {
             if (t->items[i].committed_at > row->commit_time_ms)
                 row->commit_time_ms = t->items[i].committed_at;
-            row->offsets[row->offsets_count++] =
-                (struct kp_describe_broker_stats_response_position){.topic_id = topic_id(topic),
-                                                                    .partition_index = t->items[i].partition,
-                                                                    .offset = t->items[i].offset};
+            row->offsets[row->offsets_count++] = (struct kp_describe_broker_stats_response_position){
+                .topic_id = topic_id(topic),
+                .partition_index = t->items[i].partition,
+                .offset = t->items[i].offset,
+                .read_per_hour = s->detailed ? offsets_read_per_hour(&t->items[i], s->now) : -1};
         }
     }
 }
@@ -189,5 +190,8 @@ void group_summarize(struct shard *s, struct group_summary *summary)
         if (group_reconciled(g) || g->classic || g->share)
             list_members(g, summary, row);
         list_offsets(g, summary, row);
+        row->rebalances_last_hour = rebalances_last_hour(g, summary->now);
+        if (summary->detailed)
+            rebalances_list(g, summary->arena, row);
     }
 }

@@ -12,11 +12,13 @@
 struct group_summary {
     struct kp_describe_broker_stats_response *out; // groups and what was left out are filled
     struct arena *arena;                           // holds them
-    size_t capacity;                               // of out->groups
-    int32_t offsets_left, members_left;            // how many more may be listed
-    int32_t groups_max;                            // with members, and as many without
-    int32_t groups_listed[2];                      // without members, and with
-    size_t assignment_bytes;                       // listed so far
+    time_ms now;
+    bool detailed;                      // with the rates of reading, and the causes of rebalances
+    size_t capacity;                    // of out->groups
+    int32_t offsets_left, members_left; // how many more may be listed
+    int32_t groups_max;                 // with members, and as many without
+    int32_t groups_listed[2];           // without members, and with
+    size_t assignment_bytes;            // listed so far
 };
 
 void group_summarize(struct shard *s, struct group_summary *summary); // changes nothing in the shard

@@ -10,6 +10,7 @@
 #include "core/console/undo/entries_query.h"
 #include "core/metrics/exposition.h"
 #include "core/console/console_client.h"
+#include "core/console/day_query.h"
 #include "core/console/reading.h"
 #include "core/monitor/restart_check.h"
 #include "core/console/schemas.h"
@@ -70,10 +71,13 @@ static const struct route {
     {"/api/v1/uncopied", CONSOLE_API, .table = &table_uncopied},
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
+    {"/api/v1/rebalances", CONSOLE_API, .table = &table_rebalances},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},
     {"/api/v1/shares", CONSOLE_API, .table = &table_shares},
     {"/api/v1/configs", CONSOLE_API, .table = &table_configs},
     {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
+    {"/api/v1/users", CONSOLE, .handle = users_serve},
+    {"/api/v1/quotas", CONSOLE, .handle = quotas_serve},
     {"/api/v1/acls", CONSOLE, .handle = acls_serve},
     {"/api/v1/entries", CONSOLE, .handle = entries_serve},
     {"/api/v1/timeline", CONSOLE, .handle = timeline_serve},
@@ -81,6 +85,7 @@ static const struct route {
     {"/api/v1/readers", CONSOLE_API, .handle = readers_serve},
     {"/api/v1/broker-configs", CONSOLE, .handle = broker_configs_serve},
     {"/api/v1/history", CONSOLE_API, .handle = history_serve},
+    {"/api/v1/day", CONSOLE_API, .handle = day_serve},
     {"/api/v1/actions", CONSOLE, .handle = action_serve},
     {"/api/v1/viewer", CONSOLE, .handle = viewer_describe},
     {"/api/v1/login", CONSOLE, .handle = viewer_log_in},

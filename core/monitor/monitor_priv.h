@@ -109,7 +109,7 @@ void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call
 
 // Each replies to the call, now or later.
 typedef void route_handler(struct monitor *m, struct http_call *call);
-route_handler restart_check_start, overview_serve, acls_serve;
+route_handler restart_check_start, overview_serve, acls_serve, users_serve, quotas_serve;
 route_handler action_serve, history_serve, clients_serve, readers_serve, broker_configs_serve;
 void action_stop_all(struct monitor *m); // their requests end with ERR_CANCELED
 void metrics_render(struct monitor *m, struct strbuf *out);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "core/base/mem.h"
+#include "core/console/day_query.h"
 #include "core/monitor/monitor_priv.h"
 #include "core/protocol/gen/apis.h"
 #include "core/server/link/outbound.h"
@@ -16,7 +17,8 @@
 
 static bool is_watched(const struct monitor *m)
 {
-    return monitor_now(m) < m->survey.watched_until || !list_is_empty(&m->waiting);
+    return monitor_now(m) < m->survey.watched_until || !list_is_empty(&m->waiting) ||
+           !list_is_empty(&m->survey.day_queries);
 }
 
 static void count_answer(struct monitor *m)
@@ -151,7 +153,8 @@ static void ask_for_reports(struct monitor *m)
     monitor_refresh_image(m);
     struct round *r = s->running = round_create(m);
     r->detailed = is_watched(m);
-    r->opening = r->detailed && !s->latest->detailed;
+    r->with_plots = r->detailed && survey_wants_plots(m);
+    day_queries_ask(m, r);
     r->quorum.with_observers = r->detailed;
     r->time = node_wall(m->opts.node);
     s->second_step = false;
@@ -165,6 +168,8 @@ static void ask_for_reports(struct monitor *m)
                                  .traffic = true,
                                  .mirrors = true,
                                  .plots_limit = survey_plots_limit(r),
+                                 .days = r->days,
+                                 .days_count = r->days_count,
                                  .rows_limit = m->config->http.group_offsets_max};
         report->asked = (local || (r->detailed && !report->broker->fenced)) &&
                         survey_peer_ask(m, report->broker, &request);
@@ -250,11 +255,13 @@ static void finish_round(struct monitor *m)
     s->latest = s->running;
     s->running = NULL;
     round_measure_lag(s->latest);
-    if (s->latest->opening)
+    if (s->latest->with_plots)
         survey_join_plots(m);
     record_traffic(m);
     if (m->broker)
         history_record(&s->own, s->previous, s->latest, monitor_now(m));
+    day_record(&s->day, &s->own, monitor_now(m));
+    day_queries_answer(m, s->latest);
     if (s->latest->detailed) {
         history_record(&s->series, s->previous, s->latest, monitor_now(m));
     } else if (s->previous->detailed) {
@@ -309,6 +316,8 @@ void survey_init(struct monitor *m)
     hmap_init(&m->survey.peers, HMAP_U64);
     history_init(&m->survey.series, HISTORY_OF_ALL);
     history_init(&m->survey.own, m->config->id);
+    day_init(&m->survey.day);
+    list_init(&m->survey.day_queries);
 }
 
 void survey_start(struct monitor *m)
@@ -327,6 +336,8 @@ void survey_stop(struct monitor *m)
     round_free(s->latest);
     round_free(s->previous);
     hmap_fini(&s->peers);
+    day_queries_cancel(m);
+    day_fini(&s->day);
     history_fini(&s->own);
     history_fini(&s->series);
 }

@@ -13,7 +13,7 @@
 
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"
-#include "core/console/time_series.h"
+#include "core/console/day_series.h"
 #include "core/monitor/problems_query.h"
 #include "core/monitor/quorum_query.h"
 #include "core/protocol/mirror_report.h"
@@ -79,6 +79,7 @@ struct offset_lag {
     int64_t lag, lag_ms;
     struct offset_lag *next; // with the same leader
     int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
+    int64_t read_per_hour, written_per_hour;
 };
 
 struct group_lag {
@@ -116,6 +117,7 @@ struct backlog {
     } key;
     log_offset end;
     int64_t age_ms; // of the first record, when the leader was asked
+    int64_t written_per_hour;
     mono_us asked;
 };
 
@@ -140,7 +142,9 @@ struct round {
     struct arena arena;
     const struct image *image; // at its start; one reference
     bool detailed;
-    bool opening; // it is the first detailed one
+    bool with_plots;                                   // it asks for the last ten minutes of all
+    struct kp_describe_broker_stats_request_day *days; // and for a day of these
+    int32_t days_count;
     time_ms time; // of its start
     struct quorum_query quorum;
     struct problems_query problems; // only if the round is detailed
@@ -175,7 +179,14 @@ struct survey {
     uint64_t history_count;                       // points ever added
     struct history series;     // of all brokers, topics and groups; empty while no console is open
     struct history own;        // of what this broker leads and coordinates
-    struct plot_source source; // gives that to the consoles
+    struct day day;            // the same for a day
+    struct plot_source source; // gives both to the consoles
+    struct list day_queries;   // calls that wait for a round
+    struct {
+        mono_us opened, next_try;
+        int32_t brokers; // whose past is in `series`
+        time_ms time;    // of the round that brought it
+    } join;
 };
 
 void survey_init(struct monitor *m);
@@ -206,8 +217,9 @@ void round_measure_lag(const struct round *r); // once the answers are in
 
 // survey_plots.c
 void survey_offer_plots(struct monitor *m);
+bool survey_wants_plots(const struct monitor *m); // in a detailed round that begins now
 int32_t survey_plots_limit(const struct round *r);
-// After an opening round: fills `series` and `history`, and gives `previous` the brokers' baselines.
+// After a round with plots: fills `series` and `history`, and gives `previous` the brokers' baselines.
 void survey_join_plots(struct monitor *m);
 
 // survey_shares.c: after round_list_offsets, fills `shares` and gives the share groups their offsets.

@@ -37,7 +37,7 @@ static void list_backlogs(struct round *r, struct report *leader, mono_us now)
     struct backlog *all = arena_alloc(&r->arena, (size_t)leader->offsets_count * sizeof *all);
     size_t count = 0;
     for (const struct offset_lag *o = leader->offsets; o; o = o->next)
-        all[count++] = (struct backlog){key_of(o), UNKNOWN, UNKNOWN, now};
+        all[count++] = (struct backlog){key_of(o), UNKNOWN, UNKNOWN, UNKNOWN, now};
     qsort(all, count, sizeof *all, compare_keys);
     leader->backlogs = all;
     for (size_t i = 0; i < count; i++)
@@ -80,6 +80,7 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
         if (b->end >= 0)
             continue;
         b->end = response->backlogs[taken].end_offset;
+        b->written_per_hour = response->backlogs[taken].written_per_hour;
         b->age_ms = response->backlogs[taken++].age_ms;
     }
 }
@@ -89,6 +90,7 @@ static void measure(struct offset_lag *o, const struct backlog *b, mono_us now)
     if (!b || b->end < 0)
         return;
     o->end = b->end;
+    o->written_per_hour = b->written_per_hour;
     if (o->committed < 0) {
         o->lag = o->lag_ms = o->end == 0 ? 0 : UNKNOWN;
         return;

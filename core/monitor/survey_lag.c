@@ -10,14 +10,14 @@ void report_add_offset(struct report *leader, struct offset_lag *o)
 }
 
 static void add_offset(struct round *r, struct group_lag *g, const struct image_topic *t, partition_id index,
-                       log_offset committed)
+                       log_offset committed, int64_t read_per_hour)
 {
     const struct image_partition *p = t && index >= 0 ? topic_partition(t, index) : NULL;
     if (!p)
         return;
     struct offset_lag *o = &g->offsets[g->offsets_count++];
     struct report *leader = round_report(r, p->leader);
-    *o = (struct offset_lag){t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0};
+    *o = (struct offset_lag){t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0, read_per_hour, UNKNOWN};
     if (leader)
         report_add_offset(leader, o);
 }
@@ -61,13 +61,13 @@ static void add_topic(struct round *r, struct group_lag *g, const struct read_to
         partition_id index = read->commits[i].partition_index;
         if (read->commits[i].offset < 0 || index < 0 || index >= count || (committed && committed[index]))
             continue;
-        add_offset(r, g, read->topic, index, read->commits[i].offset);
+        add_offset(r, g, read->topic, index, read->commits[i].offset, read->commits[i].read_per_hour);
         if (committed)
             committed[index] = true;
     }
     for (partition_id index = 0; committed && index < count; index++)
         if (!committed[index])
-            add_offset(r, g, read->topic, index, UNKNOWN);
+            add_offset(r, g, read->topic, index, UNKNOWN, UNKNOWN);
 }
 
 // `spare` is how many more partitions without a commit the round may list.

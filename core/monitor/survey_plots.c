@@ -2,7 +2,8 @@
 // Hands this broker's plots to a console that opens, and joins those of all brokers when one opens here.
 #include "core/monitor/monitor_priv.h"
 
-#define PLOTS_MAX 50000 // of each kind from all brokers together, which is at most 150 MB
+#define PLOTS_MAX 50000            // of each kind from all brokers together, which is at most 150 MB
+#define PLOTS_US (600 * SECOND_US) // that they cover
 
 // A report that is only a moment old would give a spike.
 static const struct report *own_baseline(const struct monitor *m)
@@ -39,12 +40,16 @@ static struct slice encode_traffic(const stats_response *from, struct arena *are
     return kp_message_encode_into(type, &traffic, bytes, 0) == 0 ? slice_of(bytes, size) : SLICE_NULL;
 }
 
-static void describe(struct plot_source *source, int32_t limit, struct arena *arena, stats_response *out)
+static void describe(struct plot_source *source, const stats_request *in, struct arena *arena,
+                     stats_response *out)
 {
     const struct monitor *m = LIST_ENTRY(source, struct monitor, survey.source);
     if (m->stopped)
         return;
-    history_export(&m->survey.own, monitor_now(m), limit, arena, out);
+    day_export(&m->survey.day, &m->survey.own, in, arena, out);
+    if (in->plots_limit <= 0)
+        return;
+    history_export(&m->survey.own, monitor_now(m), in->plots_limit, arena, out);
     const struct report *baseline = own_baseline(m);
     if (!baseline)
         return;
@@ -59,9 +64,26 @@ void survey_offer_plots(struct monitor *m)
         m->broker->plots = &m->survey.source;
 }
 
+static int32_t count_answers(const struct round *r)
+{
+    int32_t count = 0;
+    for (int32_t i = 0; i < r->reports_count; i++)
+        count += r->reports[i].answered;
+    return count;
+}
+
+// A console asks when it opens, and again when a broker answers that did not then.
+bool survey_wants_plots(const struct monitor *m)
+{
+    const struct survey *s = &m->survey;
+    return !s->latest->detailed ||
+           (count_answers(s->latest) > s->join.brokers && monitor_now(m) >= s->join.next_try &&
+            monitor_now(m) < s->join.opened + PLOTS_US);
+}
+
 int32_t survey_plots_limit(const struct round *r)
 {
-    return r->opening ? PLOTS_MAX / r->reports_count : 0;
+    return r->with_plots ? PLOTS_MAX / r->reports_count : 0;
 }
 
 static void take_baseline(struct round *previous, const struct report *now)
@@ -77,9 +99,20 @@ static void take_baseline(struct round *previous, const struct report *now)
 void survey_join_plots(struct monitor *m)
 {
     struct survey *s = &m->survey;
+    mono_us now = monitor_now(m);
+    if (!s->previous->detailed) {
+        s->join.opened = s->join.next_try = now;
+    } else if (count_answers(s->latest) <= s->join.brokers) {
+        s->join.next_try = now + (now - s->join.opened); // the plots may be what makes a broker late
+        return;
+    }
+    s->join.brokers = count_answers(s->latest);
+    s->join.time = s->latest->time;
+    history_fini(&s->series);
+    history_init(&s->series, HISTORY_OF_ALL);
     for (int32_t i = 0; i < s->latest->reports_count; i++)
         take_baseline(s->previous, &s->latest->reports[i]);
-    history_join(&s->series, s->latest, monitor_now(m));
+    history_join(&s->series, s->latest, now);
     for (s->history_count = 0; s->history_count < s->series.count; s->history_count++)
         history_total(&s->series, s->history_count, &s->history[s->history_count]);
 }

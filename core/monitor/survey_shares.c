@@ -63,7 +63,11 @@ static void add_offsets(struct round *r)
                                  .finished = s->state->finished,
                                  .end = UNKNOWN,
                                  .lag = UNKNOWN,
-                                 .lag_ms = UNKNOWN};
+                                 .lag_ms = UNKNOWN,
+                                 .read_per_hour = UNKNOWN,
+                                 .written_per_hour = UNKNOWN};
+        if (leader && leader->answered && !leader->stats.share_windows_partial)
+            o->read_per_hour = 0; // unless it has a window
         s->offset = o;
         s->leader = leader;
         if (leader && o->committed >= 0)
@@ -79,8 +83,10 @@ static void add_windows(struct round *r, const struct report *leader)
             .group = w->group, .topic_id = w->topic_id, .partition_index = w->partition_index};
         int32_t at = lower_bound(r, &key);
         if (at < r->shares_count && compare_states(r->shares[at].state, &key) == 0 &&
-            r->shares[at].leader == leader)
+            r->shares[at].leader == leader) {
             r->shares[at].window = w;
+            r->shares[at].offset->read_per_hour = w->read_per_hour;
+        }
     }
 }
 

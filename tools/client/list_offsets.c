@@ -7,6 +7,7 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/protocol/lag_tags.h"
 #include "core/protocol/repeats.h"
 #include "tools/client/ask.h"
 
@@ -39,6 +40,8 @@ static const void *build(const struct kclient_part *part)
         p->timestamp = l->query.timestamp;
         if (l->query.searches_from)
             kp_tag_add_search_from_offset(&p->unknown_tags, row->from, part->arena);
+        if (l->query.with_rate)
+            kp_tag_add_flag(&p->unknown_tags, KP_TAG_PROGRESS, part->arena);
     }
     return arena_dup(part->arena, &q, sizeof q);
 }
@@ -58,6 +61,7 @@ static void take(const struct kclient_part *part, const void *response)
             row->offset = p->offset;
             row->timestamp = p->timestamp;
             row->epoch = p->leader_epoch;
+            row->per_hour = kp_tag_get_progress(&p->unknown_tags);
         }
     }
 }
@@ -115,7 +119,7 @@ int kclient_list_offsets(struct kclient *c, struct kclient_offset_query query, s
     struct kclient_item *items = mem_calloc(count + 1, sizeof *items);
     size_t asked = 0;
     for (size_t i = 0; i < count; i++) {
-        rows[i].offset = rows[i].timestamp = rows[i].epoch = -1;
+        rows[i].offset = rows[i].per_hour = rows[i].timestamp = rows[i].epoch = -1;
         rows[i].item.data = sorted[i] = &rows[i];
     }
     qsort((void *)sorted, count, sizeof(struct kclient_offset *), by_search);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The console's pages: polls api/v1, draws the summary and the plots, and chooses the tables.
+// The console's pages: polls api/v1, draws the summary, and chooses the plots and the tables.
 
 const POLL_MS = 2000, HISTORY_MS = 600000;
 
@@ -8,7 +8,6 @@ const POLL_MS = 2000, HISTORY_MS = 600000;
 let overview = {}, traffic = [], cards = [], timer;
 let subject = null; // of a broker's, topic's or group's page: {kind, name, history}
 let recordsPanel = null;
-let pointer = null; // position over a plot, from 0 to 100
 
 function showHealth(className, headline, ...details) {
   byId('health').className = className;
@@ -28,7 +27,8 @@ function drawSummary() {
   const {totals, quorum} = overview, tiered = totals.remote_size_reported !== null;
   const links = problems.map(problem => el('a', {href: `#${problem.table}`, title: `${problem.detail}\nNext: ${problem.next}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
-  if (worst) showHealth(worst.severity, ...links, `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : []);
+  const others = links.slice(1).map(other => span('', 'Also: ', other));
+  if (worst) showHealth(worst.severity, links[0], `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : [], ...others);
   else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.', ...repairs);
   const total = (label, value, className = '') => el('div', {class: className}, el('dt', {}, label), el('dd', {}, value));
   const share = (label, part, whole) => total(label, `${part} / ${whole}`, part < whole ? 'warning' : '');
@@ -72,9 +72,11 @@ const SUBJECTS = {
       ...row.protected ? [el('a', {href: hashOf({topic: row.topic, tab: 'config'})}, el('b', {}, 'protected'))] : [], ...rateFacts(row)],
   },
   group: {
-    tabs: {overview: ['offsets', 'shares', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
+    tabs: {overview: ['offsets', 'shares', 'rebalances', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
     facts: row => [state(row.state), span('', `${row.protocol} protocol`), counted(row.members, 'member'), counted(row.topics, 'topic'),
       span('', 'lag ', el('b', {}, atLeast(row.lag, row.lag_reported, count))), ...row.lag_ms === null ? [] : [fact(row.lag_ms, duration, 'behind')],
+      ...row.outlook === null ? [] : [outlook(row.outlook, row)], fact(row.read_rate, perSecond, 'read'), fact(row.write_rate, perSecond, 'written'),
+      ...row.rebalances_last_hour ? [span('', counted(row.rebalances_last_hour, 'rebalance'), ' in the last hour')] : [],
       ...row.commit_age_ms === null ? [] : [span('', 'last commit ', el('b', {}, recently(row.commit_age_ms)))],
       span('', 'coordinator ', brokerLink(row.coordinator))],
   },
@@ -90,41 +92,20 @@ async function loadSubject(shown) {
   byId('actions').hidden = !row;
 }
 
-// A latency is drawn as zero while there are no requests; other unknown values are left out.
-function plot([label, field, format, lower]) {
-  const all = subject?.history ?? traffic, points = all.filter(point => point[field] !== null || format === latency);
-  const last = all.at(-1), length = Math.max(60000, last ? last.time - all[0].time : 0);
-  const x = point => 100 - 100 * (last.time - point.time) / length, peak = Math.max(0, ...points.map(point => point[field]));
-  const picked = pointer === null ? null : points.find(point => x(point) >= pointer), shown = picked ?? last, value = shown?.[field] ?? null;
-  const line = name => curve(points.map(point => [x(point), point[name] ?? 0]), peak), picture = line(field), second = lower && line(lower).querySelector('.line');
-  if (second) picture.append(fill(second, {class: 'line lower'}, []));
-  if (picked) picture.append(svg('path', {class: 'line cursor', d: `M${x(picked)} 0V100`}));
-  const caption = el('figcaption', {},
-    span('', label), span('', picked ? new Date(picked.time).toLocaleTimeString() : `last ${Math.round(length / 60000)} min`),
-    el('b', {}, value === null ? '–' : atLeast(shown.partial && format !== latency ? null : value, value, format)),
-    span('', lower && value !== null ? `median ${format(shown[lower])}` : `peak ${format(peak)}`));
-  return el('figure', {class: `plot ${field}`, title: PLOT_HINTS[field] ?? ''}, caption, picture);
-}
-
-const drawPlots = () => patch(byId('plots'), (SUBJECTS[subject?.kind]?.plots ?? NODE_PLOTS).map(plot));
-
-function followPointer(event) {
-  const box = event.target.closest('.plot')?.getBoundingClientRect();
-  pointer = box ? 100 * (event.clientX - box.left) / box.width : null;
-  drawPlots();
-}
-
 // ---- polling and navigation
 
 async function refresh() {
   if (document.hidden) return;
   try {
+    const joined = overview.traffic_joined;
     overview = await get('overview', {since: traffic.at(-1)?.time ?? 0});
+    if (traffic.length && overview.traffic_joined !== joined) traffic = (await get('overview')).traffic; // a late broker has brought its past
     const newest = traffic.at(-1)?.time ?? 0;
     traffic = [...traffic, ...overview.traffic.filter(point => point.time > newest)].filter(point => point.time > overview.time - HISTORY_MS);
     if (!viewer.ways || document.body.className || !overview.quorum) await viewer.explore(); // the node may have restarted
     document.body.className = '';
     drawSummary();
+    loadDay();
     if (subject) await loadSubject(subject);
     drawPlots();
     for (const card of cards) await card.load(); // one after the other, so that a page needs one connection
@@ -142,7 +123,7 @@ const capital = text => text[0].toUpperCase() + text.slice(1);
 function heading(kind, name, tab) {
   const {tabs, buttons} = SUBJECTS[kind], keys = Object.keys(tabs);
   const links = keys.map(key => el('a', {href: hashOf({[kind]: name, tab: key === 'overview' ? undefined : key}), 'aria-current': key === tab}, capital(key)));
-  return [el('h2', {class: 'title'}, span('soft', `${capital(kind)} `), el('bdi', {}, name)), el('div', {id: 'facts'}),
+  return [el('h2', {class: 'title'}, span('soft', `${capital(kind)} `), el('bdi', {}, visible(name))), el('div', {id: 'facts'}),
     el('div', {class: 'toolrow'}, el('nav', {class: 'tabs', 'aria-label': capital(kind)}, ...keys.length > 1 ? links : []), el('div', {id: 'actions'}, ...buttons(name)))];
 }
 
@@ -162,10 +143,11 @@ function navigate() {
   byId('cards').className = brief ? 'overview' : '';
   byId('summary').classList.toggle('short', !brief);
   byId('summary').classList.toggle('subject', Boolean(details));
-  byId('plots').hidden = !brief && !(details && tab === 'overview');
+  byId('plots').hidden = byId('spans').hidden = !brief && !(details && tab === 'overview');
   for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
   document.querySelector('header [aria-current=true]')?.scrollIntoView({block: 'nearest', inline: 'center'});
   scrollTo(0, 0);
+  loadDay();
   drawPlots();
   refresh();
 }
@@ -185,6 +167,8 @@ function pressKey(event) {
 }
 
 byId('plots').onpointermove = byId('plots').onpointerleave = followPointer;
+byId('span-minutes').onclick = () => chooseSpan(false);
+byId('span-day').onclick = () => chooseSpan(true);
 document.onvisibilitychange = refresh;
 document.onkeydown = pressKey;
 window.onresize = fitTables;

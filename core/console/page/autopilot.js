@@ -12,7 +12,7 @@ function loadBar(value, top, mean, label, className) {
   const filled = el('i'), tick = el('u'), share = part => `${Math.min(100, 100 * part / Math.max(top, 1))}%`;
   filled.style.width = share(value);
   tick.style.left = share(mean);
-  return el('td', {}, el('div', {class: `load ${className}`}, span('track', filled, ...mean ? [tick] : []), span('number', label)));
+  return el('div', {class: `load ${className}`, 'data-key': value}, span('track', filled, ...mean ? [tick] : []), span('number', label));
 }
 
 function loadRows(brokers) {
@@ -22,16 +22,17 @@ function loadRows(brokers) {
   return brokers.map(broker => {
     const measure = (key, format, className) => loadBar(broker[key], ...scales[key], format(broker[key]), broker.up ? className : 'idle');
     const disk = broker.disk_percent;
-    return el('tr', {}, el('td', {}, String(broker.broker), ...broker.rack === null ? [] : [span('soft aside', text(broker.rack))]),
-      el('td', {}, broker.up ? span('state good', 'up') : span('state critical', `down ${duration(broker.away_ms)}`)),
+    return [keyed(broker.broker, span('', String(broker.broker), ...broker.rack === null ? [] : [span('soft aside', text(broker.rack))])),
+      broker.up ? span('state good', 'up') : span('state critical', `down ${duration(broker.away_ms)}`),
       measure('replicas', count, 'busy'), measure('leaders', count, 'records_in'), measure('bytes', bytes, 'busy'), measure('traffic', rate, 'bytes_in'),
-      loadBar(disk ?? 0, 100, 0, disk === null ? '?' : `${disk}%`, !broker.up ? 'idle' : disk >= 90 ? 'critical' : disk >= 75 ? 'warning' : 'good'));
+      loadBar(disk ?? 0, 100, 0, disk === null ? '?' : `${disk}%`, !broker.up ? 'idle' : disk >= 90 ? 'critical' : disk >= 75 ? 'warning' : 'good')];
   });
 }
 
 class AutopilotPanel {
   constructor() {
     this.name = 'autopilot';
+    this.orders = {};
     this.node = el('div', {id: 'autopilot'});
   }
 
@@ -39,9 +40,10 @@ class AutopilotPanel {
     return el('section', {class: 'card'}, el('div', {class: 'head'}, el('h2', {}, title), ...aside), ...children);
   }
 
-  static table(heads, rows) {
-    for (const row of rows) heads.forEach((head, i) => row.cells[i].setAttribute('data-label', head));
-    return el('div', {class: 'scroll'}, el('table', {}, el('thead', {}, el('tr', {}, ...heads.map(head => el('th', {}, head)))), el('tbody', {}, ...rows)));
+  table(heads, rows) {
+    const box = sortableTable(heads.map(head => [head]), rows, this.orders[heads[0]] ??= {order: 0});
+    box.querySelector('.order').classList.add('field');
+    return box;
   }
 
   static summary({mode, paused, pinned, decided, doing, waits}) {
@@ -55,15 +57,15 @@ class AutopilotPanel {
   }
 
   draw(status) {
-    const {card, table, summary} = AutopilotPanel, {proposal, brokers, history} = status;
-    const row = (...cells) => el('tr', {}, ...cells.map(cell => el('td', {}, cell)));
+    const {card, summary} = AutopilotPanel, {proposal, brokers, history} = status;
+    const table = this.table.bind(this);
     const proposed = !proposal ? [] : [card('Would do', [span('soft', `${proposal.goal}: ${plural(proposal.partitions, 'move')}, ${bytes(proposal.bytes)} to copy`)],
       table(['Topic', 'Partition', 'From', 'To', 'Copy'],
-        proposal.moves.map(move => row(link('topic')(move.topic), String(move.partition), chips(move.from, {}), chips(move.to, {}), bytes(move.bytes)))))];
+        proposal.moves.map(move => [link('topic')(move.topic), String(move.partition), chips(move.from, {}), chips(move.to, {}), keyed(move.bytes, bytes(move.bytes))])))];
     patch(this.node, [summary(status),
       card('Load', [span('soft', 'The mark is the mean.')], table(['Broker', 'State', 'Replicas', 'Leaders', 'Stored', 'Traffic as leader', 'Fullest disk'], loadRows(brokers))),
       ...proposed,
-      card('Recent decisions', [], history.length ? table(['Time', 'Decision'], history.map(event => row(new Date(event.time_ms).toLocaleString(), event.message))) : el('p', {class: 'empty'}, 'None yet.'))]);
+      card('Recent decisions', [], history.length ? table(['Time', 'Decision'], history.map(event => [keyed(event.time_ms, new Date(event.time_ms).toLocaleString()), event.message])) : el('p', {class: 'empty'}, 'None yet.'))]);
     fitTables();
   }
 

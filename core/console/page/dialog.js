@@ -62,10 +62,7 @@ function rowList(label, addLabel, items, make) {
   return {node: el('fieldset', {}, el('legend', {}, label), list, more), read: () => [...rows.values()].map(read => read()).filter(Boolean)};
 }
 
-// `columns` are [label, class]; a row is a list of cells.
-const previewTable = (columns, rows) => el('div', {class: 'scroll preview'}, el('table', {},
-  el('thead', {}, el('tr', {}, ...columns.map(([label, className = '']) => el('th', {class: className}, label)))),
-  el('tbody', {}, ...rows.map(cells => el('tr', {}, ...cells.map((cell, i) => el('td', {class: columns[i][1] ?? '', 'data-label': columns[i][0]}, cell)))))));
+const previewTable = (columns, rows) => fill(sortableTable(columns, rows), {class: 'scroll preview'}, []);
 
 // ---- the dialog
 

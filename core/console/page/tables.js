@@ -21,10 +21,10 @@ const tone = name => Object.keys(TONES).find(key => TONES[key].includes(name)) ?
 const state = name => name === 'healthy' && !overview.quorum ? span('state idle', 'was healthy')
   : span(`state ${tone(name)}`, STATE_WORDS.get(name) ?? name[0].toLowerCase() + name.slice(1));
 const nameClass = value => String(value).length > UNBROKEN_CHARACTERS ? 'name long' : 'name';
-const titled = (value, title) => el('span', {class: nameClass(value), title}, value);
+const titled = (value, title) => el('span', {class: nameClass(value), title}, visible(String(value)));
 const text = value => titled(value, value);
 const host = address => text(address.replace(/^\//, '')); // Kafka's protocol has the slash of Java's addresses
-const link = kind => name => el('a', {class: nameClass(name), title: name, href: `#${new URLSearchParams({[kind]: name})}`}, name || '(empty)');
+const link = kind => name => el('a', {class: nameClass(name), title: name, href: `#${new URLSearchParams({[kind]: name})}`}, visible(name) || '(empty)');
 const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
 const word = name => name.toLowerCase().replaceAll('_', ' ');
 const command = line => el('code', {class: 'command'}, line);
@@ -112,6 +112,19 @@ const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
 
 const expired = records => records ? el('span', {class: 'state warning', title: 'Deleted before the group read them'}, count(records)) : span('soft', '–');
 
+const perSecond = value => `${count(value)}/s`;
+const quotaValue = (value, {quota}) => el('span', {title: value}, quota.endsWith('byte_rate') ? rate(value) : `${count(value)}${quota.endsWith('percentage') ? '%' : '/s'}`);
+NUMERIC.push(perSecond, quotaValue);
+const PROGRESS = [['Read', 'read_rate', perSecond, false], ['Written', 'write_rate', perSecond, false]];
+const OUTLOOK_TONES = {'caught up': 'good', 'keeping up': 'good', 'catching up': 'busy'};
+const outlook = (name, {catch_up_ms: ms}) => span(`state ${OUTLOOK_TONES[name] ?? 'warning'}`, ms ? `catches up in ${duration(ms)}` : name);
+
+function mirrorState(name, {source_reached: reached, problem, stopped}) {
+  if (name !== 'mirroring') return state(name);
+  if (!reached) return problem ? span('state critical', 'source not reached') : span('state busy', 'connecting');
+  return problem || stopped ? span('state warning', name) : state(name);
+}
+
 const RELEASE = ['Release', 'release', String, false];
 
 const TABLES = {
@@ -143,8 +156,14 @@ const TABLES = {
   },
   groups: {
     title: 'Groups', empty: 'There are no groups.', searchable: true, partial: unlisted('Groups'),
-    columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
-      ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Last commit', 'commit_age_ms', recently, false], ['Trend', 'lag_trend', trend]],
+    columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String, false], ['Coordinator', 'coordinator', String, false],
+      ['Members', 'members', count], ['Topics', 'topics', count, false], ...LAG, ...PROGRESS, ['Outlook', 'outlook', outlook],
+      ['Rebalances/h', 'rebalances_last_hour', count], ['Last commit', 'commit_age_ms', recently, false], ['Trend', 'lag_trend', trend]],
+  },
+  rebalances: {
+    title: 'Recent rebalances', empty: 'None is remembered.', partial: 'Rebalances may be missing: a coordinator has not reported them.',
+    columns: [['Group', 'group', link('group')], ['When', 'time_ms', time => titled(ago(time), new Date(time).toLocaleString())],
+      ['Generation', 'generation', String], ['Client', 'client_id', text], ['Host', 'host', host], ['Reason', 'reason', text]],
   },
   members: {
     title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
@@ -155,12 +174,12 @@ const TABLES = {
   offsets: {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
-      ['Expired', 'expired', expired, false], ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
+      ...PROGRESS, ['Expired', 'expired', expired, false], ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
   },
   shares: {
     title: 'Share partitions', empty: 'No share group reads a topic.', searchable: true, partial: unlisted('Partitions'), optional: true,
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Start', 'start_offset', offsetLink, false], ...LAG,
-      ['In flight', 'in_flight', count], ['Redelivered', 'redelivered', count], ['Oldest held', 'oldest_offset', offsetLink, false],
+      ...PROGRESS, ['In flight', 'in_flight', count], ['Redelivered', 'redelivered', count], ['Oldest held', 'oldest_offset', offsetLink, false],
       ['Held by', 'client_id', (client, row) => titled(client, `${row.member_id} on ${host(row.host ?? '').textContent}`), false],
       ['Dead letters', 'dead_letters_pending', deadLetters]],
   },
@@ -195,6 +214,14 @@ const TABLES = {
       ['Partitions', 'partitions', count], ['Topics', 'topics', text], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
       ['Producer', 'producer_id', (id, row) => `${id}, epoch ${row.producer_epoch}`], ['Coordinator', 'coordinator', String]],
   },
+  users: {
+    title: 'Users', empty: 'There are no SCRAM users. Those who log in by other means are not stored in the cluster.', searchable: true, command: () => 'users list',
+    columns: [['User', 'user', text], ['Mechanism', 'mechanism', String], ['Iterations', 'iterations', count]],
+  },
+  quotas: {
+    title: 'Quotas', empty: 'There are no quotas.', searchable: true, command: () => 'quotas list',
+    columns: [['User', 'user', text], ['Client', 'client_id', text], ['IP', 'ip', text], ['Quota', 'quota', String], ['Limit on each broker', 'value', quotaValue]],
+  },
   acls: {
     title: 'ACLs', empty: 'There are no ACLs.', searchable: true, command: () => 'acls list',
     actions: () => [actionButton('Add an ACL', () => editAcl(), 'primary')],
@@ -227,7 +254,7 @@ const TABLES = {
   },
   mirrors: {
     title: 'Mirrors', beside: ['mirrored', 'uncopied'], empty: 'This cluster mirrors no other.', command: () => 'mirror status', partial: 'A broker does not answer, so the lag may be larger.',
-    columns: [['Mirror', 'mirror', text], STATE, ['Source', 'source', text], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
+    columns: [['Mirror', 'mirror', text], ['State', 'state', mirrorState], ['Source', 'source', text], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
       ['Stopped', 'stopped', count], ...MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', text]],
   },
   mirrored: {
@@ -282,7 +309,7 @@ class Card {
     this.headers = this.columns.map(column => this.header(column));
     this.body = el('tbody');
     this.order = this.orderChoice();
-    this.table = el('div', {class: 'scroll', hidden: ''}, ...brief ? [] : [this.order], el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
+    this.table = el('div', {class: 'scroll', hidden: ''}, this.order, el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
     this.empty = el('p', {class: 'empty', hidden: ''});
     this.partial = el('p', {class: 'notice warning', hidden: ''}, this.type.partial ?? '');
     this.pager = el('div', {class: 'foot', hidden: ''}, el('span'), this.turner('Previous', -1), this.turner('Next', 1));

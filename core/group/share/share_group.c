@@ -90,6 +90,7 @@ void share_group_remove_member(struct share_group_member *m, const char *reason)
     log_info(c->group->shard->log, "group", "member removed",
              "group=" SLICE_FMT " member=" SLICE_FMT " reason=%s", SLICE_ARG(c->group->id),
              SLICE_ARG(m->base.id), reason);
+    rebalances_note(c->group, &m->base, reason);
     share_group_write_member_tombstones(m);
     share_group_free_member(m);
     share_group_update_epoch(c, true);

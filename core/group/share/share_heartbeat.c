@@ -74,6 +74,9 @@ static bool update_member(struct share_group_member *m, const struct shard_call 
         name_set_assign(&m->topics, in->subscribed_topic_names, in->subscribed_topic_names_count);
     if (details || subscription)
         share_group_write_member(m);
+    if (subscription)
+        rebalances_note(m->group->group, &m->base,
+                        in->member_epoch == EPOCH_JOIN ? "joined" : "changed its subscription");
     return subscription;
 }
 

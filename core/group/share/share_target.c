@@ -105,6 +105,8 @@ void share_group_update_epoch(struct share_group *c, bool changed)
     int64_t hash = hash_topics(topics);
     if (changed || hash != c->topics_hash ||
         (c->target_epoch >= c->epoch && !targets_cover_assignable(c, topics))) {
+        if (hash != c->topics_hash)
+            rebalances_note(c->group, NULL, "the subscribed topics or their partitions changed");
         c->topics_hash = hash;
         share_group_raise_epoch(c, 1);
     }

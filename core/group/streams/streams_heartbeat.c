@@ -444,6 +444,9 @@ static void stay(struct streams_member *m, struct shard_call *call, const heartb
     struct member_change change = update_member(m, call, in);
     if (change.details || change.epoch)
         streams_write_member(&m->base);
+    if (change.epoch)
+        rebalances_note(c->base.group, &m->base.base,
+                        m->base.current.epoch == EPOCH_JOIN ? "joined" : "changed its metadata");
     streams_update_epoch(&c->base, change.epoch);
     const char *delay = streams_update_target(c);
     bool reassigned = consumer_reconcile(&m->base, false, owned);

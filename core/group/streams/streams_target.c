@@ -28,6 +28,9 @@ void streams_update_epoch(struct consumer_group *base, bool changed)
         t->hash != base->topics_hash)
         log_warn(base->group->shard->log, "group", "streams group is not ready",
                  "group=" SLICE_FMT " reason=%s", SLICE_ARG(base->group->id), t->detail.text);
+    rebalances_note(base->group, NULL,
+                    t->hash != base->topics_hash ? "the subscribed topics or their partitions changed"
+                                                 : "the topology or the number of standby replicas changed");
     base->epoch++;
     base->topics_hash = t->hash;
     c->validated_epoch = validated_epoch;

@@ -22,6 +22,7 @@
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/mirror/mirror_service.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/request/request_stats.h"
 #include "core/server/broker/replica_sample.h"
@@ -166,6 +167,7 @@ static void list_backlogs(struct collection *c)
         struct partition *p = replica_manager_find(c->broker->replicas, &at->topic_id, at->partition_index);
         to->age_ms = -1;
         to->end_offset = p ? replica_sample_backlog(c->broker, p, at->offset, &to->age_ms) : -1;
+        to->written_per_hour = to->end_offset >= 0 ? partition_usage_offsets_per_hour(p) : -1;
         partition_unref(p);
     }
 }
@@ -186,6 +188,7 @@ static void list_share_windows(struct collection *c)
                 .topic_id = f->topic_id,
                 .partition_index = f->partition,
                 .acquired = f->acquired,
+                .read_per_hour = f->read_per_hour,
                 .redelivered = f->counters.redelivered,
                 .dead_letters_pending = f->archiving,
                 .dead_letter_error_code = f->dead_letter_error,
@@ -385,6 +388,8 @@ static struct collection *create(struct broker *b, const struct kp_describe_brok
                              .out.broker_id = b->settings.id,
                              .groups = {.out = &c->out,
                                         .arena = &c->arena,
+                                        .now = node_wall(b->node),
+                                        .detailed = in->details,
                                         .offsets_left = in->rows_limit,
                                         .groups_max = in->rows_limit > GROUP_SUMMARY_ROWS_MIN
                                                           ? in->rows_limit
@@ -399,6 +404,8 @@ static struct collection *create(struct broker *b, const struct kp_describe_brok
                              .problems.arena = &c->arena};
     arena_init(&c->arena);
     rope_init(&c->body);
+    if (in->days_count > 0)
+        c->in.days = arena_dup(&c->arena, in->days, (size_t)in->days_count * sizeof *in->days);
     if (in->positions_count > 0)
         c->in.positions =
             arena_dup(&c->arena, in->positions, (size_t)in->positions_count * sizeof *in->positions);
@@ -419,7 +426,7 @@ static void visit_plots_cb(struct node_task *t)
 {
     struct collection *c = LIST_ENTRY(t, struct collection, visit);
     struct plot_source *plots = c->broker->plots;
-    plots->describe(plots, c->in.plots_limit, &c->arena, &c->out);
+    plots->describe(plots, &c->in, &c->arena, &c->out);
     c->visit.run = visit_cb;
     start(c);
 }
@@ -433,7 +440,7 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
     c->job = (struct node_job){.work = read_replicas, .done = read_replicas_cb, .loop = loop};
     c->done = done;
     const struct plot_source *plots = b->plots;
-    if (plots && in->plots_limit > 0) {
+    if (plots && (in->plots_limit > 0 || in->days_count > 0)) {
         c->visit.run = visit_plots_cb;
         node_loop_post(plots->loop, &c->visit);
     } else {

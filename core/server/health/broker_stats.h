@@ -12,9 +12,9 @@
 // The keeper of the broker's plots.
 struct plot_source {
     struct node_loop *loop;
-    // On `loop`: adds the plots, at most `limit` of each kind, and the baseline.
-    void (*describe)(struct plot_source *source, int32_t limit, struct arena *arena,
-                     struct kp_describe_broker_stats_response *out);
+    // On `loop`: adds the plots that `in` asks for.
+    void (*describe)(struct plot_source *source, const struct kp_describe_broker_stats_request *in,
+                     struct arena *arena, struct kp_describe_broker_stats_response *out);
 };
 
 // Copies `in`, and calls `done` later on `loop` with the encoded body, which `done` may move. False: too many

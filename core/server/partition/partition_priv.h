@@ -5,6 +5,7 @@
 #ifndef KRAFT_SERVER_PARTITION_PRIV_H
 #define KRAFT_SERVER_PARTITION_PRIV_H
 
+#include "core/base/progress.h"
 #include "core/replica/restrictions.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
@@ -105,6 +106,7 @@ struct partition {
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference
     struct partition_state state; // role, ISR, offsets
+    struct progress_gauge growth; // of the high watermark, while it leads
     struct log_tail tail;         // the newest batches
     struct list watches;          // partition_watch: parked fetches
     struct list acks;             // partition_ack: appends that wait for the high watermark, by offset

@@ -90,6 +90,22 @@ static int64_t smoothed(int64_t rate, int64_t bytes, mono_us elapsed)
     return (rate * (SMOOTHING - 1) + bytes * 1000 / (int64_t)(elapsed / 1000 + 1)) / SMOOTHING;
 }
 
+static int64_t read_growth_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    log_offset end = partition_may_locked(p, WORK_LEAD) ? p->state.high_watermark : -1;
+    return progress_gauge_read(&p->growth, end, node_clock(p->env->node));
+}
+
+int64_t partition_usage_offsets_per_hour(struct partition *p)
+{
+    if (!partition_lock_soon(p))
+        return -1;
+    int64_t rate = read_growth_locked(p);
+    mutex_unlock(&p->lock);
+    return rate;
+}
+
 bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partition_usage *out)
 {
     struct partition_meter *meter = &p->meter;
@@ -98,6 +114,7 @@ bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partiti
     meter->rate_in = smoothed(meter->rate_in, meter->written, elapsed);
     meter->rate_out = smoothed(meter->rate_out, atomic_exchange(&meter->read, 0), elapsed);
     meter->written = 0;
+    (void)read_growth_locked(p);
     bool found = p->log != NULL && !p->deleted;
     if (found)
         *out = (struct partition_usage){

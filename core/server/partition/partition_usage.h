@@ -25,5 +25,7 @@ void partition_usage_count_read(struct partition *p, int64_t bytes); // to a con
 void partition_usage_note_move(struct partition *p);
 // Ends a sample that has lasted `elapsed`. False: the replica has no log.
 bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partition_usage *out);
+// How fast the high watermark rises, between the samples and these calls. -1: unknown, as on a follower.
+int64_t partition_usage_offsets_per_hour(struct partition *p);
 
 #endif

@@ -21,25 +21,27 @@ static void list_members(struct share_leader *leader, struct hmap *members, stru
     }
 }
 
-static void describe(const struct share_partition *sp, const struct hmap *members, mono_us now,
-                     struct arena *arena, struct share_partition_figures *out)
+static void describe(struct share_partition *sp, const struct hmap *members, mono_us now, struct arena *arena,
+                     struct share_partition_figures *out)
 {
     const struct window *w = &sp->window;
     struct window_summary summary = window_summarize(w);
     int64_t lag = sp->high_watermark - w->start - summary.finished;
-    *out = (struct share_partition_figures){.group = arena_dup_slice(arena, sp->key.group),
-                                            .topic_id = sp->key.topic_id,
-                                            .partition = sp->key.partition,
-                                            .start_offset = w->start,
-                                            .lag = lag > 0 ? lag : 0,
-                                            .window = w->end - w->start,
-                                            .window_max = sp->rules.locks_max,
-                                            .acquired = summary.acquired,
-                                            .archiving = summary.archiving,
-                                            .dead_letter_error = sp->letter_error,
-                                            .oldest_offset = -1,
-                                            .oldest_member = SLICE_LIT(""),
-                                            .counters = w->counters};
+    *out = (struct share_partition_figures){
+        .group = arena_dup_slice(arena, sp->key.group),
+        .topic_id = sp->key.topic_id,
+        .partition = sp->key.partition,
+        .start_offset = w->start,
+        .lag = lag > 0 ? lag : 0,
+        .read_per_hour = progress_gauge_read(&sp->read, w->start + summary.finished, now),
+        .window = w->end - w->start,
+        .window_max = sp->rules.locks_max,
+        .acquired = summary.acquired,
+        .archiving = summary.archiving,
+        .dead_letter_error = sp->letter_error,
+        .oldest_offset = -1,
+        .oldest_member = SLICE_LIT(""),
+        .counters = w->counters};
     if (!summary.oldest)
         return;
     const struct slice *member = hmap_get_u64(members, summary.oldest->holder);

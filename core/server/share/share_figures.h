@@ -18,6 +18,7 @@ struct share_partition_figures {
     partition_id partition;
     log_offset start_offset;        // everything below it is finished
     int64_t lag;                    // unfinished offsets below the high watermark
+    int64_t read_per_hour;          // offsets that get finished; -1 unknown
     int64_t window;                 // offsets in use from the start offset on
     int32_t window_max;             // share.partition.max.record.locks
     int64_t acquired;               // records that members hold

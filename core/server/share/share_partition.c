@@ -348,6 +348,8 @@ void share_partition_acknowledge(struct fetch_waiter *waiter, const struct share
         verdict = (struct window_verdict){.error = error_for_acks(sp), .message = sp->message};
     else if (share_partition__is_ready(sp))
         verdict = window_acknowledge(&sp->window, holder, acks, count, &sp->rules, now);
+    if (verdict.error == KE_NONE && now > sp->read.seen_us + PROGRESS_GAUGE_US)
+        (void)progress_gauge_read(&sp->read, sp->window.start + window_summarize(&sp->window).finished, now);
     receipt->error = verdict.error;
     receipt->message = verdict.message;
     if (verdict.pending)

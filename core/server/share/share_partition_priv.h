@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_SHARE_PARTITION_PRIV_H
 #define KRAFT_SERVER_SHARE_PARTITION_PRIV_H
 
+#include "core/base/progress.h"
 #include "core/server/share/share_partition.h"
 #include "core/server/share/share_reader.h"
 #include "core/server/share/state_client.h"
@@ -40,9 +41,10 @@ struct share_partition {
     enum share_phase phase;
     log_offset search_from; // STARTING: a search by time has got this far
     struct window window;
-    struct window_rules rules; // as of the last visit
-    bool committed;            // read_committed
-    mono_us used_at;           // of the last visit
+    struct progress_gauge read; // of its finished offsets
+    struct window_rules rules;  // as of the last visit
+    bool committed;             // read_committed
+    mono_us used_at;            // of the last visit
 
     leader_epoch epoch;   // -1 before READING
     log_offset log_start; // these three as of the last look

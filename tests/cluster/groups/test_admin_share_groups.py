@@ -134,7 +134,7 @@ def test_every_view_shows_lag_holders_redeliveries_and_blocked_dead_letters(node
     until('the failure', lambda: consumers.describe(node.address, 'shown')['partitions'][0]['dead_letter_error'])
     assert consumers.describe(node.address, 'shown')['partitions'][0].items() >= {**expected, 'committed_offset': 2}.items()
     text = admin(node, 'groups', 'describe', 'shown')
-    assert re.search(r'^shown +0 +2 +10 +5 +\S+ +4 +2 +3 .* holder$', text.stdout, re.M) and 'dead letters cannot be written' in text.stderr
+    assert re.search(r'^shown +0 +2 +10 +5 +\S+ +4 +2 +3 .* holder +[-.\d]+ +[-.\d]+$', text.stdout, re.M) and 'dead letters cannot be written' in text.stderr
 
     until('the console', lambda: any(row.items() >= expected.items() and row['dead_letter_error'] for row in rows(node, 'shares', group='shown')))
     until('the group', lambda: [(row['protocol'], row['members'], row['lag']) for row in rows(node, 'groups', topic='shown')] == [('share', 1, 5)])
@@ -162,3 +162,29 @@ def test_the_lag_is_exported_without_members(node):
     queue(node, 'waiting', 7)
     until('the lag', lambda: [row['lag'] for row in rows(node, 'groups', group='waiting')] == [7])
     until('its metric', lambda: Metrics(node).values('kraft_share_group_lag', group='waiting', topic='waiting', partition=0) == [7])
+
+
+@pytest.mark.slow
+def test_the_tool_and_the_console_tell_the_same_outlook_and_rebalances(node):
+    queue(node, 'slow', 5000)
+    monitoring.add_awkward_group([node], 'slow')
+    offsets = iter(range(5000))
+
+    def both(group):
+        return [consumers.describe(node.address, group), *rows(node, 'groups', group=group)]
+
+    def all_are(outlook, written):
+        admin(node, 'produce', 'slow', input='x\n' * written)
+        consume(node, 'slow', '--max-messages', '2')
+        monitoring.commit([node], 'plain', 'slow', next(offsets))
+        seen = both('slow') + both('plain')
+        return [row['outlook'] for row in seen] == [outlook] * 4 and seen
+
+    for row in until('a growing lag', lambda: all_are('falling behind', 100)):
+        assert row['write_rate'] > row['read_rate'] > 0 and row['catch_up_ms'] is None
+    admin(node, 'groups', 'reset-offsets', 'plain', '--all-topics', '--shift-by', '1000')
+    assert both('plain')[0]['read_rate'] is None  # a reset is no reading
+    told, shown = both(monitoring.AWKWARD)
+    (cause,), (row,) = told['rebalances'], rows(node, 'rebalances', group=monitoring.AWKWARD)
+    assert told['rebalances_last_hour'] == shown['rebalances_last_hour'] == 1
+    assert {**cause, 'group': monitoring.AWKWARD} == {**row, 'age': cause['age'], 'client_id': monitoring.AWKWARD, 'reason': 'joined'}

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The examples of the pages on topics, groups and access print what the manual shows."""
+import struct
 import subprocess
 import time
 from pathlib import Path
 
 import examples
+import group_wire
 import kraft
 import pytest
 import share_wire
@@ -43,6 +45,27 @@ def test_filters(site):
     site.admin('produce orders', input='{"status": "paid", "customer": "ada"}\n' * 20)
     with site.page('filters') as page:
         page.until('consume', figures=['20 records'])
+
+
+class Mailer(group_wire.Member):
+    def send(self, api, version, body):
+        self.socket.sendall(wire.data(struct.pack('>hhi', api, version, 0) + wire.string('mailer') + body))
+
+
+def test_a_lagging_group(site):
+    site.start(1)
+    site.fill('mail', 100, '-p 1')
+    port = group_wire.coordinator(site.nodes, 'mailer').port
+    with Mailer(port, 'mailer') as first, Mailer(port, 'mailer') as second:
+        first.join_alone()
+        first.commit('mail', 1)
+        first.call(13, 0, wire.string('mailer') + wire.string(first.id))  # LeaveGroup
+        site.admin('groups describe mailer')  # the leader has now seen the log's end
+        site.write('mail', 2000)
+        second.join_alone()
+        second.commit('mail', 2)
+    with site.page('lagging-group') as page:
+        page.until('groups describe', figures=['falling behind'])
 
 
 def test_managing_groups(site):

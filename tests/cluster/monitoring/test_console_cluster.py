@@ -5,6 +5,7 @@ import struct
 
 import group_wire
 import monitoring
+import pytest
 import replicated
 import viewing
 import wire
@@ -78,3 +79,26 @@ def test_lists_are_incomplete_when_a_coordinator_leaves_out_their_rows(cluster):
     assert listed('groups') == (2, True) and listed('offsets', group='small') == (1, True)
     assert listed('groups', topic='read') == listed('offsets') == listed('members') == (1, False)
     assert listed('offsets', group='large') == (0, False)
+
+
+@pytest.mark.slow
+def test_a_broker_that_misses_the_first_round_still_gives_its_past(cluster):
+    brokers = monitoring.trio(cluster, combined=False, settings={'offsets.topic.num.partitions': 1})
+    late = group_wire.coordinator(brokers.nodes, 'past')
+    console = next(node for node in brokers.nodes if node is not late)
+    brokers.create_topic('past', [[late.id]])
+    monitoring.commit(brokers.nodes, 'past', 'past', 0)
+    until('a quiet round', lambda: monitoring.Metrics(late).values('kafka_consumergroup_lag_sum') == [0])
+    brokers.produce('past', wire.batch([b'v'] * 70))
+    until('another', lambda: monitoring.Metrics(late).values('kafka_consumergroup_lag_sum') == [70])
+    monitoring.commit(brokers.nodes, 'past', 'past', 70)
+
+    def peak(route, figure, **subject):
+        return max((point[figure] or 0 for point in get(console, f'/api/v1/{route}', **subject)['points']), default=0)
+
+    late.signal(signal.SIGSTOP)
+    assert peak('history', 'lag', group='past') == 0
+    late.signal(signal.SIGCONT)
+    until('its past', lambda: peak('history', 'lag', group='past') == 70)
+    until('its day', lambda: peak('day', 'lag', group='past') == 70 and peak('day', 'bytes_in', topic='past') > 0)
+    assert peak('day', 'lag', topic='missing') == 0 and monitoring.status(console.http_port, '/api/v1/day?broker=1&group=past') == 400

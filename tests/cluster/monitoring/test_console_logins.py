@@ -167,3 +167,16 @@ def test_without_logins_the_acls_of_anonymous_apply(cluster):
     assert Viewer(node).values('orders') == ['secret']
     grant(node, 'alice', 'read', '--topic', 'orders')
     assert refusals(Viewer(node)) == {'denied'}
+
+
+def test_users_and_quotas_need_the_rights_of_their_apis_and_show_no_secret(site):
+    assert Viewer(site.node).refusal('users') == Viewer(site.node).refusal('quotas') == 'login_required'
+    kraft.admin(site.node.address, 'quotas', 'set', '--default-user', '--client', 'etl', '--quota', 'request_percentage=12.5')
+    alice = logged_in(site.node, 'alice', 'a:é', source='127.0.0.9')
+    assert alice.refusal('users') == alice.refusal('quotas') == 'denied'
+    grant(site.node, 'alice', 'describe', '--cluster', '--host', '127.0.0.9')
+    assert alice.ask('users', search='alice')['rows'] == [{'user': 'alice', 'mechanism': 'SCRAM-SHA-512', 'iterations': 4096}]
+    assert alice.refusal('quotas') == 'denied'
+    grant(site.node, 'alice', 'describe-configs', '--cluster', '--host', '127.0.0.9')
+    until('the quota', lambda: alice.ask('quotas')['rows'] == [
+        {'user': '<default>', 'client_id': 'etl', 'ip': None, 'quota': 'request_percentage', 'value': 12.5}])

@@ -28,7 +28,7 @@ void groups_read_offsets(struct group_client *g, struct group_batch batch, enum 
 // ---- groups_lag.c
 // Adds the lag to each group's `summary`, and sets its `rows`. "lag_partial" marks a sum that lacks some
 // partitions, and "uncommitted" lists those with records and without a commit. Both also get "commit_age_ms"
-// and "expired".
+// and "expired", and the rates. The summary gets its outlook and its rebalances.
 void groups_add_lag(struct group_client *g, struct group_batch batch);
 void groups_forget_lag(json_t *group);
 // Warns if a consumer that assigns partitions itself has lately committed in the table's partitions, or in

@@ -17,25 +17,28 @@
 #define HEADLINE                                                                                             \
     "group {group}: {state}, {member_count} member{member_count#}, {type} protocol, coordinator "            \
     "{coordinator}, lag {lag_partial?at least :}{lag|-} ({lag_time|-})"
+#define OUTLOOK "It reads {read_rate} records a second, and {write_rate|?} are written: {outlook}"
 
 static const struct view offsets_view = {.line = HEADLINE,
                                          .rows = "partitions",
                                          .columns = {{"TOPIC", "{topic}"},
                                                      {"PARTITION", "{partition}"},
                                                      {"COMMITTED", "{committed_offset|-}"},
-                                                     {"END", "{end_offset|-}"},
+                                                     {TABLE_MINOR "END", "{end_offset|-}"},
                                                      {"LAG", "{lag|-}"},
                                                      {"TIME LAG", "{lag_time|-}"},
                                                      {"LAST COMMIT", "{commit_age|-}"},
                                                      {"HOST", "{host|-}"},
-                                                     {"MEMBER", "{member_id|-}"}}};
+                                                     {"MEMBER", "{member_id|-}"},
+                                                     {"READ/S", "{read_rate|-}"},
+                                                     {"WRITTEN/S", "{write_rate|-}"}}};
 static const struct view share_view = {.line = HEADLINE,
                                        .pairs = "configs",
                                        .rows = "partitions",
                                        .columns = {{"TOPIC", "{topic}"},
                                                    {"PARTITION", "{partition}"},
                                                    {"START", "{committed_offset|-}"},
-                                                   {"END", "{end_offset|-}"},
+                                                   {TABLE_MINOR "END", "{end_offset|-}"},
                                                    {"LAG", "{lag|-}"},
                                                    {"TIME LAG", "{lag_time|-}"},
                                                    {"IN FLIGHT", "{in_flight|-}"},
@@ -43,7 +46,9 @@ static const struct view share_view = {.line = HEADLINE,
                                                    {"OLDEST", "{oldest_offset|-}"},
                                                    {"CLIENT", "{client_id|-}"},
                                                    {"HOST", "{host|-}"},
-                                                   {"MEMBER", "{member_id|-}"}}};
+                                                   {"MEMBER", "{member_id|-}"},
+                                                   {"READ/S", "{read_rate|-}"},
+                                                   {"WRITTEN/S", "{write_rate|-}"}}};
 static const struct view members_view = {.line = HEADLINE,
                                          .rows = "members",
                                          .columns = {{"MEMBER", "{member_id}"},
@@ -61,14 +66,13 @@ static const struct view threads_view = {.line = HEADLINE,
                                                      {"STANDBY", "{standby_tasks_text|-}"}}};
 
 // The configs need a right of their own, so they are null for a caller who lacks it.
-static int add_share_details(struct group_client *g, json_t *group, json_t *rows)
+static void add_share_configs(struct group_client *g, json_t *group)
 {
     json_t *configs = group_hold(g, json_object());
     g->a->muted = true;
     bool known = configs_of_group(g->a, slice_str(g->id), configs) == ADMIN_OK;
     g->a->muted = false;
     json_object_set(group, "configs", known ? configs : json_null());
-    return share_group_add_windows(g, group, rows);
 }
 
 static void explain_stalls(struct admin *a, const json_t *rows)
@@ -127,12 +131,31 @@ static void describe_batch(struct group_client *g, struct group_batch batch, jso
         struct group_entry *e = batch.at[i];
         g->id = e->id;
         if (e->status == ADMIN_OK && e->share)
-            e->status = add_share_details(g, e->summary, e->rows);
+            add_share_configs(g, e->summary);
         if (e->status != ADMIN_OK)
             continue;
         json_object_set(e->summary, "partitions", e->rows);
         json_array_append(groups, e->summary);
     }
+}
+
+static void print_causes(json_t *group)
+{
+    static const struct view outlook = {.line = OUTLOOK "."};
+    static const struct view estimate = {.line = OUTLOOK ", in about {catch_up}."};
+    static const struct view rebalances = {
+        .line =
+            "{rebalances_last_hour} rebalance{rebalances_last_hour#} in the last hour. The latest causes:",
+        .rows = "rebalances",
+        .columns = {{"AGO", "{age}"},
+                    {TABLE_MINOR "GENERATION", "{generation}"},
+                    {"CLIENT", "{client_id|-}"},
+                    {"HOST", "{host|-}"},
+                    {"REASON", "{reason}"}}};
+    if (*field_text(group, "outlook") && field_number(group, "lag") > 0)
+        view_print(field_number(group, "catch_up_ms") > 0 ? &estimate : &outlook, group, stdout);
+    if (field_at(group, "rebalances", 0))
+        view_print(&rebalances, group, stdout);
 }
 
 static void print_group(struct admin *a, json_t *group)
@@ -147,6 +170,7 @@ static void print_group(struct admin *a, json_t *group)
     view_print(args_flag(&a->args, "members") ? members : share ? &share_view : &offsets_view, group, stdout);
     if (field_at(group, "uncommitted", 0))
         view_print(&uncommitted, group, stdout);
+    print_causes(group);
     (void)fflush(stdout); // the explanations follow the table, also in a pipe
     explain_stalls(a, json_object_get(group, "partitions"));
 }
@@ -279,13 +303,18 @@ int groups_list(struct group_client *g)
     const struct view view = {.empty = status ? NULL : "no groups",
                               .columns = {{"GROUP", "{group}"},
                                           {"STATE", "{state}"},
-                                          {"TYPE", "{type}"},
-                                          {"PROTOCOL", "{protocol_type|-}"},
-                                          {"COORDINATOR", "{coordinator}"},
+                                          {TABLE_MINOR "TYPE", "{type}"},
+                                          {TABLE_MINOR "PROTOCOL", "{protocol_type|-}"},
+                                          {TABLE_MINOR "COORDINATOR", "{coordinator}"},
                                           {"LAG", "{lag_partial?at least :}{lag|-}"},
                                           {"TIME LAG", "{lag_time|-}"},
                                           {"LAST COMMIT", "{commit_age|-}"},
-                                          {"EXPIRED", "{expired|-}"}}};
+                                          {TABLE_MINOR "EXPIRED", "{expired|-}"},
+                                          {"READ/S", "{read_rate|-}"},
+                                          {"WRITTEN/S", "{write_rate|-}"},
+                                          {"CATCH-UP", "{catch_up|-}"},
+                                          {"REBALANCES/H", "{rebalances_last_hour|-}"},
+                                          {"OUTLOOK", "{outlook|-}"}}};
     (void)admin_print(a, groups, &view);
     return status ? status : lag_status;
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Computes a group's lag in records and in time, how much of it has expired, and how old its commits are.
+// Computes a group's lag in records and in time, what has expired, the age of its commits and its outlook.
+#include "core/base/progress.h"
+#include "core/protocol/activity.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/topics/topics.h"
 
@@ -45,11 +47,28 @@ static void set_commits(json_t *object, int64_t age_ms, int64_t expired)
     json_object_set_new(object, "expired", expired < 0 ? json_null() : json_integer(expired));
 }
 
+static void set_rate(json_t *object, const char *key, int64_t per_hour)
+{
+    json_object_set_new(object, key, activity_json(progress_per_second(per_hour)));
+}
+
+static void set_outlook(json_t *group, int64_t lag, int64_t read, int64_t written)
+{
+    struct outlook outlook = progress_outlook(lag, read, written);
+    int64_t ms = outlook.catch_up_ms;
+    set_rate(group, "read_rate", read);
+    set_rate(group, "write_rate", written);
+    json_object_set_new(group, "outlook", outlook.name ? json_string(outlook.name) : json_null());
+    json_object_set_new(group, "catch_up_ms", ms < 0 ? json_null() : json_integer(ms));
+    json_object_set_new(group, "catch_up", ms < 0 ? json_null() : duration_text(ms));
+}
+
 void groups_forget_lag(json_t *group)
 {
     set_lag(group, -1, -1);
     json_object_set_new(group, "lag_partial", json_false());
     set_commits(group, -1, -1);
+    set_outlook(group, -1, -1, -1);
 }
 
 static int64_t distance(int64_t from, int64_t to)
@@ -223,14 +242,60 @@ static void judge_sum(const struct group_entry *e, const json_t *existing)
                         json_boolean(partial && field_number(e->summary, "lag") >= 0));
 }
 
+static int64_t add_rate(int64_t sum, int64_t rate)
+{
+    return sum < 0 || rate < 0 || rate > INT64_MAX - sum ? -1 : sum + rate;
+}
+
+// Like the lag, the sums cover the partitions that have a commit.
+static void sum_rates(json_t *group, json_t *rows)
+{
+    int64_t lag = field_number(group, "lag");
+    int64_t read = lag < 0 ? -1 : 0;
+    int64_t written = read;
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
+        if (field_number(row, "committed_offset") >= 0) {
+            read = add_rate(read, field_number(row, "read_per_hour"));
+            written = add_rate(written, field_number(row, "written_per_hour"));
+        }
+        set_rate(row, "read_rate", field_number(row, "read_per_hour"));
+        set_rate(row, "write_rate", field_number(row, "written_per_hour"));
+        json_object_del(row, "read_per_hour");
+        json_object_del(row, "written_per_hour");
+    }
+    set_outlook(group, json_is_true(json_object_get(group, "lag_partial")) ? -1 : lag, read, written);
+}
+
+static void date_rebalances(const json_t *group)
+{
+    json_t *row;
+    for (size_t i = 0; (row = field_at(group, "rebalances", i)); i++)
+        json_object_set_new(row, "age",
+                            duration_text(distance(field_number(row, "time_ms"), group_wall_ms())));
+}
+
+// This takes requests for each group, so a list spares them where nobody reads, and can do without the
+// answers.
+static int add_windows(struct group_client *g, const struct group_entry *e)
+{
+    if (e->described)
+        return share_group_add_windows(g, e->summary, e->rows);
+    if (strcmp(field_text(e->summary, "state"), "Empty") != 0)
+        (void)share_group_add_windows(g, e->summary, e->rows);
+    return ADMIN_OK;
+}
+
 // The searches for the lag in time read the logs, so they come last.
 static int ask_leaders(struct group_client *g, struct group_batch batch, json_t **existing)
 {
     json_t *rows = group_batch_rows(g, batch);
     int status = find_existing(g, rows, existing);
     if (status == ADMIN_OK)
-        status = group_list_offsets(
-            g, rows, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
+        status = group_list_offsets(g, rows,
+                                    &(struct offsets_query){.into = "end_offset",
+                                                            .rate_into = "written_per_hour",
+                                                            .timestamp = OFFSET_LATEST});
     if (status == ADMIN_OK)
         status = add_uncommitted(g, batch, *existing);
     if (status == ADMIN_OK) // a share group goes on at the log's start
@@ -245,7 +310,8 @@ static int ask_leaders(struct group_client *g, struct group_batch batch, json_t 
 void groups_add_lag(struct group_client *g, struct group_batch batch)
 {
     groups_lookup_members(g, group_batch_where(g, batch, group_has_commits));
-    groups_read_offsets(g, batch, COMMITS_WITH_AGES);
+    groups_read_offsets(g, batch, COMMITS_WITH_RATES);
+    group_batch_add_rebalances(g, group_batch_where(g, batch, NULL));
     batch = group_batch_where(g, batch, NULL);
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
@@ -261,6 +327,11 @@ void groups_add_lag(struct group_client *g, struct group_batch batch)
         sum_lag(e->summary, e->rows);
         judge_sum(e, existing);
         e->status = status == ADMIN_OK ? e->status : status;
+        g->id = e->id;
+        if (e->status == ADMIN_OK && e->share)
+            e->status = add_windows(g, e);
+        sum_rates(e->summary, e->rows);
+        date_rebalances(e->summary);
     }
 }
 

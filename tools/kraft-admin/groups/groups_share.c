@@ -166,6 +166,7 @@ static void add_holder(json_t *row, const json_t *window, const json_t *group)
 static void add_window(json_t *row, const json_t *window, const json_t *group)
 {
     int error = (int)field_number(window, "deadLetterErrorCode");
+    json_object_set_new(row, "read_per_hour", json_integer(field_number(window, "readPerHour")));
     json_object_set(row, "in_flight", json_object_get(window, "acquired"));
     json_object_set(row, "redelivered", json_object_get(window, "redelivered"));
     json_object_set(row, "dead_letters_pending", json_object_get(window, "deadLettersPending"));
@@ -184,8 +185,8 @@ static void take_windows(json_t *r, json_t *rows, const json_t *group)
     if (!r || group_error(r))
         return;
     for (void *it = json_object_iter(rows); it; it = json_object_iter_next(rows, it))
-        json_object_update_new(json_object_iter_value(it),
-                               json_pack("{s:i, s:i}", "in_flight", 0, "redelivered", 0));
+        json_object_update_new(json_object_iter_value(it), json_pack("{s:i, s:i, s:i}", "read_per_hour", 0,
+                                                                     "in_flight", 0, "redelivered", 0));
     for (size_t i = 0; (window = field_at(r, "windows", i)); i++)
         if ((row = group_find_row(rows, field_text(window, "topicName"),
                                   field_number(window, "partitionIndex"))))

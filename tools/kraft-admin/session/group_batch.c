@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "core/protocol/copied_offset.h"
+#include "core/protocol/lag_tags.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "core/protocol/json.h"
@@ -185,8 +186,10 @@ static const void *build_fetch(const struct kclient_part *part)
         q.groups[i].group_id = part->items[i]->name;
         q.groups[i].member_epoch = -1;
         q.groups[i].topics_count = -1; // all
-        if (*detail == COMMITS_WITH_AGES)
+        if (*detail >= COMMITS_WITH_AGES)
             kp_tag_add_flag(&q.groups[i].unknown_tags, KP_TAG_COMMIT_AGE, part->arena);
+        if (*detail == COMMITS_WITH_RATES)
+            kp_tag_add_flag(&q.groups[i].unknown_tags, KP_TAG_PROGRESS, part->arena);
     }
     return arena_dup(part->arena, &q, sizeof q);
 }
@@ -208,8 +211,10 @@ static void take_topic(const struct kclient_part *part, struct kclient_item *ite
         json_object_set_new(row, "committed_offset", json_integer(p->committed_offset));
         if (*detail == COMMITS_WITH_EPOCHS)
             json_object_set_new(row, "committed_epoch", json_integer(p->committed_leader_epoch));
-        if (*detail == COMMITS_WITH_AGES)
+        if (*detail >= COMMITS_WITH_AGES)
             json_object_set_new(row, "commit_age_ms", json_integer(age_in(&p->unknown_tags)));
+        if (*detail == COMMITS_WITH_RATES)
+            json_object_set_new(row, "read_per_hour", json_integer(kp_tag_get_progress(&p->unknown_tags)));
         if (item->error == KE_NONE)
             item->error = p->error_code;
     }
@@ -293,4 +298,59 @@ json_t *group_batch_rows(struct group_client *g, struct group_batch batch)
             json_array_append(rows, json_object_iter_value(it));
     }
     return rows;
+}
+
+// ---- rebalances
+
+static const void *build_rebalances(const struct kclient_part *part)
+{
+    struct kp_offset_fetch_request q = {.groups_count = part->count};
+    q.groups = arena_zalloc(part->arena, (size_t)part->count * sizeof *q.groups);
+    for (int32_t i = 0; i < part->count; i++) {
+        q.groups[i].group_id = part->items[i]->name;
+        q.groups[i].member_epoch = -1;
+        kp_tag_add_flag(&q.groups[i].unknown_tags, KP_TAG_REBALANCES, part->arena);
+    }
+    return arena_dup(part->arena, &q, sizeof q);
+}
+
+static json_t *text_or_null(struct slice text)
+{
+    json_t *value = json_stringn((const char *)text.data, text.len);
+    return value ? value : json_null();
+}
+
+static void take_rebalances(const struct kclient_part *part, const void *response)
+{
+    const struct kp_offset_fetch_response *r = response;
+    for (int32_t i = 0; i < r->groups_count; i++) {
+        const struct kclient_item *item = kclient_answered(part, r->groups[i].group_id, 0, KE_NONE);
+        const struct kp_describe_broker_stats_response_group *told =
+            kp_tag_get_rebalances(&r->groups[i].unknown_tags, part->arena);
+        if (!item || !told)
+            continue;
+        json_t *rows = json_array();
+        for (int32_t k = 0; k < told->rebalances_count; k++) {
+            const struct kp_describe_broker_stats_response_rebalance *one = &told->rebalances[k];
+            json_array_append_new(
+                rows, json_pack("{s:I, s:i, s:o, s:o, s:o}", "time_ms", (json_int_t)one->time_ms,
+                                "generation", one->generation, "client_id", text_or_null(one->client_id),
+                                "host", text_or_null(one->client_host), "reason", text_or_null(one->reason)));
+        }
+        json_object_update_new(
+            ((struct group_entry *)item->data)->summary,
+            json_pack("{s:i, s:o}", "rebalances_last_hour", told->rebalances_last_hour, "rebalances", rows));
+    }
+}
+
+void group_batch_add_rebalances(struct group_client *g, struct group_batch batch)
+{
+    const struct kclient_question question = {.api_key = KP_API_OFFSET_FETCH,
+                                              .version = OFFSET_FETCH_VERSION,
+                                              .build = build_rebalances,
+                                              .take = take_rebalances};
+    for (size_t i = 0; i < batch.count; i++)
+        json_object_update_new(batch.at[i]->summary,
+                               json_pack("{s:n, s:n}", "rebalances_last_hour", "rebalances"));
+    (void)ask(g, batch, question, true);
 }

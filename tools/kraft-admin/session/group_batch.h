@@ -51,10 +51,15 @@ struct group_api {
 // Sets `answer` and `error`.
 void group_batch_call(struct group_client *g, struct group_batch batch, const struct group_api *api);
 
+// Gives each `summary` "rebalances_last_hour" and "rebalances". They are null if the coordinator does not
+// tell.
+void group_batch_add_rebalances(struct group_client *g, struct group_batch batch);
+
 enum commit_detail {
     COMMITS_PLAIN,
     COMMITS_WITH_EPOCHS, // "committed_epoch"
     COMMITS_WITH_AGES,   // "commit_age_ms" where the coordinator tells it, and `outside_ms`
+    COMMITS_WITH_RATES,  // those, and "read_per_hour"
 };
 // Both set `offsets`. The first leaves refusals in `error`, and returns as kclient_ask does.
 int group_batch_try_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail);

@@ -36,7 +36,8 @@ static int list_offsets(struct admin *a, const topic_metadata *topics, size_t to
 int offsets_try(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
                 struct partition_offset **out)
 {
-    return list_offsets(a, topic, 1, (struct kclient_offset_query){timestamp, read_committed, false},
+    return list_offsets(a, topic, 1,
+                        (struct kclient_offset_query){.timestamp = timestamp, .committed = read_committed},
                         KCLIENT_BRIEF, out);
 }
 
@@ -58,7 +59,8 @@ struct partition_offset *offsets_try_all(struct admin *a, const topic_metadata *
 int offsets_of_all(struct admin *a, const topic_metadata *topics, size_t count, int64_t timestamp,
                    bool read_committed, struct partition_offset **out)
 {
-    int rc = list_offsets(a, topics, count, (struct kclient_offset_query){timestamp, read_committed, false},
+    int rc = list_offsets(a, topics, count,
+                          (struct kclient_offset_query){.timestamp = timestamp, .committed = read_committed},
                           KCLIENT_FOLLOW, out);
     return rc ? admin_failed(a, rc) : ADMIN_OK;
 }

@@ -46,6 +46,7 @@ static void list_windows(struct lookup *l, struct kp_describe_share_windows_resp
             .size = f->window,
             .size_limit = f->window_max,
             .acquired = f->acquired,
+            .read_per_hour = f->read_per_hour,
             .redelivered = f->counters.redelivered,
             .dead_letters_pending = f->archiving,
             .dead_letter_error_code = f->dead_letter_error,

@@ -8,11 +8,13 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/protocol/lag_tags.h"
 #include "core/protocol/repeats.h"
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_search.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/broker/preload.h"
 #include "core/server/broker/replica_sample.h"
 #include "core/server/tier/cache/remote_cache.h"
@@ -189,6 +191,9 @@ static void take(struct list_op *op, struct slice topic,
         return;
     }
     answer_end(op, p, in->timestamp, in->current_leader_epoch, a);
+    if (a->error_code == KE_NONE && kp_tag_has(&in->unknown_tags, KP_TAG_PROGRESS)) {
+        kp_tag_add_progress(&a->unknown_tags, partition_usage_offsets_per_hour(p), &rq->arena);
+    }
     partition_unref(p);
 }
 

@@ -2,6 +2,8 @@
 // The driver and the clients of the group tests.
 #include "tests/unit/core/group/fixture.h"
 
+#include "core/group/state.h"
+#include "core/group/summary.h"
 #include "core/base/mem.h"
 #include "core/group/embedded.h"
 #include "core/metadata/delta.h"
@@ -378,4 +380,17 @@ const char *listed_as(struct fixture *f)
         return "absent";
     return arena_printf(&f->metadata.arena, SLICE_FMT " " SLICE_FMT, SLICE_ARG(out.groups->group_type),
                         SLICE_ARG(out.groups->group_state));
+}
+
+const char *rebalance_causes(struct fixture *f)
+{
+    struct arena *arena = new_call(f, 0)->arena;
+    struct group *g = group_find(f->shard, GROUP);
+    struct kp_describe_broker_stats_response_group row;
+    rebalances_list(g, arena, &row);
+    const char *text = arena_printf(arena, "%d:", rebalances_last_hour(g, f->shard->wall));
+    for (int32_t i = 0; i < row.rebalances_count; i++)
+        text =
+            arena_printf(arena, "%s%s " SLICE_FMT, text, i ? ";" : "", SLICE_ARG(row.rebalances[i].reason));
+    return text;
 }

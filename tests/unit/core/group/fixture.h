@@ -74,6 +74,7 @@ int16_t beat(struct fixture *f, struct client *c); // a full ConsumerGroupHeartb
 int16_t commit(struct fixture *f, const struct client *c, const char *topic, partition_id partition,
                log_offset offset); // `c` NULL: no member
 log_offset committed(struct fixture *f, const char *topic, partition_id partition);
-const char *listed_as(struct fixture *f); // "TYPE STATE", or "absent"
+const char *rebalance_causes(struct fixture *f); // "COUNT: NEWEST; OLDER; ..."
+const char *listed_as(struct fixture *f);        // "TYPE STATE", or "absent"
 
 #endif

@@ -6,6 +6,7 @@ groups = [
   'consumer',
   'footprint',
   'history',
+  'lag',
   'offsets',
   'pattern',
   'share',

@@ -172,6 +172,7 @@ static void a_new_application_gets_its_topics_and_then_its_tasks_within_a_second
     assert_int_equal(step(f, &a), KE_NONE);
     assert_true(has_status(&a, STATUS_MISSING_INTERNAL_TOPICS) && has_status(&a, STATUS_ASSIGNMENT_DELAYED));
     assert_string_equal(listed_as(f), "streams NotReady");
+    assert_string_equal(rebalance_causes(f), "1: joined");
     assert_int_equal(a.creation.count, 2);
     const struct kp_create_topics_request_creatable_topic *r = &a.creation.topics[0];
     const struct kp_create_topics_request_creatable_topic *c = &a.creation.topics[1];
