@@ -134,6 +134,34 @@ def test_the_console_in_a_browser(brokers, background):
         until('the lost connection', lambda: page.texts('h1') == ['This node does not answer'])
 
 
+@needs('chromedriver')
+def test_the_console_shows_who_is_refused_and_what_is_busy(cluster, background):
+    brokers = monitoring.trio(cluster, settings=viewing.RECORDS_ON)
+    for topic in 'audit', 'orders':
+        brokers.create_topic(topic, [[1, 2, 3], [2, 3, 1]], {'max.message.bytes': 2000})
+    with Browser(background) as page, monitoring.Named(brokers[1].port, '<b>x</b>\x1b[2J\u202e') as client:
+        def first(table, label):
+            client.produce('orders', wire.batch([b'v'] * 10))
+            client.produce('orders', wire.batch([b'v' * 5000]))
+            return ''.join(page.texts(f'#table-{table} td[data-label="{label}"]')[:1])
+        page.emulate(1400, 'light')
+        visit(page, brokers[1], '')
+        until('the busiest topic', lambda: first('topics', 'Topic') == 'orders')
+        picture(page, 'busiest')
+        for table, fragment in ('clients', 'clients'), ('writers', 'topic=orders'):
+            visit(page, brokers[1], fragment)
+            until('the refusal', lambda table=table: first(table, 'Last error').startswith('MESSAGE_TOO_LARGEProduce'))
+            assert first(table, 'Client') == r'<b>x</b>\u001b[2J\u202etest 1.2' and not page.texts('td b')
+            assert first(table, 'Records/batch') == '10' and first(table, 'Latency').endswith('s')
+            assert float(first(table, 'Requests/s')) > 0 and int(first(table, 'Refused')) > 0
+            picture(page, f'refused-{table}')
+        assert float(first('partitions', 'Records/s')) > 0
+        visit(page, brokers[1], 'brokers')
+        until('the waits', lambda: first('brokers', 'Load').endswith('%') and page.texts('td[data-label="Waited for"]')[1].endswith('s'))
+        assert first('brokers', 'Uptime')[0].isdigit()
+        picture(page, 'waits')
+
+
 def damage_a_sole_replica(brokers):
     fill(brokers, 'alone', [2])
     flip(segments(brokers[2], 'alone')[0])
@@ -201,7 +229,7 @@ def test_the_console_shows_repairs_and_damage(brokers, background):
         damage_a_sole_replica(brokers)
         until('the damage', lambda: page.texts('#health a') == ['A replica on broker 2 is damaged and has no good copy', '1 partition has only one replica'])
         page.click('#health a')
-        until('its broker', lambda: page.texts('#table-brokers td[data-label="Damaged"]') == ['0', '1', '0'])
+        until('its broker', lambda: page.texts('#table-damage td[data-label="Damaged"]') == ['0', '1', '0'])
         assert page.fits()
         page.screenshot(pictures / 'console-damaged.png')
         assert page.call('/se/log', type='browser') == []

@@ -132,9 +132,12 @@ const TABLES = {
     title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', brokerLink], STATE, ['Address', 'address', (address, {id}) => el('a', {href: hashOf({broker: id})}, text(address))], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
-      ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Waited for', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE,
-      ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
-      ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent, false]],
+      ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Waited for', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE],
+  },
+  damage: {
+    title: 'Damage', path: 'brokers', empty: 'No broker is registered.',
+    columns: [['ID', 'id', brokerLink], ['Damaged', 'damaged_replicas', count], ['Repairs', 'repairs', count],
+      ['Scrubbed', 'scrub_completed', ago], ['Scrubbing', 'scrub_percent', percent]],
   },
   quorum: {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
