@@ -124,12 +124,13 @@ def add_awkward_group(nodes, topic):
 
 
 class Named(wire.Client):
-    """Has a client id of its own, and tells its software."""
+    """Has a client id of its own, and may tell its software."""
 
-    def __init__(self, port, name):
+    def __init__(self, port, name, tells=True):
         super().__init__(port)
         self.name, self.sent = name, 0
-        self.call(18, 3, b'\0\x05test\x041.2\0')
+        if tells:
+            self.call(18, 3, b'\0\x05test\x041.2\0')
 
     def send(self, api, version, body):
         self.correlation += 1

@@ -130,8 +130,8 @@ def test_tables_show_the_values_of_the_json_answer(shared_node):
     assert admin(n, 'topics', 'describe', '--topic', 'table').stdout.splitlines() == [
         f'topic table  id {topic_id}  partitions 1',
         '  retention.ms=5',
-        '  PARTITION  LEADER  EPOCH  REPLICAS  IN SYNC  STATE',
-        '  0          1       0      1         1        ok']
+        '  PARTITION  LEADER  EPOCH  REPLICAS  IN SYNC  STATE  SIZE  IN/S  OUT/S  RECORDS/S',
+        '  0          1       0      1         1        ok     0 B   0 B   0 B    0']
     release = admin(n, '--version').stdout.split()[1]
     assert admin(n, 'cluster').stdout.splitlines()[2].split() == ['1', '*', n.host, str(n.port), '-', 'running', release]
 

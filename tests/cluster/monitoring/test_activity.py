@@ -14,6 +14,7 @@ import pytest
 import quorum
 import releases
 import replicated
+import sasl
 import viewing
 import wire
 from monitoring import AWKWARD, Named, rows, until
@@ -79,6 +80,16 @@ def test_each_kind_of_refusal_outlives_its_connection(node):
     assert 'MESSAGE_TOO_LARGE (Produce images, ' in table and table.replace('\n', '').isprintable()
 
 
+def test_a_failed_login_is_listed(cluster):
+    node = sasl.add_listeners(cluster.add(1), {'sasl.enabled.mechanisms': 'PLAIN', 'listener.name.users.plain.sasl.jaas.config': guarded.jaas(['alice'])},
+                              USERS='SASL_PLAINTEXT')
+    node.format(cluster.cluster_id, '--standalone')
+    with Named(node.start().ports['USERS'], 'stale') as client:
+        client.call(17, 1, wire.string('PLAIN'))
+        client.call(36, 0, wire.data(b'\0alice\0old'))
+    assert refusal(by_id(ask(node, 'clients list'))['stale']) == (1, 'SASL_AUTHENTICATION_FAILED', 'SaslAuthenticate', None)
+
+
 def test_a_batch_that_the_log_refuses_is_not_counted_as_written(node):
     with Named(node.port, 'skipper') as client:
         for sequence in 0, 7:
@@ -89,16 +100,19 @@ def test_a_batch_that_the_log_refuses_is_not_counted_as_written(node):
 
 @pytest.mark.parametrize('count', [1000, pytest.param(100000, marks=[pytest.mark.extended, pytest.mark.timeout(500)])])
 def test_a_flood_of_client_ids_takes_bounded_memory_and_hides_nobody(node, count):
-    def visit(name, batch):
-        with Named(node.port, name) as client:
+    def visit(names, batch):
+        clients = [Named(node.port, name, tells=False) for name in names]
+        for client in clients:
             client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))  # frees its port
-            client.produce('images', batch)
-    for _ in range(5):
-        visit('thumbnailer', LARGE)
-        visit('nightly', BATCH)
+            client.send_produce('images', batch)
+        for client in clients:
+            with client:
+                client.produced()
+    visit(['thumbnailer'] * 5, LARGE)
+    visit(['nightly'] * 5, BATCH)
     batches, before = (wire.batch(), wire.batch(crc=1)), node.memory_kib()[1]
-    for i in range(count):
-        visit(f'{i:0100}', batches[i % 2])
+    for wave in range(count // 40):
+        visit([f'{wave:0100}-{i}' for i in range(40)], batches[wave % 2])
     clients = by_id(ask(node, 'clients list images'))
     assert (clients['thumbnailer']['refusals'], clients['nightly']['records']) == (5, 50) and len(clients) < 300
     assert kraft.SANITIZED or node.memory_kib()[1] - before < 8000

@@ -244,7 +244,8 @@ def test_other_brokers_see_the_viewers_name_and_address(site):
     grant(site, 'carol', ('write', 'topic', 'remote', '127.0.0.2'))
     assert site.carol.act('send_record', topic='remote', value='v')['error'] == 'denied'
     assert Viewer(site.nodes[0], site.carol.identity, '127.0.0.2').do('send_record', topic='remote', value='v') == {'partition': 0, 'offset': 0}
-    writer, = admin(site, 'clients', 'list', '--topic', 'remote')
+    denied, writer = admin(site, 'clients', 'list', '--topic', 'remote')
+    assert (denied['user'], denied['host'], denied['last_error']) == ('carol', '127.0.0.1', 'TOPIC_AUTHORIZATION_FAILED')
     assert (writer['user'], writer['host'], writer['client_id']) == ('carol', '127.0.0.2', 'kraft-console')
 
 
