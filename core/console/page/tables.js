@@ -135,7 +135,7 @@ const TABLES = {
       ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Waited for', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE],
   },
   damage: {
-    title: 'Damage', path: 'brokers', empty: 'No broker is registered.',
+    title: 'Damage and repairs', path: 'brokers', note: () => 'by broker', empty: 'No broker is registered.',
     columns: [['ID', 'id', brokerLink], ['Damaged', 'damaged_replicas', count], ['Repairs', 'repairs', count],
       ['Scrubbed', 'scrub_completed', ago], ['Scrubbing', 'scrub_percent', percent]],
   },
