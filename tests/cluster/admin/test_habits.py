@@ -42,7 +42,7 @@ CHANGES = {
     'groups alter': 'idle -c consumer.session.timeout.ms=50000', 'groups delete': 'idle', 'groups delete-offsets': 'idle small',
     'groups remove-members': 'busy --all', 'txn commit': 'tx', 'txn abort': 'tx', 'undo': '{entry}', 'accept': '{entry}',
     'users set': 'new --password-file new.yaml', 'users delete': 'alice', 'tokens create': '{login}', 'tokens renew': '--id={token} {login}',
-    'tokens expire': '--id={token} {login}', 'acls add': ACL + 'new', 'acls remove': ACL + 'alice', 'quotas set': '--user new --quota producer_byte_rate=1000000',
+    'tokens expire': '--id={token} {login}', 'acls add': ACL + 'new', 'acls remove': ACL + 'alice', 'quotas set': '--user new --quota producer_byte_rate=1M',
     'quotas remove': '--user alice', 'brokers drain': '1', 'brokers undrain': '3', 'brokers demote': '2',
     'brokers rolling-restart': '--exec >restarted-{{id}}', 'brokers unregister': '3', 'rebalance': '--execute', 'autopilot mode': 'balance',
     'autopilot pin': 'small', 'autopilot unpin': 'large', 'partitions move': 'small 0 --to 2', 'log-dirs drain': '1 {disk}',
@@ -54,7 +54,7 @@ CHANGES = {
     'quorum replace': '2 --with 4', 'quorum unregister': '4', 'quorum backup': 'new', 'features set': 'group.version=1',
     'bench produce': '--existing-topic small', 'losses confirm': '--all', 'restores confirm': 'small', 'replay': '{segment} --topic large',
 }
-# These need damage or a lost cluster to work on. The tests of their features have that.
+# The store of the scene has no topic to restore.
 REFUSED = ['tier restore']
 
 
@@ -123,7 +123,8 @@ def scene(tmp_path_factory):
             s.create_topic(topic, [[1]] * partitions)
             s.write(topic, b'x' * size, b'x' * size)
         for line in ('topics delete gone', 'groups reset-offsets idle -t small --to-earliest', f'acls add {ACL}alice', 'autopilot pin large',
-                     'quotas set --user alice --quota producer_byte_rate=1000000', 'backup create saved', 'backup create saved', 'topics create copy drilled -b {source}',
+                     'quotas set --user alice --quota producer_byte_rate=1M', 'backup create saved', 'backup create saved',
+                     'topics create copy drilled -b {source}',
                      *(f'mirror create {name} --source {{source}} --topics {name}' for name in ('copy', 'drilled', 'none'))):
             s.run(line)
         s.wait_partition('drilled', 'drilled', lag_records=0)

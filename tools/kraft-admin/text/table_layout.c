@@ -64,16 +64,29 @@ static const struct step {
     {NULL, COLUMN_HIDDEN, CELL_TIGHT},
 };
 
+// The widest column of the step's kind, so that few have to go, or else the last. 0 if there is none.
+static int choose(const struct fitting *f, const struct step *s)
+{
+    int chosen = 0;
+    for (int c = f->t->columns - 1; c > 0; c--) {
+        if (f->l->places[c] != COLUMN_SHOWN || f->t->heads[c] == f->t->sorted_by)
+            continue;
+        if (!s->applies)
+            return c;
+        if (s->applies(f->t, c) && (chosen == 0 || f->l->widths[c] > f->l->widths[chosen]))
+            chosen = c;
+    }
+    return chosen;
+}
+
 void table_layout_fit(struct table_layout *l, const struct table *t, struct table_screen screen)
 {
     const struct fitting f = {l, t, screen.width};
     for (const struct step *s = steps; s < steps + sizeof steps / sizeof *steps; s++) {
         if (screen.keeps_all && s->place == COLUMN_HIDDEN)
             break;
-        for (int c = t->columns - 1; c > 0 && !fits(&f, s->limit); c--)
-            if (l->places[c] == COLUMN_SHOWN && t->heads[c] != t->sorted_by &&
-                (!s->applies || s->applies(t, c)))
-                l->places[c] = s->place;
+        for (int c; !fits(&f, s->limit) && (c = choose(&f, s)) > 0;)
+            l->places[c] = s->place;
     }
     int limit = screen.width > CELL_MIN ? screen.width : CELL_MIN;
     while (limit > CELL_MIN && !fits(&f, limit))

@@ -185,7 +185,7 @@ static int log_dirs(struct admin *a)
     static const struct view view = {.columns = {{"BROKER", "{broker}"},
                                                  {"DIRECTORY", "{directory}"},
                                                  {"STATE", "{status}"},
-                                                 {"REPLICAS", "{replicas}"},
+                                                 {TABLE_MINOR "REPLICAS", "{replicas}"},
                                                  {"USED", "{bytes/size}"},
                                                  {"FREE", "{usable_bytes/size}"},
                                                  {"KEPT", "{kept_bytes/size}"},
