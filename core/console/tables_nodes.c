@@ -66,7 +66,8 @@ static void fill_brokers(struct table *t)
             cell_text(release_name_of_node(v->image, b->id)),
             cell_number(activity.uptime_ms),
             cell_number(activity.load_percent),
-            cell_number(activity.wait_ms)};
+            cell_number(activity.wait_ms),
+            cell_number(b->id)};
         if (table_wants_broker(t, b->id))
             TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
@@ -95,7 +96,8 @@ const struct table_type table_brokers = {fill_brokers,
                                           "release",
                                           "uptime_ms",
                                           "load_percent",
-                                          "wait_ms"},
+                                          "wait_ms",
+                                          "broker"},
                                          SOURCE_METADATA};
 
 static int64_t distance(int64_t from, int64_t to)
@@ -118,7 +120,8 @@ static void add_member(struct table *t, const quorum_replica *r, bool votes)
                          cell_number(lag_ms),
                          cell_number(UNKNOWN),
                          cell_text(NULL),
-                         cell_text(release_name_of_node(t->view->image, r->replica_id))};
+                         cell_text(release_name_of_node(t->view->image, r->replica_id)),
+                         cell_number(r->replica_id)};
     TABLE_ADD(t, votes, row);
 }
 
@@ -133,7 +136,8 @@ static void add_voter(struct table *t, const struct voter_state *v)
                          cell_number(UNKNOWN),
                          cell_bool(v->answers),
                          cell_text(v->error),
-                         cell_text(release_name_of_node(t->view->image, v->id))};
+                         cell_text(release_name_of_node(t->view->image, v->id)),
+                         cell_number(v->id)};
     TABLE_ADD(t, 0, row);
 }
 
@@ -154,7 +158,7 @@ static void fill_quorum(struct table *t)
 
 const struct table_type table_quorum = {
     fill_quorum,
-    {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error", "release"},
+    {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error", "release", "node"},
     SOURCE_METADATA};
 
 static void fill_disks(struct table *t)
@@ -170,11 +174,12 @@ static void fill_disks(struct table *t)
                                  cell_number(d->used_bytes),
                                  cell_number(d->free_bytes),
                                  cell_number(d->total_bytes),
-                                 cell_number(d->kept_bytes)};
+                                 cell_number(d->kept_bytes),
+                                 cell_number(d->free_bytes)};
             TABLE_ADD(t, d->state, row);
         }
     }
 }
 
 const struct table_type table_disks = {
-    fill_disks, {"broker", "path", "state", "size", "free", "capacity", "kept"}, SOURCE_DISKS};
+    fill_disks, {"broker", "path", "state", "size", "free", "capacity", "kept", "free_bytes"}, SOURCE_DISKS};

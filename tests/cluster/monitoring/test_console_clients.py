@@ -145,6 +145,8 @@ def test_a_group_has_the_age_of_its_commit_and_what_has_expired(brokers):
 def test_a_broker_has_its_own_rows(brokers):
     assert [row['id'] for row in monitoring.rows(brokers[1], 'brokers', broker=2)] == [2]
     assert [row['broker'] for row in monitoring.rows(brokers[1], 'disks', broker=2)] == [2]
+    for table, key, older in ('disks', 'free_bytes', 'free'), ('brokers', 'broker', 'id'), ('quorum', 'node', 'id'):
+        assert all(row[key] == row[older] for row in monitoring.rows(brokers[1], table))
     assert [(row['topic'], row['partition']) for row in monitoring.rows(brokers[1], 'partitions', broker=3)][:2] == [('orders', 1), ('other', 1)]
 
 
