@@ -174,7 +174,8 @@ def test_a_dry_run_fails_where_the_change_would(scene):
 
 
 def test_every_table_can_be_watched(scene):
-    lines = [f'{command} {arguments}' for command, arguments in TABLES.items()] + ['rebalance status', 'brokers drain 1 --dry-run']
+    lines = [f'{command} {arguments}' for command, arguments in TABLES.items()]
+    lines += ['rebalance status', 'brokers drain 1 --dry-run', 'mirror reverse copy --dry-run']  # the last opens a second session
     watches = [subprocess.Popen(scene.command(f'{line} --watch --interval 1 -o json'), stdout=subprocess.PIPE, **scene.options) for line in lines]
     try:
         for line, watch in zip(lines, watches, strict=True):

@@ -112,13 +112,10 @@ static int check_order(struct admin *a, int status)
                                                                                            : ADMIN_USAGE;
 }
 
-static int run_once(struct admin *a)
+static int run_verb(struct admin *a)
 {
     const struct admin_verb *v = (const struct admin_verb *)a->args.command;
     unsigned flags = v->command.flags;
-    table_set_screen((struct table_screen){.width = args_flag(&a->args, "wide") ? 0 : terminal_size().columns,
-                                           .keeps_all = habits_changes(&a->args) || !(flags & ADMIN_TABLES)});
-    row_order_begin(args_value(&a->args, "sort"));
     int status = flags & ADMIN_OFFLINE ? ADMIN_OK : admin_connect(a);
     if (status == ADMIN_OK && (flags & ADMIN_DELETES) && admin_may_ask(a) && !admin_is_dry(a))
         status = preview(a, v);
@@ -128,7 +125,19 @@ static int run_once(struct admin *a)
         impact_report_print(a, stdout);
     json_decref(a->destroys);
     json_decref(a->names);
-    return check_order(a, status);
+    return status;
+}
+
+// A verb without these flags may run inside another, for a second cluster, and shares its tables.
+static int run_once(struct admin *a)
+{
+    unsigned flags = a->args.command->flags;
+    if (!(flags & (ADMIN_TABLES | ADMIN_CHANGES)))
+        return run_verb(a);
+    table_set_screen((struct table_screen){.width = args_flag(&a->args, "wide") ? 0 : terminal_size().columns,
+                                           .keeps_all = habits_changes(&a->args) || !(flags & ADMIN_TABLES)});
+    row_order_begin(args_value(&a->args, "sort"));
+    return check_order(a, run_verb(a));
 }
 
 int admin_run(const struct args *args)

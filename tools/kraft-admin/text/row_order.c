@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/slice.h"
 
@@ -27,6 +28,7 @@ struct entry {
 
 void row_order_begin(const char *column)
 {
+    MUST(!order.others);
     order.column = column;
     order.direction = column && *column == '-' ? -1 : 1;
     order.found = false;
@@ -35,10 +37,12 @@ void row_order_begin(const char *column)
 
 json_t *row_order_end(void)
 {
+    json_t *others = order.others;
     order.column = NULL;
-    if (!order.found && json_object_size(order.others) > 0)
-        return order.others;
-    json_decref(order.others);
+    order.others = NULL;
+    if (!order.found && json_object_size(others) > 0)
+        return others;
+    json_decref(others);
     return NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "tools/kraft-admin/text/view.h"
 
 // `column` is a head or a JSON key, after a minus for the largest first. NULL leaves all rows as they are.
+// Orders do not nest.
 void row_order_begin(const char *column);
 // Sorts the rows if they have that column. Returns its head, or NULL. `v` may be NULL.
 const char *row_order_apply(const struct view *v, json_t *rows);
