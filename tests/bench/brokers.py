@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The servers under measurement: Kraft, Apache Kafka and the null broker, alone or as a cluster of three."""
 import base64
-import contextlib
 import os
 import shutil
 import signal
@@ -97,12 +96,8 @@ class Peer:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def cpu(self):
-        """CPU seconds of all threads."""
-        base, total = f'/proc/{self.process.pid}/task', 0
-        for task in os.listdir(base):
-            with contextlib.suppress(OSError), open(f'{base}/{task}/schedstat') as f:
-                total += int(f.read().split()[0])
-        return total / 1e9
+        """CPU seconds of all threads, also of those that have ended."""
+        return time.clock_gettime(~self.process.pid << 3 | 2)  # the clock that clock_getcpuclockid(3) names
 
     def faults(self):
         """Page faults since the start, minor and major."""
@@ -121,7 +116,7 @@ class Kraft(Peer):
     name = 'kraft'
 
     def tool(self, name):
-        return os.path.join(self.opts.build, 'tools', name)
+        return os.path.join(getattr(self.opts, 'programs', self.opts.build), 'tools', name)
 
     def format(self, *options):
         subprocess.check_call([self.tool('kraft-format'), 'format', *options], stdout=subprocess.DEVNULL)

@@ -46,7 +46,7 @@ class HostedTrio:
 
     def __init__(self, bench, peer, network, port=9092, settings=None):
         self.name, self.hosts = peer, network
-        self.tools = os.path.join(bench.opts.baseline if peer == 'baseline' else bench.opts.build, 'tools')
+        self.tools = os.path.join(bench.opts.baseline if peer == 'baseline' else bench.opts.programs, 'tools')
         self.kafka = Kafka(bench.opts, bench.work) if peer == 'kafka' else None
         self.format_options = []
         self.root = os.path.join(bench.work, f'{network.prefix}{port}')

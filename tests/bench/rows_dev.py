@@ -19,7 +19,7 @@ LIMITS = [('S5', 'first_ack_ms', 'S5 first ack ms', 100)]
 
 
 def trial(bench):
-    command = [os.path.join(bench.opts.build, 'tools', 'kraft-server'), '--dev', '--port', '0']
+    command = [os.path.join(bench.opts.programs, 'tools', 'kraft-server'), '--dev', '--port', '0']
     batch = wire.batch(time=int(time.time() * 1000))
     begun = time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.PIPE, env={**os.environ, 'TMPDIR': bench.work}) as server:

@@ -3,7 +3,7 @@
 
 Three nodes with eight loops, TLS to clients and between brokers, 3,000 partitions with three replicas. Two idempotent producers send keyed
 LZ4 records of 1,000 bytes with acks=all. Three groups of twelve members read them, and commit every 5 s. The latency runs from when a
-request was due to its records' arrival at a consumer. --short runs 30 s instead of 180.
+request was due to its records' arrival at a consumer. --short runs 60 s, the interval of sync points, instead of 180.
 
 Y5   1,000 records a second; a request has one batch of ten. On two cores, Kafka sustains little more.
 Y5b  3,000 records a second; a request has 20 batches of one. Without Kafka.
@@ -12,28 +12,23 @@ import contextlib
 import json
 import os
 import subprocess
-import sys
-from pathlib import Path
 from typing import Any
 
 import certificates
 import kraft
 from rows_stock_tools import machine_ticks
+from warm_up import Result, warm_up
 
 LOADS = {'Y5': (1000, 10, 5), 'Y5b': (3000, 1, 40)}  # records a second, records with one key, linger.ms
 ROWS = list(LOADS)
 FIGURES = [('broker_percent', "brokers' CPU, % of a core", -1), ('machine_percent', 'machine busy, %', -1),
-           ('records_per_request', 'records/request', 1)]
+           ('records_per_request', 'records/request', 1), ('warm', 'three rounds agreed (1: yes)', 1), ('warm_up_s', 'warm-up s', -1)]
 MARKS = [('Y5', 'broker_percent', 'Y5 CPU', 1 / 3, None, -1, ''), ('Y5', 'us_p99', 'Y5 p99', 1 / 2, None, -1, '')]
 
-Result = dict[str, float]
 TOPIC, PARTITIONS, LOOPS = 'orders', 3000, 8
 WARM_SECONDS = 20
-WARM_GAIN = 0.95  # a round that does not beat the last by this much ends the warm-up
-WARM_ROUNDS_MAX = 10
-WARM_ROUNDS_MIN = 4
 # Kafka reads all partitions of a session for each fetch, so it gains from many small sessions and from few empty fetches.
-KAFKA_TUNING = {'num.network.threads': 2, 'num.io.threads': 2, 'num.replica.fetchers': LOOPS, 'replica.fetch.wait.max.ms': 5000,
+KAFKA_TUNING = {'num.network.threads': 2, 'num.io.threads': 2, 'replica.fetch.wait.max.ms': 5000,
                 'socket.send.buffer.bytes': -1, 'socket.receive.buffer.bytes': -1, 'replica.socket.receive.buffer.bytes': -1,
                 'auto.leader.rebalance.enable': 'false'}
 KAFKA_PATIENCE = {'broker.session.timeout.ms': 60_000, 'offsets.commit.timeout.ms': 60_000,  # for a cold JVM
@@ -41,14 +36,18 @@ KAFKA_PATIENCE = {'broker.session.timeout.ms': 60_000, 'offsets.commit.timeout.m
 KAFKA_JVM = ('-XX:+UseParallelGC', '-XX:+UseTransparentHugePages', '-XX:+AlwaysPreTouch')
 
 
-def start(bench: Any, name: str, identity: certificates.Identity) -> Any:
-    """The plaintext listener is for the runner alone."""
-    trio = bench.trio(name, identity.properties() | (KAFKA_TUNING | KAFKA_PATIENCE if name == 'kafka' else {'kraft.network.loops': LOOPS}))
+def secured_trio(bench: Any, name: str, identity: certificates.Identity, settings: dict[str, int], heap: str) -> Any:
+    """Three nodes with TLS, tuned if they are Kafka's. The plaintext listener is for the runner alone."""
+    trio = bench.trio(name, identity.properties() | (KAFKA_TUNING | KAFKA_PATIENCE if name == 'kafka' else {}) | settings)
     for node, port in zip(trio.nodes, kraft.free_ports(3), strict=True):
-        node.tls_port, node.heap, node.jvm_options = port, '2g', KAFKA_JVM
+        node.tls_port, node.heap, node.jvm_options = port, heap, KAFKA_JVM
         node.settings |= {'listeners': f'{node.settings["listeners"]},SSL://{kraft.HOST}:{port}', 'inter.broker.listener.name': 'SSL',
                           'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL'}
     return trio
+
+
+def start(bench: Any, name: str, identity: certificates.Identity) -> Any:
+    return secured_trio(bench, name, identity, {'num.replica.fetchers' if name == 'kafka' else 'kraft.network.loops': LOOPS}, heap='2g')
 
 
 def measure(bench: Any, trio: Any, authority: certificates.Authority, row: str, seconds: int) -> Result:
@@ -68,28 +67,11 @@ def measure(bench: Any, trio: Any, authority: certificates.Authority, row: str, 
                      'rss_mib': sum(node.memory()[0] for node in trio.nodes)}
 
 
-def favor_compilers(trio: Any) -> None:
-    """Lets the JVMs compile beside a load that saturates a cold broker. Only root may."""
-    for node in trio.nodes:
-        for task in Path(f'/proc/{node.process.pid}/task').iterdir():
-            with contextlib.suppress(OSError):
-                if 'Compiler' in (task / 'comm').read_text():
-                    os.setpriority(os.PRIO_PROCESS, int(task.name), -15)
-
-
 def warm(bench: Any, trio: Any, authority: certificates.Authority) -> None:
-    """Kafka runs the load until its CPU time has stopped falling."""
-    if trio.name != 'kafka':
+    if trio.name == 'kafka':
+        warm_up(bench, trio, 'Y5', lambda: measure(bench, trio, authority, 'Y5', WARM_SECONDS))
+    else:
         measure(bench, trio, authority, 'Y5b', 5)
-        return
-    favor_compilers(trio)
-    last = float('inf')
-    for number in range(1, WARM_ROUNDS_MAX + 1):
-        result = measure(bench, trio, authority, 'Y5', WARM_SECONDS)
-        print(f'  kafka warm-up round {number}: {result}', file=sys.stderr, flush=True)
-        if number >= WARM_ROUNDS_MIN and result['broker_percent'] > WARM_GAIN * last:
-            return
-        last = result['broker_percent']
 
 
 def run(bench: Any, rows: list[str]) -> None:
@@ -104,4 +86,4 @@ def run(bench: Any, rows: list[str]) -> None:
                 warm(bench, trio, authority)
             for trio in bench.in_turns(trios):
                 os.sync()
-                bench.record(row, trio, measure(bench, trio, authority, row, 30 if bench.opts.short else 180))
+                bench.record(row, trio, measure(bench, trio, authority, row, 60 if bench.opts.short else 180))

@@ -152,7 +152,7 @@ def run(bench: Any, rows: list[str]) -> None:
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     usual = kraft.BUILD, tempfile.tempdir
-    builds = {'kraft': bench.opts.build, 'baseline': bench.opts.baseline}
+    builds = {'kraft': bench.opts.programs, 'baseline': bench.opts.baseline}
     try:
         for row, measure in zip(ROWS, (real_brokers, scripted_brokers, idle_controller, frozen_broker), strict=True):
             for peer in [name for name in bench.opts.peers if name in builds and row in rows] * bench.opts.pairs:

@@ -58,7 +58,6 @@ def run(bench, rows):
             running.append((peer, start(peer, identity)))
             for _ in range(3 if peer.name == 'kafka' else 0):  # until the JVM has compiled its ciphers
                 measure(bench, *running[-1], rows)
-        for _ in range(bench.opts.pairs):
-            for peer, secured in running:
-                for row, result in measure(bench, peer, secured, rows).items():
-                    bench.record(row, peer, result)
+        for peer, secured in bench.in_turns(running):
+            for row, result in measure(bench, peer, secured, rows).items():
+                bench.record(row, peer, result)

@@ -306,6 +306,8 @@ def main():
     args.add_argument('--peers', default='kraft,kafka,null')
     args.add_argument('--build', default=os.path.join(TOP, 'build'), help='build directory')
     args.add_argument('--work', help="directory for the brokers' data, such as a tmpfs (default: the build directory)")
+    args.add_argument('--programs', help='build directory of the server that is measured as peer "kraft" (default: --build)')
+    args.add_argument('--warm-seconds', type=float, default=900, help='how long Kafka may take to get warm in Y5, L4 and L5')
     args.add_argument('--baseline', help='build directory of another Kraft version, measured as peer "baseline"')
     args.add_argument('--kafka', default='', help="folder of Apache Kafka's jars; fetched by Maven when it is missing")
     args.add_argument('--idle', type=float, default=60, help='seconds to wait in M1')
@@ -321,6 +323,7 @@ def main():
         args.error('the peer "baseline" and --baseline go together')
     signal.signal(signal.SIGTERM, lambda *_: sys.exit('terminated'))  # stops the servers on the way out
     opts.build = os.path.abspath(opts.build)
+    opts.programs = os.path.abspath(opts.programs or opts.build)
     opts.kafka = opts.kafka or os.path.join(opts.build, 'kafka-lib')
     with open('/proc/sys/net/ipv4/tcp_congestion_control') as f:
         congestion = f.read().strip()
