@@ -14,12 +14,12 @@ COPY net net
 COPY raft raft
 COPY storage storage
 COPY tools tools
-COPY deploy/meson.build deploy/
+COPY deploy/meson.build deploy/build.sh deploy/
 COPY deploy/config deploy/config
 COPY deploy/systemd deploy/systemd
-# With Debian's hardening, because a release makes its package from this build too.
-RUN eval "$(DEB_BUILD_MAINT_OPTIONS=hardening=+all DEB_CFLAGS_MAINT_STRIP=-g dpkg-buildflags --export=sh)" && \
-    meson setup build $MESON_OPTIONS -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && \
+# deploy/release.sh turns on link-time optimization, which makes the build slower.
+ARG LTO=false
+RUN deploy/build.sh build $MESON_OPTIONS -Db_lto=$LTO --prefix=/usr --strip && \
     meson install -C build --tags runtime --destdir /image
 # Many health checks use `nc -z`, which Debian's BusyBox lacks. jq prints the output of Kafka's scripts.
 RUN apt-get install -y --no-install-recommends busybox netcat-openbsd jq

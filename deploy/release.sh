@@ -51,10 +51,10 @@ sed '/ AS build$/s|^FROM|FROM --platform=linux/amd64|' "$tree/deploy/Dockerfile"
 build() { DOCKER_BUILDKIT=1 docker build "$@" >&2; }
 
 make_architecture() { # make_architecture ARCH [BUILD-OPTION...]
-    local arch=$1 image=kraft:$version-$1
+    local arch=$1 image=kraft:$version-$1 options=("${@:2}" --build-arg LTO=true -f "$work/Dockerfile")
     say "building for $arch"
-    build "${@:2}" -f "$work/Dockerfile" --target build -t "kraft-build:$arch" "$tree"
-    build "${@:2}" -f "$work/Dockerfile" --platform "linux/$arch" "${labels[@]}" -t "$image" "$tree"
+    build "${options[@]}" --target build -t "kraft-build:$arch" "$tree"
+    build "${options[@]}" --platform "linux/$arch" "${labels[@]}" -t "$image" "$tree"
     [ "$(docker image inspect --format '{{.Architecture}}' "$image")" = "$arch" ] || die "the engine has not marked $image as $arch"
     docker save "$image" | gzip >"$files/$name-image-$arch.tar.gz"
     tar -C "$tree" -c README.md SECURITY.md docs deploy |
