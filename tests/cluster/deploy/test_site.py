@@ -13,6 +13,9 @@ from monitoring import until
 
 TOP = Path(kraft.TOP)
 PROCEDURES = {
+    'slow producer': 'repair/slow-producer',
+    'hot partition': 'repair/hot-partition',
+    'message too large': 'repair/message-too-large',
     'LoadBalancer': 'start/external-clients',
     'restore': 'prepare/backup',
 }
