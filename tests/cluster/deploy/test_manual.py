@@ -220,7 +220,8 @@ def test_every_command_and_option_exists():
                 seen += 1
                 words = re.match(r'(?:[a-z][a-z-]*(?: |$)){0,2}', re.sub(r'^-[PF] \S+ ', '', rest))[0].split()
                 usage = help_of(program, *words)
-                unknown = [option for option in re.findall(r'(?<!\S)--?[a-zA-Z][\w-]*', rest) if not re.search(rf'(?<![\w-]){option}(?![\w-])', usage)]
+                options = re.findall(r'(?<!\S)(?<!--sort )--?[a-zA-Z][\w-]*', rest)  # a column to sort by may begin with a minus
+                unknown = [option for option in options if not re.search(rf'(?<![\w-]){option}(?![\w-])', usage)]
                 if not usage or unknown:
                     wrong.append(f'{page.name}: {program} {rest} {unknown}')
     assert seen > 150
