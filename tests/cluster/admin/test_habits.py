@@ -186,6 +186,7 @@ def test_every_table_can_be_watched(scene):
             watch.communicate()
     assert 'repeat the change' in scene.run('rebalance --execute --watch', 2).stderr
     scene.run('topics offsets missing --watch', 1)
+    assert scene.run('--help=complete topics list --watch sma').stdout == 'small\n'
 
 
 def test_a_watch_shows_the_top_of_the_table_and_outlasts_its_server(cluster):

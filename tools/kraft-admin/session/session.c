@@ -128,16 +128,24 @@ static int run_verb(struct admin *a)
     return status;
 }
 
-// A verb without these flags may run inside another, for a second cluster, and shares its tables.
 static int run_once(struct admin *a)
 {
     unsigned flags = a->args.command->flags;
-    if (!(flags & (ADMIN_TABLES | ADMIN_CHANGES)))
-        return run_verb(a);
     table_set_screen((struct table_screen){.width = args_flag(&a->args, "wide") ? 0 : terminal_size().columns,
                                            .keeps_all = habits_changes(&a->args) || !(flags & ADMIN_TABLES)});
     row_order_begin(args_value(&a->args, "sort"));
     return check_order(a, run_verb(a));
+}
+
+// Completion and the session to a mirror's source are verbs without these flags, inside another command.
+static int dispatch(struct admin *a)
+{
+    if (!(a->args.command->flags & (ADMIN_TABLES | ADMIN_CHANGES)))
+        return run_verb(a);
+    int status = habits_check(a);
+    if (status != ADMIN_OK)
+        return status;
+    return args_flag(&a->args, "watch") ? watch_run(a, run_once) : run_once(a);
 }
 
 int admin_run(const struct args *args)
@@ -154,9 +162,7 @@ int admin_run(const struct args *args)
     a.patient = args_flag(args, "timeout") || args_flag(args, "retry-connect") || args_flag(args, "wait");
     config_values_init(&s.properties);
     arena_init(&a.arena);
-    int status = habits_check(&a);
-    if (status == ADMIN_OK)
-        status = args_flag(args, "watch") ? watch_run(&a, run_once) : run_once(&a);
+    int status = dispatch(&a);
     admin_disconnect(&a);
     kclient_security_fini(&s.security);
     config_values_fini(&s.properties);
