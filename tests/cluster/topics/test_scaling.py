@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pty
+import re
 import shutil
 import signal
 import subprocess
@@ -82,7 +83,7 @@ def running_move(brokers):
 
 def assert_no_throttle(brokers):
     controller = next(c for c in brokers.controllers if c.running())
-    kraft.wait_for('end of the throttle', lambda: 'throttled' not in quorum.dump(controller), 20, 0.1)
+    kraft.wait_for('end of the throttle', lambda: not re.search(r'"name":"[^"]*throttled', quorum.dump(controller)), 20, 0.1)
 
 
 def move_undisturbed(brokers, command):
