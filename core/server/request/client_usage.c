@@ -330,7 +330,11 @@ void client_usage_add_throttle(struct request_conn *c, int32_t ms)
 
 static bool is_refusal(const struct request *rq, int16_t error)
 {
+    if (!rq->conn || rq->unsupported_version)
+        return false;
     switch (error) {
+    case KE_UNKNOWN_TOPIC_OR_PARTITION: // that is how our own tool waits for a creation or a deletion
+        return rq->api_key != KP_API_METADATA || !slice_equal_str(rq->client_id, "kraft-admin");
     case KE_NONE:
     case KE_MEMBER_ID_REQUIRED:
     case KE_REBALANCE_IN_PROGRESS:
@@ -340,7 +344,7 @@ static bool is_refusal(const struct request *rq, int16_t error)
     case KE_FETCH_SESSION_ID_NOT_FOUND:
         return false;
     default:
-        return rq->conn && !rq->unsupported_version;
+        return true;
     }
 }
 

@@ -72,10 +72,12 @@ def test_each_kind_of_refusal_outlives_its_connection(node):
     for name, (attempt, *_) in [*kinds.items()] * 2:
         with Named(node.port, name) as client:
             attempt(client)
+    kraft.admin(node.address, 'topics', 'describe', 'missing', check=False)
     clients, of_topic = by_id(ask(node, 'clients list')), by_id(ask(node, 'clients list images'))
     for name, (_, error, api, topic) in kinds.items():
         assert refusal(clients[name]) == (2, error, api, topic), name
         assert refusal(of_topic[name]) == (2, error, api, None) if topic == 'images' else name not in of_topic
+    assert clients['kraft-admin']['refusals'] == 0
     table = kraft.admin(node.address, 'clients', 'list').stdout
     assert 'MESSAGE_TOO_LARGE (Produce images, ' in table and table.replace('\n', '').isprintable()
 
