@@ -135,7 +135,6 @@ function navigate() {
   const own = [page, ...TABLES[page]?.beside ?? []];
   const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : own);
   subject = !details ? null : subject?.kind === page && subject.name === name ? subject : {kind: page, name, history: []};
-  if (page === 'brokers') names.push('damage');
   cards = names.map(table => table === 'autopilot' ? new AutopilotPanel() : new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
   recordsPanel?.close();
   recordsPanel = tab === 'records' ? new RecordsPanel(name, parameters) : null;

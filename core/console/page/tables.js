@@ -129,7 +129,7 @@ const RELEASE = ['Release', 'release', String, false];
 
 const TABLES = {
   brokers: {
-    title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
+    title: 'Brokers', beside: ['damage'], empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', brokerLink], STATE, ['Address', 'address', (address, {id}) => el('a', {href: hashOf({broker: id})}, text(address))], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
       ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Waited for', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE],
