@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The console's tables: their columns, how values look in them, and the card that loads and draws one.
 
-const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 5;
+const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 4;
 const UNBROKEN_CHARACTERS = 24; // longer names may wrap
 const TREND_POINTS_MIN = 3;
 const FRESH_ERROR_MS = 60000;
