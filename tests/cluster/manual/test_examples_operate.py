@@ -203,8 +203,8 @@ def test_a_dead_broker(site):
 def test_what_changed_last_night(site):
     site.start()
     site.make_active(3)
-    for command in ('topics create orders drafts -p 3 -c max.message.bytes=500000', 'topics alter orders -c max.message.bytes=200000', 'topics alter orders -p 9',
-                    'quotas set --client importer --quota producer_byte_rate=1M', 'topics delete drafts'):
+    for command in ('topics create orders drafts -p 3 -c max.message.bytes=500000', 'topics alter orders -c max.message.bytes=200000',
+                    'topics alter orders -p 9', 'quotas set --client importer --quota producer_byte_rate=1M', 'topics delete drafts'):
         site.admin(command)
     until('the first look at the voters', lambda: 'controller 3 became' in site.admin('history --since 1h').stdout)
     site[3].kill()

@@ -40,7 +40,8 @@ def test_changes_are_listed_with_their_former_values_and_no_secret(cluster):
         'topics alter t -c max.message.bytes=2000': 'topic t: max.message.bytes went from 1000 to 2000',
         'topics alter t -c max.message.bytes=3000 --dry-run': None,
         'topics alter t -p 3': 'topic t went from 1 to 3 partitions',
-        'configs alter --broker 1 --set listener.name.x.ssl.key.password=hunter1': 'broker 1: listener.name.x.ssl.key.password went from the default to [hidden]',
+        'configs alter --broker 1 --set listener.name.x.ssl.key.password=hunter1':
+            'broker 1: listener.name.x.ssl.key.password went from the default to [hidden]',
         'configs alter --broker 1 --set listener.name.x.ssl.key.password=hunter2': 'broker 1: listener.name.x.ssl.key.password went from [hidden] to [hidden]',
         f'{quota}=5000': 'user bob, client-id app: producer_byte_rate went from the default to 5000',
         f'{quota}=6000': 'user bob, client-id app: producer_byte_rate went from 5000 to 6000',
@@ -62,7 +63,8 @@ def test_changes_are_listed_with_their_former_values_and_no_secret(cluster):
     assert [row['what'] for row in rows if row['by'] == 'User:ANONYMOUS' and not row['subject'].startswith('__')] == [
         'topic t was created with 1 partition', *filter(None, steps.values()), 'topic typo was auto-created with 1 partition']
     assert 'hunter' not in json.dumps(rows)
-    monitoring.until('the same rows', lambda: Viewer(node).ask('timeline')['rows'][::-1] == [{key: row[key] for key in row.keys() - {'time'}} for row in timeline(node)])
+    monitoring.until('the same rows', lambda: Viewer(node).ask('timeline')['rows'][::-1] == [
+        {key: row[key] for key in row.keys() - {'time'}} for row in timeline(node)])
 
     entry, = (row['entry'] for row in rows if row['what'] == 'topic t was deleted')
     run(node, f'undo {entry}')
@@ -80,7 +82,8 @@ def test_a_viewer_sees_only_what_it_may_describe(cluster):
     node.allow('owner', 'describe-configs', '--topic', 'mine')
     node.allow('reader', 'describe', '--topic', 'mine')
     node.allow('watcher', 'describe', '--cluster')
-    for line in 'topics create mine other', 'topics alter mine -c segment.ms=900000', 'topics alter other -c segment.ms=900000', 'quotas set --user u --quota producer_byte_rate=9':
+    for line in ('topics create mine other', 'topics alter mine -c segment.ms=900000', 'topics alter other -c segment.ms=900000',
+                 'quotas set --user u --quota producer_byte_rate=9'):
         run(node.server, line)
     for user, wanted in {'owner': {'config'}, 'reader': {'topic'}, 'watcher': {'acl', 'node'}, 'stranger': set()}.items():
         with node.connect(user) as client:
