@@ -13,6 +13,8 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 
+#define HEAD_BYTES_MAX 4096
+
 // What one step writes: a gathering, or one file range.
 struct step {
     struct iovec iov[NET_IOV_MAX]; // the gathering
@@ -27,9 +29,9 @@ static bool by_sendfile(const struct node_conn *c, const struct rope_piece *p, s
     return p->file && p->file->fd >= 0 && c->transport->send_file && len >= NET_SENDFILE_BYTES_MIN;
 }
 
-// Reads the next part of a file range into the loop's scratch at `used`; 0 or the file's error.
-static int read_piece(struct node_conn *c, const struct rope_piece *p, size_t skip, size_t *used,
-                      struct iovec *iov)
+// Copies the next part of a piece into the loop's scratch at `used`; 0 or the file's error.
+static int stage_piece(struct node_conn *c, const struct rope_piece *p, size_t skip, size_t *used,
+                       struct iovec *iov)
 {
     struct node_loop *l = c->loop;
     if (!l->scratch)
@@ -38,10 +40,30 @@ static int read_piece(struct node_conn *c, const struct rope_piece *p, size_t sk
     if (len > NET_READ_PIECE_BYTES_MAX - *used)
         len = NET_READ_PIECE_BYTES_MAX - *used;
     uint8_t *to = l->scratch->data + *used;
-    int err = p->file->read(p->file, to, len, p->file_pos + skip);
     *iov = (struct iovec){to, len};
     *used += len;
-    return err;
+    if (p->file)
+        return p->file->read(p->file, to, len, p->file_pos + skip);
+    memcpy(to, p->bytes.data + skip, len);
+    return 0;
+}
+
+// TLS copies each record that spans two pieces. So the short head of a file range joins it in the scratch.
+static bool joins_a_range(const struct node_conn *c, uint32_t i)
+{
+    const struct rope_piece *pieces = c->out.pieces;
+    return !c->transport->send_file && pieces[i].bytes.len <= HEAD_BYTES_MAX &&
+           ((i > 0 && pieces[i - 1].file) || (i + 1 < c->out.count && pieces[i + 1].file));
+}
+
+static void add_bytes(struct step *s, struct iovec bytes)
+{
+    struct iovec *last = s->count > 0 ? &s->iov[s->count - 1] : NULL;
+    if (last && (uint8_t *)last->iov_base + last->iov_len == bytes.iov_base)
+        last->iov_len += bytes.iov_len;
+    else
+        s->iov[s->count++] = bytes;
+    s->bytes += bytes.iov_len;
 }
 
 // Fills the step with what stands first. An error is that of a file that could not be read.
@@ -55,7 +77,7 @@ static int gather(struct node_conn *c, struct step *s)
     for (uint32_t i = 0; i < c->out.count && s->count < NET_IOV_MAX; i++, skip = 0) {
         const struct rope_piece *p = &c->out.pieces[i];
         size_t len = p->bytes.len - skip;
-        if (!p->file) {
+        if (!p->file && !joins_a_range(c, i)) {
             s->iov[s->count++] = (struct iovec){(void *)(uintptr_t)(p->bytes.data + skip), len};
             s->bytes += len;
             continue;
@@ -68,12 +90,12 @@ static int gather(struct node_conn *c, struct step *s)
         }
         if (used == NET_READ_PIECE_BYTES_MAX)
             return 0; // the scratch is full
-        int err = read_piece(c, p, skip, &used, &s->iov[s->count]);
+        struct iovec staged;
+        int err = stage_piece(c, p, skip, &used, &staged);
         if (err)
             return err;
-        size_t got = s->iov[s->count++].iov_len;
-        s->bytes += got;
-        s->more = got < len;
+        add_bytes(s, staged);
+        s->more = staged.iov_len < len;
         if (s->more)
             return 0;
     }

@@ -211,7 +211,7 @@ int tls_stream_handshake(struct tls_stream *s)
 
 bool tls_stream_has_input(const struct tls_stream *s)
 {
-    return s->error || s->in.chunk || SSL_pending(s->session) > 0;
+    return s->error || s->in.chunk || s->has_plaintext;
 }
 
 // Receives little more than the caller has room for, so that back-pressure reaches the peer.
@@ -219,7 +219,6 @@ ssize_t tls_stream_read(struct tls_stream *s, const struct iovec *iov, int count
 {
     size_t budget = with_overhead(total_len(iov, count)), done = 0, at = 0, n;
     budget = budget < RECEIVE_BYTES_MIN ? RECEIVE_BYTES_MIN : budget;
-    forget_errors();
     for (int i = 0; i < count && !s->error;) {
         if (at == iov[i].iov_len) {
             i++;
@@ -232,8 +231,11 @@ ssize_t tls_stream_read(struct tls_stream *s, const struct iovec *iov, int count
         } else if (SSL_read_ex(s->session, (uint8_t *)iov[i].iov_base + at, iov[i].iov_len - at, &n)) {
             at += n;
             done += n;
+            s->has_plaintext = at == iov[i].iov_len && SSL_pending(s->session) > 0;
         } else {
-            note_result(s, 0);
+            s->has_plaintext = false;
+            if (!SSL_want_read(s->session)) // which, unlike SSL_get_error, ignores the errors of other code
+                note_result(s, 0);
         }
     }
     if (s->out.to - s->out.from > UNSENT_BYTES_MAX)
@@ -265,12 +267,22 @@ static const uint8_t *take(struct cursor *c, size_t len, uint8_t *spare)
     return spare;
 }
 
+// How much of `len` to write with one call: all records that lie in the current piece, or else one.
+// OpenSSL allocates and frees its buffer once for each call.
+static size_t next_run(const struct cursor *c, size_t len)
+{
+    size_t in_place = c->piece->iov_len - c->at;
+    if (in_place >= len)
+        return len;
+    return in_place >= RECORD_BYTES ? in_place - in_place % RECORD_BYTES : smaller(len, RECORD_BYTES);
+}
+
 static int encrypt_batch(struct tls_stream *s, struct cursor *from, size_t len)
 {
     uint8_t spare[RECORD_BYTES];
     (void)buffer_reserve(&s->out, with_overhead(len));
     for (size_t n; len > 0; len -= n) {
-        n = smaller(len, RECORD_BYTES);
+        n = next_run(from, len);
         if (SSL_write(s->session, take(from, n, spare), (int)n) <= 0)
             return fail(s, tls_failure(NULL));
     }

@@ -22,6 +22,7 @@ struct tls_stream {
     int fd;                // borrowed
     struct tls_buffer in;  // received, not yet decrypted
     struct tls_buffer out; // encrypted, not yet sent
+    bool has_plaintext;    // the session holds the rest of a record
     bool greeted;          // the peer's first byte has arrived
     int error;             // ends reading for good; -ESHUTDOWN at the peer's end
     const char *failure;   // constant text, with -EPROTO
