@@ -9,11 +9,15 @@
 #include <malloc.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "core/base/assert.h"
 #include "core/base/chunk.h"
 #include "core/base/mem.h"
 #include "core/base/thread_slot.h"
+
+#define TIMER_NEAR_MS 100
 
 static _Thread_local struct node_loop *current;
 
@@ -63,7 +67,7 @@ void loop_wake(struct node_loop *l)
 {
     // The loop's own callbacks need no wake-up: on_check follows the poll.
     if (current != l && atomic_load(&l->sleeping) && atomic_exchange(&l->sleeping, 0))
-        (void)uv_async_send(&l->wake);
+        (void)eventfd_write(l->wake_fd, 1);
 }
 
 void node_loop_post(struct node_loop *l, struct node_task *t)
@@ -182,15 +186,13 @@ static void loop_turn(struct node_loop *l)
 
 void loop_timer_update(struct node_loop *l)
 {
+    // Most timers are stopped before they are due, and setting the loop's timer anew for each would cost
+    // more than a needless wake-up. So it is put off only when it is about to fire.
+    bool is_near = l->timer_ms <= uv_now(&l->uv) + TIMER_NEAR_MS;
+    if (is_near)
+        wheel_forget_stopped(&l->wheel);
     uint64_t next = wheel_next_ms(&l->wheel);
-    if (next == l->timer_ms)
-        return;
-    if (next == UINT64_MAX) {
-        // A set timer that has lost its reason fires once for nothing; that is cheaper than stopping it each
-        // time.
-        return;
-    }
-    if (l->timer_ms != UINT64_MAX && l->timer_ms <= next)
+    if (next == l->timer_ms || next == UINT64_MAX || (next > l->timer_ms && !is_near))
         return;
     l->timer_ms = next;
     uv_update_time(&l->uv);
@@ -242,7 +244,12 @@ static void on_check(uv_check_t *h)
 
 static void on_spin(uv_idle_t *h) {}
 
-static void on_wake(uv_async_t *h) {}
+// With uv_async_t, a loop that has preempted its waker would spin until that thread runs again.
+static void on_wake(uv_poll_t *h, int status, int events)
+{
+    eventfd_t wakeups;
+    (void)eventfd_read(LIST_ENTRY(h, struct node_loop, wake)->wake_fd, &wakeups);
+}
 
 // Every busy loop comes here once a period, but the allocators belong to the process and age by each call.
 static void tidy_process(struct node *n, mono_us now)
@@ -319,7 +326,9 @@ struct node_loop *node_loop_create(struct node *n, const char *name)
     l->pressure.fire = on_pressure;
     wheel_init(&l->wheel, uv_hrtime() / 1000000);
     MUST(uv_loop_init(&l->uv) == 0);
-    MUST(uv_async_init(&l->uv, &l->wake, on_wake) == 0);
+    l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    MUST(l->wake_fd >= 0 && uv_poll_init(&l->uv, &l->wake, l->wake_fd) == 0);
+    MUST(uv_poll_start(&l->wake, UV_READABLE, on_wake) == 0);
     MUST(uv_prepare_init(&l->uv, &l->prepare) == 0);
     MUST(uv_check_init(&l->uv, &l->check) == 0);
     MUST(uv_idle_init(&l->uv, &l->spin) == 0);
@@ -362,6 +371,7 @@ void loop_stop_join(struct node_loop *l)
     uv_walk(&l->uv, close_handle, NULL);
     (void)uv_run(&l->uv, UV_RUN_DEFAULT);
     (void)uv_loop_close(&l->uv);
+    close(l->wake_fd);
     for (size_t i = 0; i < l->held_count; i++)
         chunk_unref(l->held[i]);
     handshakes_fini(&l->handshakes);

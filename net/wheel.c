@@ -75,6 +75,14 @@ void wheel_stop(struct wheel *w, struct node_timer *t)
         return;
     unlink(t);
     w->count--;
+    w->wake_is_stale |= t->due_ms <= w->wake_ms;
+}
+
+void wheel_forget_stopped(struct wheel *w)
+{
+    if (w->wake_is_stale)
+        w->wake_ms = next_due(w);
+    w->wake_is_stale = false;
 }
 
 // Detaches a slot's timers, oldest first, to w->firing.

@@ -14,6 +14,7 @@ struct wheel {
     uint64_t used[WHEEL_LEVELS][WHEEL_SLOTS / 64];       // bit per slot that may hold timers
     struct node_timer *firing;                           // detached, being fired
     uint64_t wake_ms;                                    // while timers run: none is due before it
+    bool wake_is_stale;                                  // a timer that was due then has been stopped
     size_t count;                                        // timers that run
 };
 
@@ -24,5 +25,6 @@ void wheel_stop(struct wheel *w, struct node_timer *t);
 void wheel_advance(struct wheel *w, uint64_t now_ms); // fires all that is due; earlier times first
 // When to call wheel_advance again: not later than the next timer is due; UINT64_MAX: no timer runs.
 uint64_t wheel_next_ms(const struct wheel *w);
+void wheel_forget_stopped(struct wheel *w); // until then, wheel_next_ms may be the time of a stopped timer
 
 #endif

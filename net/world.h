@@ -112,7 +112,8 @@ struct node_loop {
     char name[16];                        // of the thread
     pthread_t thread;                     // that runs it
     uv_loop_t uv;                         // libuv's part
-    uv_async_t wake;                      // from other threads
+    int wake_fd;                          // an eventfd for other threads
+    uv_poll_t wake;                       // of it
     uv_prepare_t prepare;                 // before the poll
     uv_check_t check;                     // after it
     uv_idle_t spin;                       // active: the poll does not wait

@@ -71,6 +71,8 @@ static void timers_fire_exactly_when_due_in_order(void **state)
                 wheel_advance(&w, to);
                 assert_int_equal(w.now_ms, to);
             }
+            if (step % 3 == 0)
+                wheel_forget_stopped(&w);
             uint64_t next = UINT64_MAX;
             for (int i = 0; i < TIMERS; i++) {
                 assert_int_equal(node_timer_running(&timers[i].t), timers[i].due != 0);
@@ -108,6 +110,10 @@ static void an_idle_loop_wakes_only_when_a_timer_is_due(void **state)
     wheel_start(&w, &running, 3000);
     wheel_stop(&w, &stopped);
     wheel_advance(&w, 1001);
+    assert_int_equal(wheel_next_ms(&w), 3000);
+    wheel_start(&w, &stopped, 1500);
+    wheel_stop(&w, &stopped);
+    wheel_forget_stopped(&w);
     assert_int_equal(wheel_next_ms(&w), 3000);
 }
 
