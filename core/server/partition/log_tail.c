@@ -25,7 +25,15 @@ bool log_tails_charge(struct log_tails *all)
         bytes += atomic_load_explicit(&all->of[i].value, memory_order_relaxed);
     budget_add(all->budget, bytes - all->charged);
     all->charged = bytes;
-    return bytes > 0;
+    return atomic_load(&all->listed) != NULL;
+}
+
+void log_tails_list(struct log_tails *all, struct log_tail *t)
+{
+    struct log_tail *head = atomic_load(&all->listed);
+    do
+        t->next = head;
+    while (!atomic_compare_exchange_weak(&all->listed, &head, t));
 }
 
 void log_tail_drop(struct log_tail *t)

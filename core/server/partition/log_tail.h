@@ -26,6 +26,8 @@ struct log_tail {
     uint32_t keep;            // bytes that a new chunk takes over from a full one
     bool is_read;             // somebody has asked for the log's end since the chunk began
     bool is_fresh;            // it was appended to since the last sweep
+    bool is_listed;           // for the sweep
+    struct log_tail *next;    // in that list
     log_offset end;           // after the last batch
     uint64_t generation;      // of the log
     _Atomic int64_t *counted; // where `chunk` is counted
@@ -34,13 +36,14 @@ struct log_tail {
 // The bytes of all tails of a broker, counted for each loop that appends. The loops share the limit evenly.
 struct log_tails {
     int64_t loop_bytes_max;
-    struct budget_share *budget; // may be NULL
-    int64_t charged;             // to it, at the last sweep
+    struct budget_share *budget;       // may be NULL
+    int64_t charged;                   // to it, at the last sweep
+    _Atomic(struct log_tail *) listed; // those that may hold memory; each keeps its partition referenced
     struct slot_counter of[THREAD_SLOTS];
 };
 
 void log_tails_init(struct log_tails *all, unsigned loops, struct budget_share *budget);
-// Brings the budget up to date, and returns whether any tail holds memory. One thread at a time.
+// Brings the budget up to date, and returns whether a sweep has anything to visit. One thread at a time.
 bool log_tails_charge(struct log_tails *all);
 
 // Call it after these batches have been appended to `log`. A piece may have several.
@@ -51,6 +54,7 @@ bool log_tail_read(struct log_tail *t, const struct partition_log *log, const st
                    struct plog_range *out);
 // A reader has reached the end of the log, with `bytes` that the tail did not have.
 void log_tail_note_reader(struct log_tail *t, size_t bytes);
+void log_tails_list(struct log_tails *all, struct log_tail *t); // for the next sweep; any thread
 void log_tail_sweep(struct log_tail *t);
 void log_tail_drop(struct log_tail *t);
 

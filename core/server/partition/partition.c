@@ -96,6 +96,32 @@ void partition_unref(struct partition *p)
     mem_free(p);
 }
 
+void partitions_sweep_tails(struct log_tails *all)
+{
+    for (struct log_tail *t = atomic_exchange(&all->listed, NULL), *next; t != NULL; t = next) {
+        struct partition *p = LIST_ENTRY(t, struct partition, tail);
+        bool stays = true;
+        next = t->next;
+        if (mutex_try_lock(&p->lock)) { // else it is in use, or its disk hangs
+            log_tail_sweep(t);
+            stays = t->is_listed = t->chunk != NULL;
+            mutex_unlock(&p->lock);
+        }
+        if (stays)
+            log_tails_list(all, t);
+        else
+            partition_unref(p);
+    }
+}
+
+void partitions_forget_tails(struct log_tails *all)
+{
+    for (struct log_tail *t = atomic_exchange(&all->listed, NULL), *next; t != NULL; t = next) {
+        next = t->next;
+        partition_unref(LIST_ENTRY(t, struct partition, tail));
+    }
+}
+
 // ---- waking ---------------------------------------------------------------------------------------------
 
 // It reads first, so that busy loops do not fight over the flag.

@@ -237,9 +237,18 @@ static inline void partition_extend_tail_locked(struct partition *p, const struc
     MUST_HOLD(&p->lock);
     if (!list_is_empty(&p->watches))
         log_tail_note_reader(&p->tail, 0);
-    if (p->env != NULL)
-        log_tail_append(&p->tail, &p->env->tails, p->log, pieces, count);
+    if (p->env == NULL)
+        return;
+    log_tail_append(&p->tail, &p->env->tails, p->log, pieces, count);
+    if (p->tail.chunk != NULL && !p->tail.is_listed) {
+        p->tail.is_listed = true;
+        log_tails_list(&p->env->tails, &partition_ref(p)->tail);
+    }
 }
+
+// Drops the tails that were not appended to since the last call. It visits no partition without one.
+void partitions_sweep_tails(struct log_tails *all);
+void partitions_forget_tails(struct log_tails *all); // once nothing appends or sweeps any more
 
 // Counts appended bytes for write-behind.
 static inline void partition_appended_locked(struct partition *p, size_t bytes)

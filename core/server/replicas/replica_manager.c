@@ -272,6 +272,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
             mem_free(s);
         }
     }
+    partitions_forget_tails(&m->env->tails);
     while (m->stranded != NULL) {
         struct stranded *s = m->stranded;
         m->stranded = s->next;

@@ -132,18 +132,9 @@ static bool tails_due(struct replica_manager *m)
     return log_tails_charge(&m->env->tails);
 }
 
-// A partition that is locked is in use, or its disk hangs.
-static void sweep_tail(void *data, struct partition *p)
-{
-    if (mutex_try_lock(&p->lock)) {
-        log_tail_sweep(&p->tail);
-        mutex_unlock(&p->lock);
-    }
-}
-
 static void work_tails(struct replica_manager *m)
 {
-    replica_manager_each(m, sweep_tail, NULL);
+    partitions_sweep_tails(&m->env->tails);
 }
 
 // ---- checkpoints and flush ------------------------------------------------------------------------------
