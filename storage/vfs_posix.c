@@ -147,9 +147,10 @@ static struct vfs_file *posix_file_new(struct vfs *fs, int fd)
 
 // Release 0.3 notes a segment's first batch and last gap in an extended attribute. After a rollback it would
 // take a segment that has changed since for damaged.
-static void remove_old_label(int fd)
+static void remove_old_label(int fd, const char *path)
 {
-    if (fgetxattr(fd, LABEL_NAME, NULL, 0) >= 0)
+    const char *name = strrchr(path, '/');
+    if (strstr(name ? name : path, ".log") && fgetxattr(fd, LABEL_NAME, NULL, 0) >= 0)
         (void)fremovexattr(fd, LABEL_NAME);
 }
 
@@ -169,7 +170,7 @@ static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
     if (fd < 0)
         return posix_fail(msg, (flags & VFS_CREATE) ? "cannot create" : "cannot open", path);
     if (flags & VFS_WRITE)
-        remove_old_label(fd);
+        remove_old_label(fd, path);
     *out = posix_file_new(fs, fd);
     ((struct posix_file *)*out)->direct = (flags & VFS_DIRECT) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     ((struct posix_file *)*out)->background = flags & VFS_BACKGROUND;

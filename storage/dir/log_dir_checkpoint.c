@@ -158,12 +158,15 @@ int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, boo
 // ---- writing ----------------------------------------------------------------------------------------------
 struct texts {
     struct checkpoint_writer recovery, watermark, start, cleaner;
+    bool only_watermarks;
 };
 
 static void add(struct texts *t, const char *topic, partition_id partition, const struct log_dir_saved *s)
 {
-    checkpoint_add(&t->recovery, topic, partition, s->recovery);
     checkpoint_add(&t->watermark, topic, partition, s->watermark);
+    if (t->only_watermarks)
+        return;
+    checkpoint_add(&t->recovery, topic, partition, s->recovery);
     if (s->start > 0 && s->start != s->first_base)
         checkpoint_add(&t->start, topic, partition, s->start);
     if (s->clean_offset > 0)
@@ -229,7 +232,7 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
 {
     if (log_dir_is_offline(d))
         return err_set(msg, ERR_OFFLINE, "%s is offline: %s", d->path, d->reason.text);
-    struct texts t;
+    struct texts t = {.only_watermarks = !rest};
     mutex_lock(&d->writer);
     mutex_lock(&d->mutex);
     if (hw)

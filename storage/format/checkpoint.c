@@ -92,9 +92,28 @@ void checkpoint_begin(struct checkpoint_writer *w)
     w->sum_if_empty = false;
 }
 
+// Writes a space and the number in front of `end`, and returns where they begin.
+static char *prepend_number(char *end, int64_t number)
+{
+    uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
+    do {
+        *--end = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (number < 0)
+        *--end = '-';
+    *--end = ' ';
+    return end;
+}
+
+// Every log has a line every few seconds, and printf would be most of their cost.
 void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id partition, log_offset offset)
 {
-    strbuf_printf(&w->lines, "%s %d %lld\n", topic, (int)partition, (long long)offset);
+    char numbers[48], *end = numbers + sizeof numbers;
+    end[-1] = '\n';
+    char *first = prepend_number(prepend_number(end - 1, offset), partition);
+    strbuf_add_str(&w->lines, topic);
+    strbuf_add(&w->lines, first, (size_t)(end - first));
     w->count++;
 }
 

@@ -37,7 +37,9 @@ struct log_sync_point {
     uint64_t generation; // of the log
     unsigned offsets_count, times_count;
     uint32_t offsets_crc, times_crc;
-    bool outdated; // records were appended since
+    uint64_t size;     // of the segment then
+    uint8_t deferrals; // intervals that the next one has been put off
+    bool outdated;     // records were appended since
 };
 
 // The files of a log that are replaced as a whole, and synced with its next flush.

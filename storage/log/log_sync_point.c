@@ -9,6 +9,9 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
 
+#define QUIET_BYTES_MAX (128U << 10) // one read-ahead, which costs a recovery less than the side files do
+#define DEFERRALS_MAX 60             // in a row
+
 enum point_file { POINT_INDEX, POINT_TIMEINDEX, POINT_BATCHES, POINT_SNAPSHOT, POINT_FILES };
 
 // The end of a file from `pos` on.
@@ -23,6 +26,30 @@ bool plog_needs_sync_point(const struct partition_log *log)
 {
     return plog__active(log) && !log_dir_is_offline(log->dir) &&
            (log->loaded->point.outdated || plog_recovery_point(log) < plog_end_offset(log));
+}
+
+// What a recovery would read of the active segment.
+static uint64_t uncovered_bytes(const struct partition_log *log)
+{
+    const struct segment *s = plog__active(log);
+    const struct log_sync_point *last = &log->loaded->point;
+    bool current = last->base == s->base && last->generation == log->loaded->generation;
+    return s->size - (current && last->size <= s->size ? last->size : 0);
+}
+
+enum plog_sync_work plog_plan_sync_point(struct partition_log *log, bool may_defer)
+{
+    if (!plog_needs_sync_point(log))
+        return PLOG_SYNC_NOTHING;
+    struct log_sync_point *last = &log->loaded->point;
+    bool is_synced = plog_recovery_point(log) >= plog_end_offset(log);
+    may_defer |= is_synced && last->deferrals > 0; // so that an idle directory is left alone
+    if (!may_defer || last->deferrals >= DEFERRALS_MAX || uncovered_bytes(log) > QUIET_BYTES_MAX ||
+        plog_is_damaged(log))
+        return PLOG_SYNC_POINT;
+    last->outdated = true;
+    last->deferrals++;
+    return is_synced ? PLOG_SYNC_NOTHING : PLOG_SYNC_RECORDS;
 }
 
 // What the index files hold of the index in memory: nothing, unless the last sync point wrote them.
@@ -64,6 +91,7 @@ static struct log_sync_point copy_indexes(const struct log_loaded *l, const stru
         (void)layout_path(offsets->path, dir, s->base, LAYOUT_INDEX, LAYOUT_PLAIN);
     if (times->len > 0 || times->pos == 0)
         (void)layout_path(times->path, dir, s->base, LAYOUT_TIMEINDEX, LAYOUT_PLAIN);
+    point.size = s->size;
     point.offsets_count = all->offsets_count;
     point.times_count = all->times_count;
     point.offsets_crc = crc32c_extend(point.offsets_crc, offsets->data, offsets->len);
@@ -148,6 +176,7 @@ void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock)
     struct segment *s = plog__active(log);
     log_offset end = plog_end_offset(log);
     l->point.outdated = false;
+    l->point.deferrals = 0;
     if (s->size == 0) // the roll has written everything
         return;
     struct file_end *files = mem_calloc(POINT_FILES, sizeof *files);

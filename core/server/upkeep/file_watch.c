@@ -10,8 +10,9 @@
 #include "core/server/replicas/replica_internal.h"
 
 #define PAUSE_MS 2000
-#define STEP_REPLICAS_MIN 250
-#define PASS_STEPS_MAX 30
+#define FEW_REPLICAS 250 // up to here a pass is one step
+#define STEP_REPLICAS_MIN 50
+#define PASS_STEPS_MAX 28
 
 static void log_review(struct partition *p, const struct plog_review *review)
 {
@@ -86,7 +87,9 @@ static struct task_next step(struct task *t)
     struct file_watch *w = LIST_ENTRY(t, struct file_watch, task);
     if (w->left_count == 0) {
         replica_manager_each(w->manager, plan_replica, w);
-        w->step_replicas = STEP_REPLICAS_MIN + w->left_count / PASS_STEPS_MAX;
+        size_t share = w->left_count / PASS_STEPS_MAX + 1;
+        size_t least = w->left_count <= FEW_REPLICAS ? FEW_REPLICAS : STEP_REPLICAS_MIN;
+        w->step_replicas = share > least ? share : least;
     }
     for (size_t visits = 0; visits < w->step_replicas && w->left_count > 0; visits++) {
         struct partition *p = w->left[--w->left_count];

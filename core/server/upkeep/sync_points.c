@@ -2,7 +2,7 @@
 // Takes the sync points of a log directory together, once in each interval.
 //
 // The file system is synced once in each interval, however long a pass takes, so no record waits longer. A
-// pass then writes the side files of every written log, syncs the file system again, and ends with the
+// pass then writes the side files that are due, syncs the file system again, and ends with the
 // checkpoint, which tells recovery of the new points. Where that sync would hide errors, the logs are flushed
 // one by one. The task rests as long as it works on single logs.
 #include "core/server/upkeep/sync_points.h"
@@ -15,6 +15,7 @@
 #include "storage/log/log_sync_point.h"
 
 #define STEP_US 2000        // of work between two rests
+#define PROMPT_LOGS 32      // of a pass get their side files even if they are quiet
 #define TOGETHER_LOGS_MIN 8 // fewer are not worth syncing what other programs have written
 
 enum pass_state { PASS_WAITING, PASS_PREPARING, PASS_FLUSHING };
@@ -27,6 +28,7 @@ struct sync_points {
     mono_us interval_us, due; // of the next sync of the file system
     enum pass_state state;
     struct partition **written; // of this pass; one reference each
+    size_t points;              // the first so many get side files
     size_t next, count, cap;
 };
 
@@ -36,34 +38,42 @@ static void look_at(void *data, struct partition *p)
     if (atomic_load(&p->dir) != s->dir->dir)
         return;
     mutex_lock(&p->lock);
-    bool written = p->log != NULL && plog_needs_sync_point(p->log);
+    enum plog_sync_work work =
+        p->log != NULL ? plog_plan_sync_point(p->log, s->points >= PROMPT_LOGS) : PLOG_SYNC_NOTHING;
     mutex_unlock(&p->lock);
-    if (!written)
+    if (work == PLOG_SYNC_NOTHING)
         return;
     if (s->count == s->cap) {
         s->cap = 2 * s->cap + 1;
         s->written = mem_realloc(s->written, s->cap * sizeof(struct partition *));
     }
     s->written[s->count++] = partition_ref(p);
+    if (work == PLOG_SYNC_POINT) {
+        s->written[s->count - 1] = s->written[s->points];
+        s->written[s->points++] = p;
+    }
 }
 
-static void prepare(struct partition *p)
+static void prepare_next(struct sync_points *s)
 {
+    struct partition *p = s->written[s->next];
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL) {
-        plog_prepare_sync_point(p->log, &p->lock);
+        if (s->next < s->points)
+            plog_prepare_sync_point(p->log, &p->lock);
         plog_prepare_flush(p->log, &p->lock);
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
+    s->next++;
 }
 
 static void forget_logs(struct sync_points *s)
 {
     while (s->count > 0)
         partition_unref(s->written[--s->count]);
-    s->next = 0;
+    s->next = s->points = 0;
 }
 
 static void end_pass(struct sync_points *s)
@@ -88,7 +98,7 @@ static void advance(struct sync_points *s)
 {
     bool has_more = s->next < s->count;
     if (s->state == PASS_PREPARING && has_more)
-        prepare(s->written[s->next++]);
+        prepare_next(s);
     else if (s->state == PASS_PREPARING)
         sync_together(s);
     else if (has_more)

@@ -183,12 +183,53 @@ static void a_tiny_log_among_many_gets_only_the_files_that_hold_something(void *
     reopen_and_expect(13);
 }
 
+static void a_quiet_log_is_only_flushed_until_it_has_grown_or_waited(void **state)
+{
+    append(100, 3000);
+    assert_int_equal(plog_plan_sync_point(log_of_t, true), PLOG_SYNC_POINT);
+    take_point();
+    append(1, 3000);
+    assert_int_equal(plog_plan_sync_point(log_of_t, false), PLOG_SYNC_POINT);
+    assert_int_equal(plog_plan_sync_point(log_of_t, true), PLOG_SYNC_RECORDS);
+    assert_int_equal(plog_flush_all(log_of_t, NULL), 0);
+    for (int interval = 1; interval < 60; interval++)
+        assert_int_equal(plog_plan_sync_point(log_of_t, true), PLOG_SYNC_NOTHING);
+    assert_int_equal(plog_plan_sync_point(log_of_t, true), PLOG_SYNC_POINT);
+    take_point();
+    append(40, 3000);
+    assert_int_equal(plog_plan_sync_point(log_of_t, true), PLOG_SYNC_RECORDS);
+    append(5, 3000);
+    assert_int_equal(plog_plan_sync_point(log_of_t, true), PLOG_SYNC_POINT);
+}
+
+static void a_log_that_was_only_flushed_keeps_what_lies_behind_damage(void **state)
+{
+    static const uint8_t zeros[4096];
+    append(2, 3000);
+    take_point();
+    append(20, 3000);
+    assert_int_equal(plog_flush_all(log_of_t, NULL), 0);
+    assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
+    plog_drop(log_of_t);
+    store_drop_dir(&s);
+    vfs_faulty_crash_hard(s.disk);
+    assert_int_equal(
+        vfs_faulty_overwrite(s.disk, SEGMENT ".log", 5 * sizeof zeros, slice_of(zeros, sizeof zeros)), 0);
+    store_open_dir(&s);
+    log_of_t = store_reopen(&s, "t", false, NULL);
+    assert_int_equal(plog_end_offset(log_of_t), 22);
+    assert_true(plog_is_damaged(log_of_t));
+    assert_true(plog_needs_sync_point(log_of_t));
+}
+
 TEST_GROUP("sync_point")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(each_point_leaves_the_indexes_and_a_snapshot),
                                        TEST(a_snapshot_stays_until_the_checkpoint_covers_a_newer_one),
                                        TEST(the_indexes_are_written_anew_after_a_truncation),
+                                       TEST(a_quiet_log_is_only_flushed_until_it_has_grown_or_waited),
+                                       TEST(a_log_that_was_only_flushed_keeps_what_lies_behind_damage),
                                        TEST(a_full_disk_only_postpones_the_point),
                                        TEST(a_clean_stop_leaves_the_indexes_of_a_point_alone),
                                        TEST(a_tiny_log_among_many_gets_only_the_files_that_hold_something)};

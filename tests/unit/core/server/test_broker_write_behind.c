@@ -236,6 +236,19 @@ static void written_logs_get_their_sync_points_together_and_idle_ones_none(void 
         assert_int_equal(plog_end_offset(partition("many", i)->log), 1);
 }
 
+static void quiet_logs_are_synced_without_opening_a_file(void **state)
+{
+    write_many_with_sync_points();
+    world_run(f.world, MINUTE_MS * 3 / 2);
+    write_many(10);
+    uint64_t opens = calls(VFS_CALL_OPEN);
+    world_run(f.world, MINUTE_MS);
+    assert_in_range(calls(VFS_CALL_OPEN) - opens, 0, MANY_PARTITIONS - 1);
+    fixture_lose_power(&f);
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++)
+        assert_int_equal(plog_end_offset(partition("many", i)->log), 2);
+}
+
 // The logs whose records would survive a power cut.
 static int count_durable(void)
 {
@@ -361,6 +374,7 @@ TEST_GROUP("broker_write_behind")
                                         teardown),
         cmocka_unit_test_setup_teardown(records_are_synced_before_a_pass_writes_any_side_file, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(quiet_logs_are_synced_without_opening_a_file, setup, teardown),
         cmocka_unit_test_setup_teardown(written_logs_get_their_sync_points_together_and_idle_ones_none, setup,
                                         teardown),
         TEST(a_large_append_is_written_but_for_its_last_page),
