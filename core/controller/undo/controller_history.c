@@ -110,7 +110,8 @@ static void describe_for_preview(struct controller *c, struct slice topic,
 
 struct slice controller_describe_event(struct controller *c, const struct event *e)
 {
-    return kinds[e->type]->describe(c, e);
+    const struct event_kind *kind = kinds[e->type];
+    return kind->describe_alone ? kind->describe_alone(c, e) : kind->describe(c, e);
 }
 
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,

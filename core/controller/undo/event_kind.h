@@ -18,10 +18,12 @@ struct undo {
     struct slice advice; // out: if one of them has members
 };
 
-// `report` and `go_on` are NULL if a kind does not need them.
+// `describe_alone`, `report` and `go_on` are NULL if a kind does not need them.
 struct event_kind {
     // What has happened, without time and principal: "orders was deleted".
     struct slice (*describe)(struct controller *c, const struct event *e);
+    // The same without naming anything but the subject, for a text whose viewers are not known yet.
+    struct slice (*describe_alone)(struct controller *c, const struct event *e);
     // Stores a broker's report as a new event, or in an earlier one. A report may arrive twice.
     struct refusal (*report)(struct controller *c, const struct kp_report_history_request *in,
                              struct record_list *records);

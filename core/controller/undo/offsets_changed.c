@@ -71,7 +71,7 @@ static const char *describe_refusal(struct controller *c, const struct event *e)
     return slice_is_null(why) ? "" : "; the last undo failed: a share group has taken the name";
 }
 
-static struct slice describe(struct controller *c, const struct event *e)
+static struct slice describe_in(struct controller *c, const struct event *e, const char *partitions)
 {
     static const char *const deeds[] = {[CHANGE_RESET] = "was reset in",
                                         [CHANGE_OFFSETS_DELETED] = "had its offsets deleted in",
@@ -79,9 +79,20 @@ static struct slice describe(struct controller *c, const struct event *e)
                                         [CHANGE_SEVERAL] = "was changed several times in"};
     struct offsets_change change = change_of(c, e);
     return slice_str(arena_printf(c->arena, "group %.*s %s %s%s%s%s", SLICE_ARG(e->subject),
-                                  deeds[change.kind], describe_partitions(c, e),
+                                  deeds[change.kind], partitions,
                                   describe_distance(c, change.forward, "forward"),
                                   describe_distance(c, change.back, "back"), describe_refusal(c, e)));
+}
+
+static struct slice describe(struct controller *c, const struct event *e)
+{
+    return describe_in(c, e, describe_partitions(c, e));
+}
+
+static struct slice describe_alone(struct controller *c, const struct event *e)
+{
+    struct slice text = event_detail(c->image, e->id, DETAIL_PARTITIONS);
+    return describe_in(c, e, count_partitions(c, private_state_take_number(&text)));
 }
 
 // ---- a change
@@ -355,4 +366,5 @@ static struct refusal report(struct controller *c, const struct kp_report_histor
     return (struct refusal){KE_INVALID_REQUEST, SLICE_NULL};
 }
 
-const struct event_kind offsets_changed_kind = {.describe = describe, .report = report, .undo = undo};
+const struct event_kind offsets_changed_kind = {
+    .describe = describe, .describe_alone = describe_alone, .report = report, .undo = undo};

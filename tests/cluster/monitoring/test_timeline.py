@@ -75,17 +75,19 @@ def test_changes_are_listed_with_their_former_values_and_no_secret(cluster):
 
 
 def test_a_viewer_sees_only_what_it_may_describe(cluster):
-    node = guarded.Node(cluster, ['owner', 'reader', 'watcher', 'stranger'])
+    node = guarded.Node(cluster, ['owner', 'reader', 'watcher', 'member', 'stranger'])
     monitoring.enable(node.server)
     node.server.stop()
     node.server.start()
     node.allow('owner', 'describe-configs', '--topic', 'mine')
     node.allow('reader', 'describe', '--topic', 'mine')
     node.allow('watcher', 'describe', '--cluster')
+    node.allow('member', 'describe', '--group', 'g')
     for line in ('topics create mine other', 'topics alter mine -c segment.ms=900000', 'topics alter other -c segment.ms=900000',
-                 'quotas set --user u --quota producer_byte_rate=9'):
+                 'quotas set --user u --quota producer_byte_rate=9', 'groups reset-offsets g --topic other --to-earliest', 'groups delete g'):
         run(node.server, line)
-    for user, wanted in {'owner': {'config'}, 'reader': {'topic'}, 'watcher': {'acl', 'node'}, 'stranger': set()}.items():
+    wait_told(node.server, 'group g')
+    for user, wanted in {'owner': {'config'}, 'reader': {'topic'}, 'watcher': {'acl', 'node'}, 'member': {'offsets'}, 'stranger': set()}.items():
         with node.connect(user) as client:
             sent = client.ask('DescribeHistory', 0, {'wantsTimeline': True}).get('changes', [])
         viewer = Viewer(node.server)
