@@ -79,9 +79,11 @@ static void add_figure(json_t *points, const struct round *r, const struct day_q
                                   "partial", j->lacking[i]));
         bool known = j->values[i] > 0 || (j->recorded[i] && !j->lacking[i] && !is_latency);
         int64_t value = known ? j->values[i] : UNKNOWN;
-        json_object_set_new(json_array_get(points, count++), shape->names[figure],
-                            figure == RECORDS_FIGURE ? activity_json((double)value / RECORDS_SCALE)
-                                                     : reply_number(value));
+        json_t *point = json_array_get(points, count++);
+        if (figure == RECORDS_FIGURE)
+            json_object_set_new(point, "record_rate", activity_json((double)value / RECORDS_SCALE));
+        else
+            json_object_set_new(point, shape->names[figure], reply_number(value));
     }
     mem_free(j);
 }

@@ -19,9 +19,10 @@ static json_t *traffic_since(const struct survey *s, time_ms since)
         const struct traffic_point *p = &s->history[i % HISTORY_POINTS];
         if (p->time > since)
             json_array_append_new(points,
-                                  json_pack("{s:I, s:I, s:I, s:o, s:b, s:o, s:o, s:o}", "time",
+                                  json_pack("{s:I, s:I, s:I, s:I, s:o, s:b, s:o, s:o, s:o}", "time",
                                             (json_int_t)p->time, "bytes_in", (json_int_t)p->rates.bytes_in,
                                             "bytes_out", (json_int_t)p->rates.bytes_out, "records_in",
+                                            (json_int_t)p->rates.records_in, "record_rate",
                                             activity_json(p->rates.records_in), "partial", p->partial,
                                             "produce_p50_us", reply_number(p->latency.produce_p50),
                                             "produce_p99_us", reply_number(p->latency.produce_p99),

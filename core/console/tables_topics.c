@@ -39,11 +39,12 @@ static void fill_topics(struct table *table)
                              cell_number(t->groups),
                              cell_slice(t->slowest_group),
                              cell_number(t->lag),
-                             cell_fraction(flow.records_in),
+                             cell_number((int64_t)flow.records_in),
                              cell_number(t->remote_size),
                              cell_number(t->lag_reported),
                              cell_bool(topic_is_protected(table->view->image, topic_name(t->topic))),
-                             cell_number(rank_of(urgency, flow))};
+                             cell_number(rank_of(urgency, flow)),
+                             cell_fraction(flow.records_in)};
         TABLE_ADD(table, urgency, row);
     }
 }
@@ -52,7 +53,7 @@ const struct table_type table_topics = {fill_topics,
                                         {"topic", "state", "partitions", "unhealthy_partitions",
                                          "replication_factor", "records", "size", "bytes_in", "bytes_out",
                                          "groups", "slowest_group", "lag", "records_in", "remote_size",
-                                         "lag_reported", "protected", "rank"},
+                                         "lag_reported", "protected", "rank", "record_rate"},
                                         SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)
@@ -144,7 +145,7 @@ static void fill_partitions(struct table *table)
 const struct table_type table_partitions = {fill_partitions,
                                             {"topic", "partition", "state", "leader", "replicas", "isr",
                                              "start_offset", "end_offset", "size", "bytes_in", "bytes_out",
-                                             "records_in"},
+                                             "record_rate"},
                                             SOURCE_METADATA};
 
 static void add_reassignment(struct table *table, const struct image_walk *w)

@@ -478,12 +478,14 @@ const int64_t *history_trend(const struct history *h, struct slice group, const 
 static void add_figures(json_t *points, const struct history *h, enum series_kind kind, struct uuid key)
 {
     const struct series *s = hmap_get_uuid(&h->series[kind], key);
-    for (size_t n = 0; n < json_array_size(points); n++)
+    for (size_t n = 0; n < json_array_size(points); n++) {
         for (unsigned i = 0; i < series_kinds[kind].figures; i++)
             json_object_set_new(json_array_get(points, n), series_kinds[kind].names[i],
-                                i == RECORDS_FIGURE
-                                    ? activity_json(exact_at(h, kind, s, first_slot(h) + n, i))
-                                    : reply_number(figure_at(h, kind, s, first_slot(h) + n, i)));
+                                reply_number(figure_at(h, kind, s, first_slot(h) + n, i)));
+        if (series_kinds[kind].figures > RECORDS_FIGURE)
+            json_object_set_new(json_array_get(points, n), "record_rate",
+                                activity_json(exact_at(h, kind, s, first_slot(h) + n, RECORDS_FIGURE)));
+    }
 }
 
 void history_serve(struct monitor *m, struct http_call *call)

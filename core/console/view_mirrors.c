@@ -16,9 +16,9 @@ static void fill_mirrors(struct table *table)
                                cell_number(m->topics_count),
                                cell_number(sum.partitions),
                                cell_number(sum.stopped),
-                               cell_number(sum.unmeasured > 0 || !reached ? UNKNOWN : sum.lag_records),
+                               cell_number(sum.unmeasured > 0 ? UNKNOWN : sum.lag_records),
                                cell_number(sum.lag_records),
-                               cell_number(reached ? sum.lag_ms : UNKNOWN),
+                               cell_number(sum.lag_ms),
                                cell_number(m->source_ahead),
                                cell_slice(m->problems_count > 0 ? m->problems[0] : SLICE_NULL),
                                cell_bool(reached)};

@@ -10,6 +10,7 @@ import pytest
 import kraft
 import monitoring
 import viewing
+import wire
 from browser import Browser
 from monitoring import AWKWARD, until
 
@@ -113,6 +114,20 @@ def test_users_and_quotas_are_listed_and_all_tables_sort(node, page):
     picture(page, "preview-sorted")
 
 
+def test_clients_sort_by_the_second_lines_of_their_cells(node, page):
+    def order():
+        return [name for name in page.texts("#table-clients .name") if name in ("few", "many")]
+
+    with monitoring.Named(node.port, "few") as few, monitoring.Named(node.port, "many") as many:
+        few.produce("orders", wire.batch([b"v"]))
+        many.produce("orders", wire.batch([b"v" * 5000]))
+        go(page, clients="", sort="host")
+        until("the link's order", lambda: page.texts("[aria-sort=ascending] button:not(.unsorted)") == ["Host"] and order() == ["few", "many"])
+        page.click("th [value=total_in]")
+        until("the largest first", lambda: order() == ["many", "few"])
+        picture(page, "clients-sorted")
+
+
 def test_a_mirror_without_a_source_is_not_green_and_advice_follows_its_problem(node, page):
     (closed,) = kraft.free_ports(1)
     for name in ("east", "west"):
@@ -120,6 +135,7 @@ def test_a_mirror_without_a_source_is_not_green_and_advice_follows_its_problem(n
     go(page, mirrors="")
     until("the state", lambda: page.texts("#table-mirrors .state.critical") == ["source not reached"] * 2)
     assert len(page.texts('#table-mirrors [data-label$="ag"] .unknown')) == 4
+    assert [(row["lag_records"], row["lag_ms"]) for row in monitoring.rows(node, "mirrors")] == [(0, 0)] * 2  # as in 0.5.0
     until("both problems", lambda: len(page.texts("#health a")) > 1)
     lines = page.texts("#health p")
     assert lines[0].startswith("Next: ")

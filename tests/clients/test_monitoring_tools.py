@@ -435,7 +435,7 @@ def test_a_topic_page_and_the_console_without_a_quorum(brokers, background):
             brokers.produce('orders', wire.batch([b'v'] * 100, time=int(time.time() * 1000)))
             return page.evaluate('document.querySelector("#table-groups .line")?.getBBox().height > 20')
         until('a rising trend', lag_grows)
-        assert page.texts('.plot.records_in b') != ['0/s']
+        assert page.texts('.plot.record_rate b') != ['0/s']
         picture(page, 'topic')
         visit(page, brokers[1], 'brokers')
         until('the advice', lambda: page.texts('td[data-label="Restart"]') == ['safe', '1 partition goes offline', 'safe'])

@@ -49,7 +49,7 @@ const counted = (value, noun) => fact(value, count, value === 1 ? noun : `${noun
 const rateFacts = row => row.bytes_in === null ? [] : [fact(row.bytes_in, rate, 'in'), fact(row.bytes_out, rate, 'out')];
 
 // A plot is [label, field, format, a lower field to draw as a second line].
-const TRAFFIC_PLOTS = [['Produced', 'bytes_in', rate], ['Consumed', 'bytes_out', rate], ['Records', 'records_in', value => `${count(value)}/s`]];
+const TRAFFIC_PLOTS = [['Produced', 'bytes_in', rate], ['Consumed', 'bytes_out', rate], ['Records', 'record_rate', value => `${count(value)}/s`]];
 const NODE_PLOTS = [...TRAFFIC_PLOTS, ['Produce p99', 'produce_p99_us', latency, 'produce_p50_us'], ['Fetch p99', 'fetch_p99_us', latency]];
 const PLOT_HINTS = {
   produce_p99_us: 'From the request to its response, with the wait for replicas. The dotted line is the median.',

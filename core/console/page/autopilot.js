@@ -24,7 +24,7 @@ function loadRows(brokers) {
     const disk = broker.disk_percent;
     return [keyed(broker.broker, span('', String(broker.broker), ...broker.rack === null ? [] : [span('soft aside', text(broker.rack))])),
       broker.up ? span('state good', 'up') : span('state critical', `down ${duration(broker.away_ms)}`),
-      measure('replicas', count, 'busy'), measure('leaders', count, 'records_in'), measure('bytes', bytes, 'busy'), measure('traffic', rate, 'bytes_in'),
+      measure('replicas', count, 'busy'), measure('leaders', count, 'record_rate'), measure('bytes', bytes, 'busy'), measure('traffic', rate, 'bytes_in'),
       loadBar(disk ?? 0, 100, 0, disk === null ? '?' : `${disk}%`, !broker.up ? 'idle' : disk >= 90 ? 'critical' : disk >= 75 ? 'warning' : 'good')];
   });
 }

@@ -90,22 +90,24 @@ const NUMERIC = [percent, latency, count, bytes, rate, duration, offsetLink];
 const unlisted = rows => `${rows} may be missing: a coordinator has not reported, or has too many to list.`;
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
-const RECORD_RATE = ['Records/s', 'records_in', count, false];
+const RECORD_RATE = ['Records/s', 'record_rate', count, false];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
 const MIRROR_LAG = [['Lag', 'lag_records', count], LAG[1]];
 const CONFIG = [['Key', 'name', (name, row) => titled(name, row.description ?? '')], ['Value', 'value', configValue],
   ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
+// A column of such cells has the label and the field of its second line as a fifth item.
 const twoLines = (first, second) => span('lines', first, span('soft', second));
 const clientName = (id, row) => twoLines(span('', text(visible(id) || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [],
   ...row.connections ? [] : [span('state idle aside', 'has left')],
   ...row.throttled ? [el('span', {class: 'state warning aside', title: `Paused for ${duration(row.throttle_ms)} in all`}, 'throttled')] : []), text(row.software ?? ''));
-const CLIENT = [['Client', 'client_id', clientName], ['User', 'user', (user, row) => twoLines(text(user), row.host)]];
+const CLIENT = [['Client', 'client_id', clientName, true, ['Software', 'software']], ['User', 'user', (user, row) => twoLines(text(user), row.host), true, ['Host', 'host']]];
 const lastError = (error, {last_error_age_ms: age, last_error_api: api, last_error_topic: topic}) =>
   twoLines(span(`state ${age < FRESH_ERROR_MS ? 'critical' : 'idle'}`, error), text([api, topic && visible(topic), recently(age)].filter(Boolean).join(' · ')));
 const REQUEST_RATE = ['Requests/s', 'request_rate', count], WRITES = [['Records/batch', 'batch_records', count], ['Latency', 'latency_us', latency]];
 const REFUSALS = [['Refused', 'refusals', count], ['Last error', 'last_error', lastError]];
 const withTotal = field => (value, row) => twoLines(rate(value), el('span', {title: 'In all'}, bytes(row[field])));
-const CLIENT_TRAFFIC = [['In', 'bytes_in', withTotal('total_in')], ['Out', 'bytes_out', withTotal('total_out')]];
+const CLIENT_TRAFFIC = [['In', 'bytes_in', withTotal('total_in'), true, ['Total in', 'total_in']],
+  ['Out', 'bytes_out', withTotal('total_out'), true, ['Total out', 'total_out']]];
 NUMERIC.push(...CLIENT_TRAFFIC.map(([, , format]) => format));
 const UNLISTED_CLIENTS = 'Clients may be missing: a broker has not reported them, or has too many to list.';
 const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
@@ -124,6 +126,11 @@ function mirrorState(name, {source_reached: reached, problem, stopped}) {
   if (!reached) return problem ? span('state critical', 'source not reached') : span('state busy', 'connecting');
   return problem || stopped ? span('state warning', name) : state(name);
 }
+
+// A mirror that has never reached its source has no partitions, so its lag adds up to zero.
+const ifReached = format => (lag, row) => row?.source_reached === false ? span('soft unknown', '–') : format(lag);
+const WHOLE_MIRROR_LAG = MIRROR_LAG.map(([label, field, format]) => [label, field, ifReached(format)]);
+NUMERIC.push(...WHOLE_MIRROR_LAG.map(([, , format]) => format));
 
 const RELEASE = ['Release', 'release', String, false];
 
@@ -198,7 +205,7 @@ const TABLES = {
   clients: {
     title: 'Clients', empty: 'No client is connected.', searchable: true, partial: UNLISTED_CLIENTS, command: () => 'clients list',
     columns: [...CLIENT, ['Brokers', 'brokers', chips], ...CLIENT_TRAFFIC, REQUEST_RATE, ...WRITES, ...REFUSALS,
-      ['Last request', 'idle_ms', (ms, row) => twoLines(recently(ms), row.connections ? `open ${duration(row.age_ms)}` : '')]],
+      ['Last request', 'idle_ms', (ms, row) => twoLines(recently(ms), row.connections ? `open ${duration(row.age_ms)}` : ''), true, ['Connected', 'age_ms']]],
   },
   writers: {
     title: 'Writers', path: 'clients', empty: 'No connected or recent client has written to this topic.', partial: UNLISTED_CLIENTS,
@@ -258,7 +265,7 @@ const TABLES = {
   mirrors: {
     title: 'Mirrors', beside: ['mirrored', 'uncopied'], empty: 'This cluster mirrors no other.', command: () => 'mirror status', partial: 'A broker does not answer, so the lag may be larger.',
     columns: [['Mirror', 'mirror', text], ['State', 'state', mirrorState], ['Source', 'source', text], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
-      ['Stopped', 'stopped', count], ...MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', text]],
+      ['Stopped', 'stopped', count], ...WHOLE_MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', text]],
   },
   mirrored: {
     title: 'Mirrored partitions', empty: 'No partition is mirrored.', searchable: true, partial: 'Only its leader knows how far a partition is.',
@@ -284,6 +291,7 @@ const COLUMN_HINTS = {
 };
 
 const alignment = format => NUMERIC.includes(format) ? 'number' : '';
+const linesOf = ([label, field, , , second]) => [[label, field], ...second ? [second] : []];
 
 // On a phone, a long table must not bury those below it.
 function pageRows(name, brief, alone) {
@@ -304,7 +312,7 @@ class Card {
   // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
   constructor(name, filter, brief, shared) {
     Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false, dueAt: 0});
-    const sort = this.type.columns.flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
+    const sort = this.type.columns.flatMap(linesOf).flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
     this.query = {offset: 0, limit: pageRows(name, brief, shared), sort, search: shared?.get('search') ?? ''};
     this.usualOrder = (brief && this.type.overviewOrder) || '';
     this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
@@ -324,15 +332,21 @@ class Card {
     if (!brief && this.type.command) this.node.append(el('div', {class: 'foot'}, command(`kraft-admin ${this.type.command(filter)}`)));
   }
 
-  header([label, field, format]) {
-    const button = el('button', {}, label), orders = alignment(format) ? [`-${field}`, field, ''] : [field, `-${field}`, ''];
+  sorter([label, field], format) {
+    const button = el('button', {value: field}, label), orders = alignment(format) ? [`-${field}`, field, ''] : [field, `-${field}`, ''];
     button.onclick = () => this.change({sort: orders[(orders.indexOf(this.query.sort) + 1) % orders.length]});
-    return el('th', {class: alignment(format), title: COLUMN_HINTS[field] ?? ''}, format === trend || !label ? label : button);
+    return button;
+  }
+
+  header(column) {
+    const [label, field, format] = column, [first, second] = linesOf(column).map(line => this.sorter(line, format));
+    return el('th', {class: alignment(format), title: COLUMN_HINTS[field] ?? ''},
+      format === trend || !label ? label : first, ...second ? [el('br'), second] : []);
   }
 
   // Stands in for the headers while the table is a list.
   orderChoice() {
-    const orders = this.columns.filter(([label, , format]) => label && format !== trend)
+    const orders = this.columns.filter(([label, , format]) => label && format !== trend).flatMap(linesOf)
       .flatMap(([label, field]) => [[field, `${label} ↑`], [`-${field}`, `${label} ↓`]]);
     const select = fill(choice('order', [['', 'Sort by…'], ...orders], this.query.sort), {class: 'field order', 'aria-label': `Sort ${this.type.title}`}, []);
     select.onchange = () => this.change({sort: select.value});
@@ -384,8 +398,11 @@ class Card {
     const cell = (row, [label, field, format]) =>
       el('td', {class: alignment(format), 'data-label': label}, row[field] === null ? unknown(row[`${field}_reported`], format) : format(row[field], row));
     patch(this.body, rows.map(row => el('tr', {}, ...this.columns.map(column => cell(row, column)))));
-    this.columns.forEach(([, field], i) =>
-      this.headers[i].setAttribute('aria-sort', {[field]: 'ascending', [`-${field}`]: 'descending'}[sort] ?? 'none'));
+    const direction = sort.startsWith('-') ? 'descending' : 'ascending';
+    for (const header of this.headers) {
+      for (const button of header.querySelectorAll('button')) button.classList.toggle('unsorted', button.value !== sort.replace(/^-/, ''));
+      header.setAttribute('aria-sort', header.querySelector('button:not(.unsorted)') ? direction : 'none');
+    }
     this.note.textContent = this.type.note?.(overview, this.filter) || (total && complete ? count(total) : '');
     this.empty.textContent = search ? 'Nothing matches.' : this.type.empty;
     this.empty.hidden = total > 0 || (!complete && !search);

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import committed
+import group_wire
 import guarded
 import kraft
 import pytest
@@ -15,6 +16,7 @@ import quorum
 import sasl
 import sites
 import txn_wire
+import wire
 from terminal import Terminal, at_terminal
 
 ADMIN = kraft.tool('kraft-admin')
@@ -267,6 +269,20 @@ def test_more_partitions_move_keys_for_good(scene):
         assert f'about {share} % of its keys' in answer['text'] and answer['undo_ms'] == 0 and 'cannot be undone' in answer['undo']
     assert at_terminal(scene[1], 'n\n', 'topics', 'alter', 'stock', '-p', '30')[0] == 1
     assert scene.run('topics alter stock -p 4').stdout == 'changed stock: 4 partitions\n'
+
+
+def test_a_pipe_has_the_lines_of_earlier_releases(scene):
+    assert scene.run('topics list --ids').stdout.splitlines()[0].split() == ['TOPIC', 'PARTITIONS', 'REPLICAS', 'SIZE', 'ID']
+    assert scene.names['disk'] in scene.run('brokers describe 1').stdout.splitlines()[2]
+    for is_restless in False, False, True:
+        with group_wire.Member(group_wire.coordinator(scene.nodes, 'piped').port, 'piped') as member:
+            member.join_alone()
+            member.commit('small', 1)
+            member.call(13, 0, wire.string('piped') + wire.string(member.id))  # LeaveGroup
+        done = scene.run('groups describe piped')
+        assert [line.split()[0] for line in done.stdout.splitlines()] == ['group', 'TOPIC', 'small']
+        assert bool(done.stderr) == ('6 rebalances' in done.stderr) == is_restless
+    assert '6 rebalances' in scene.screen('groups describe piped', 200)
 
 
 def test_nouns_share_their_verbs_and_json_keys(scene):

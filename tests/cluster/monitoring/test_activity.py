@@ -138,12 +138,12 @@ def test_rates_and_waits_point_to_the_partition_and_the_broker(cluster):
         until('the wait for broker 3', is_waited_for)
         client.fetch('orders', 0, 1)
         brokers.produce('orders', wire.batch())
-        until('the small rate', lambda: rows(one, 'partitions', topic='orders')[0]['records_in'])
+        until('the small rate', lambda: rows(one, 'partitions', topic='orders')[0]['record_rate'])
         for clients in ask(one, 'clients list'), Viewer(one).ask('clients')['rows']:
             row = by_id(clients)[AWKWARD]
             assert row['batch_records'] == 10 and row['latency_us'] > 100000 and row['request_rate'] > 0 and refusal(row) == (0, None, None, None)
     for rare, hot, idle in ask(one, 'topics describe orders --size')[0]['partitions'], rows(one, 'partitions', topic='orders'):
-        assert 0 < rare['records_in'] <= 0.1 < hot['records_in'] and hot['bytes_out'] > 0 == rare['bytes_out'] == idle['bytes_in']
+        assert 0 < rare['record_rate'] <= 0.1 < hot['record_rate'] and hot['bytes_out'] > 0 == rare['bytes_out'] == idle['bytes_in']
     assert [row['bytes_in'] > 0 for row in ask(one, 'topics list --size')] == [False, True]
     assert [row['topic'] for row in rows(one, 'topics', sort='-rank')] == ['orders', 'idle']
     assert all(row['uptime_ms'] > 500 and 0 <= row['load_percent'] <= 100 for row in ask(one, 'brokers list') + rows(one, 'brokers'))
@@ -155,8 +155,10 @@ def test_a_single_record_shows_in_the_plots(cluster):
     brokers.create_topic('rare', [[1]])
     until('a first point', lambda: monitoring.get(node, '/api/v1/overview')['traffic'])
     brokers.produce('rare', wire.batch())
-    until('the record', lambda: any(point['records_in'] for point in monitoring.get(node, '/api/v1/overview')['traffic']))
-    assert any(0 < (point['records_in'] or 0) < 1 for point in monitoring.get(node, '/api/v1/history', topic='rare')['points'])
+    until('the record', lambda: any(point['record_rate'] for point in monitoring.get(node, '/api/v1/overview')['traffic']))
+    assert any(0 < (point['record_rate'] or 0) < 1 for point in monitoring.get(node, '/api/v1/history', topic='rare')['points'])
+    points = monitoring.get(node, '/api/v1/overview')['traffic'] + monitoring.get(node, '/api/v1/history', topic='rare')['points']
+    assert all(isinstance(row['records_in'], int | None) for row in points + rows(node, 'topics'))  # as in 0.5.0
 
 
 def test_a_viewer_learns_nothing_of_a_topic_that_it_may_not_describe(cluster):

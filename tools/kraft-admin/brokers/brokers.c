@@ -257,8 +257,8 @@ static int describe(struct admin *a)
         .line = "broker {broker}  {address|-}  {status}  rack {rack|-}  release {release|-}\n"
                 "{replicas} replica{replicas#}, "
                 "{in_sync} in sync, {leaders} leader{leaders#}, {bytes_partial?at least :}{bytes/size} used, "
-                "{free_bytes/size} free\n"
-                "uptime {uptime|-}  load {load|-}  waited for {wait|-}",
+                "{free_bytes/size} free, "
+                "uptime {uptime|-}, load {load|-}, waited for {wait|-}",
         .pairs = "log_dirs",
         .rows = "topics",
         .columns = {{"TOPIC", "{topic}"},

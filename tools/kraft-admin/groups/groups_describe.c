@@ -2,6 +2,7 @@
 // kraft-admin groups list and describe: state, members, and lag in records and in time.
 #include <strings.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "core/base/unit_text.h"
 #include "core/metadata/topic_name.h"
@@ -11,6 +12,7 @@
 
 #define QUICK_ANSWER_MS 2000 // for each request about a lag without --lag
 #define QUICK_LAG_MS 10000   // for a batch of groups; after a slower one, the rest get no lag
+#define MANY_REBALANCES 5    // in an hour
 
 // ---- describe
 
@@ -139,7 +141,7 @@ static void describe_batch(struct group_client *g, struct group_batch batch, jso
     }
 }
 
-static void print_causes(json_t *group)
+static void print_causes(json_t *group, FILE *out)
 {
     static const struct view outlook = {.line = OUTLOOK "."};
     static const struct view estimate = {.line = OUTLOOK ", in about {catch_up}."};
@@ -153,9 +155,9 @@ static void print_causes(json_t *group)
                     {"HOST", "{host|-}"},
                     {"REASON", "{reason}"}}};
     if (*field_text(group, "outlook") && field_number(group, "lag") > 0)
-        view_print(field_number(group, "catch_up_ms") > 0 ? &estimate : &outlook, group, stdout);
+        view_print(field_number(group, "catch_up_ms") > 0 ? &estimate : &outlook, group, out);
     if (field_at(group, "rebalances", 0))
-        view_print(&rebalances, group, stdout);
+        view_print(&rebalances, group, out);
 }
 
 static void print_group(struct admin *a, json_t *group)
@@ -170,8 +172,13 @@ static void print_group(struct admin *a, json_t *group)
     view_print(args_flag(&a->args, "members") ? members : share ? &share_view : &offsets_view, group, stdout);
     if (field_at(group, "uncommitted", 0))
         view_print(&uncommitted, group, stdout);
-    print_causes(group);
+    // A script takes every line below the heads for a partition, and a message for trouble.
+    bool in_full = isatty(STDOUT_FILENO) || args_flag(&a->args, "wide");
+    if (in_full)
+        print_causes(group, stdout);
     (void)fflush(stdout); // the explanations follow the table, also in a pipe
+    if (!in_full && field_number(group, "rebalances_last_hour") >= MANY_REBALANCES)
+        print_causes(group, stderr);
     explain_stalls(a, json_object_get(group, "partitions"));
 }
 

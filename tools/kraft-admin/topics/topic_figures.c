@@ -116,6 +116,6 @@ void topic_figures_show(const struct topic_figures *f, const named_topic *t, int
     }
     json_object_update_new(row, json_pack("{s:I, s:o, s:o, s:o}", "bytes", (json_int_t)total, "bytes_in",
                                           activity_json((double)flow.bytes_in), "bytes_out",
-                                          activity_json((double)flow.bytes_out), "records_in",
+                                          activity_json((double)flow.bytes_out), "record_rate",
                                           activity_json(flow.records_in)));
 }

@@ -17,7 +17,8 @@ struct topic_figures {
 // describe the cluster. Scripts poll and compare JSON output, so that has them only with --size.
 void topic_figures_read(struct admin *a, const struct kp_metadata_response *m, struct topic_figures *out);
 void topic_figures_fini(struct topic_figures *f);
-// Sets bytes, bytes_in, bytes_out and records_in of `row` to the sums over `count` of the topic's partitions.
+// Sets bytes, bytes_in, bytes_out and record_rate of `row` to the sums over `count` of the topic's
+// partitions.
 void topic_figures_show(const struct topic_figures *f, const named_topic *t, int32_t first, int32_t count,
                         json_t *row);
 

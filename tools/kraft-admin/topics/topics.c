@@ -340,7 +340,7 @@ static const struct args_option list_options[] = {
     {"topic", "NAME", "a topic, or a pattern such as 'ord*'; repeatable (default: all)"},
     NAMES_REGEX_OPTION,
     {"internal", NULL, "include internal topics"},
-    {"ids", NULL, "show the topic ids"},
+    {"ids", NULL, "show the topic ids instead of the rates"},
     {"size", NULL, "add sizes and rates to JSON output too"},
     {0},
 };

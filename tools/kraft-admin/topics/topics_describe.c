@@ -107,7 +107,7 @@ int topics_describe(struct admin *a)
                     {"SIZE", "{bytes/size}"},
                     {"IN/S", "{bytes_in/size}"},
                     {TABLE_MINOR "OUT/S", "{bytes_out/size}"},
-                    {"RECORDS/S", "{records_in|-}"}}};
+                    {"RECORDS/S", "{record_rate|-}"}}};
     bool unhealthy_only = args_flag(&a->args, "unhealthy");
     json_t *names;
     int status = names_select(a, NAMES_TOPIC, true, &names);

@@ -4,6 +4,8 @@
 #include "tools/kraft-admin/topics/topic_figures.h"
 #include "tools/kraft-admin/topics/topics.h"
 
+#define ID_COLUMN 4
+
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 
 // Leaves in the response the topics that the command line selects.
@@ -29,14 +31,18 @@ static int select_topics(struct admin *a, struct kp_metadata_response *m)
 
 int topics_list(struct admin *a)
 {
-    const struct view view = {.columns = {{"TOPIC", "{topic}"},
-                                          {"PARTITIONS", "{partitions}"},
-                                          {"REPLICAS", "{replication_factor}"},
-                                          {"SIZE", "{bytes/size}"},
-                                          {"IN/S", "{bytes_in/size}"},
-                                          {"OUT/S", "{bytes_out/size}"},
-                                          {"RECORDS/S", "{records_in|-}"},
-                                          {args_flag(&a->args, "ids") ? "ID" : NULL, "{topic_id}"}}};
+    struct view view = {.columns = {{"TOPIC", "{topic}"},
+                                    {"PARTITIONS", "{partitions}"},
+                                    {"REPLICAS", "{replication_factor}"},
+                                    {"SIZE", "{bytes/size}"},
+                                    {"IN/S", "{bytes_in/size}"},
+                                    {"OUT/S", "{bytes_out/size}"},
+                                    {"RECORDS/S", "{record_rate|-}"}}};
+    if (args_flag(&a->args, "ids")) { // scripts count its place from either end
+        view.columns[ID_COLUMN].head = "ID";
+        view.columns[ID_COLUMN].cell = "{topic_id}";
+        view.columns[ID_COLUMN + 1].head = NULL;
+    }
     struct kp_metadata_response m;
     int status = admin_metadata(a, NULL, &m);
     if (status || ((status = select_topics(a, &m)) && m.topics_count == 0))
