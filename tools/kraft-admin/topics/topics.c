@@ -245,35 +245,53 @@ struct alteration {
     const char *topic;
     int32_t partitions, factor; // 0: stay as they are
     struct kp_incremental_alter_configs_request_alter_configs_resource configs;
-    bool changes_min_isr;
-    struct min_isr_order order; // if it does
+    bool orders_min_isr;        // the moves need not ask about a pause of writes
+    struct min_isr_order order; // if so
 };
+
+// The real plan repeats its warnings, so only a plan that fails is heard.
+static int try_factor(struct admin *a, const struct alteration *c)
+{
+    bool needed = false;
+    a->muted = true;
+    int status = moves_start_factor(a, c->topic, c->factor, true, &needed);
+    a->muted = false;
+    return status == ADMIN_OK ? status : moves_start_factor(a, c->topic, c->factor, true, &needed);
+}
+
+// A single step is refused as a whole, and needs no trial.
+static int validate_steps(struct admin *a, struct alteration *c)
+{
+    bool several = (c->partitions > 0) + (c->factor > 0) + (c->configs.configs_count > 0) > 1;
+    int status = ADMIN_OK;
+    if (c->partitions > 0 && (several || impact_report_is_wanted(a)))
+        status = topics_add_partitions(a, c->topic, c->partitions, true);
+    if (status == ADMIN_OK && several && c->configs.configs_count > 0)
+        status = configs_send(a, &c->configs, true);
+    if (status == ADMIN_OK && several && c->factor > 0)
+        status = try_factor(a, c);
+    if (status != ADMIN_OK && several)
+        (void)admin_refused(a, "nothing was changed");
+    return status;
+}
 
 // Changes nothing, and ends with the question at a terminal.
 static int prepare_alteration(struct admin *a, struct alteration *c)
 {
     int status =
         configs_from_options(a, CONFIG_RESOURCE_TOPIC, c->topic, "config", "delete-config", &c->configs);
-    if (status != ADMIN_OK)
+    if (status != ADMIN_OK || (status = validate_steps(a, c)) != ADMIN_OK)
         return status;
     if (c->partitions > 0 && impact_report_is_wanted(a)) {
-        if ((status = topics_add_partitions(a, c->topic, c->partitions, true)) != ADMIN_OK)
-            return status;
         impact_report_add(
             a,
             &(struct impact_change){IMPACT_ADD_PARTITIONS, slice_str(c->topic), .amount = c->partitions,
                                     .partitions_count = look_at(a, slice_str(c->topic)).partitions_count},
             NULL);
     }
-    c->changes_min_isr = c->factor > 0 && min_isr_find(&c->configs) >= 0;
-    if (c->changes_min_isr) { // a bad value must show before the moves, not after them
-        bool needed = false;
-        status = configs_send(a, &c->configs, true);
-        if (status == ADMIN_OK)
-            status = min_isr_plan(a, c->topic, c->factor, &c->configs, &c->order);
-        if (status == ADMIN_OK && c->order.waits)
-            status = moves_start_factor(a, c->topic, c->factor, true, &needed);
-    }
+    c->orders_min_isr = c->factor > 0 && (c->partitions > 0 || min_isr_find(&c->configs) >= 0);
+    if (c->orders_min_isr)
+        status = min_isr_plan(a, c->topic, c->factor, &c->configs, &c->order);
     if (status == ADMIN_OK && c->configs.configs_count > 0)
         status = configs_assess(a, &c->configs);
     if (status == ADMIN_OK && c->factor > 0 && impact_report_is_wanted(a))
@@ -289,7 +307,7 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
 static int change_factor(struct admin *a, const struct alteration *c)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = moves_set_factor(a, c->topic, c->factor, c->changes_min_isr);
+    int status = moves_set_factor(a, c->topic, c->factor, c->orders_min_isr);
     if (status == ADMIN_OK && !dry_run)
         status = min_isr_finish(a, &c->order);
     if (status == ADMIN_OK && c->order.waits && !a->json)
@@ -324,10 +342,11 @@ static int topics_alter(struct admin *a)
     struct alteration c = {.topic = name, .partitions = (int32_t)partitions, .factor = (int32_t)factor};
     if (status == ADMIN_OK)
         status = prepare_alteration(a, &c);
-    if (status == ADMIN_OK && c.partitions > 0)
-        status = set_partitions(a, name, c.partitions);
     if (status == ADMIN_OK && c.configs.configs_count > 0)
         status = configs_carry_out(a, &c.configs);
+    // New partitions are final. Only the moves follow them, since their plan has to include them.
+    if (status == ADMIN_OK && c.partitions > 0)
+        status = set_partitions(a, name, c.partitions);
     if (status == ADMIN_OK && c.factor > 0)
         return change_factor(a, &c);
     if (status == ADMIN_OK && a->json)
