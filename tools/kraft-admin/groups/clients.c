@@ -79,7 +79,7 @@ static json_t *error_text(const struct client_figures *f)
                         units_duration(f->error_age_ms).text);
 }
 
-static void show_figures(const struct admin *a, const client_row *c, enum client_role role, json_t *row)
+static void show_figures(const client_row *c, enum client_role role, json_t *row)
 {
     struct client_figures f = client_figures_of(c);
     double latency_us = role == CLIENT_READER ? -1 : (double)f.latency_us;
@@ -90,11 +90,11 @@ static void show_figures(const struct admin *a, const client_row *c, enum client
                   "refusals", activity_json((double)f.refusals), "last_error", f.error, "last_error_api",
                   f.error_api, "last_error_topic", admin_text(f.error_topic), "last_error_age_ms",
                   activity_json((double)f.error_age_ms)));
-    if (!a->json && latency_us >= 0)
+    if (latency_us >= 0)
         json_object_set_new(
             row, "latency",
             json_sprintf("%.*f ms", latency_us < 1e3 ? 2 : latency_us < 1e4, latency_us / 1000));
-    if (!a->json && f.error)
+    if (f.error)
         json_object_set_new(row, "error", error_text(&f));
 }
 
@@ -105,7 +105,7 @@ static const char *role_of(const client_row *c, enum client_role role)
                                                                                      : client_role_name(role);
 }
 
-static json_t *row_json(const struct admin *a, const client_row *c, enum client_role role)
+static json_t *row_json(const client_row *c, enum client_role role)
 {
     json_t *row =
         json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I}", "client_id",
@@ -123,9 +123,7 @@ static json_t *row_json(const struct admin *a, const client_row *c, enum client_
         json_object_set_new(row, "role", json_string(role_of(c, role)));
     if (role == CLIENT_READER) // a broker does not count the records that it sends
         json_object_set_new(row, "records", json_null());
-    show_figures(a, c, role, row);
-    if (a->json)
-        return row;
+    show_figures(c, role, row);
     json_object_set_new(row, "idle", json_string(units_duration(c->idle_ms).text));
     json_object_set_new(row, "rate", json_integer(role == CLIENT_READER ? c->rate_out : c->rate_in));
     json_object_set_new(row, "total", json_integer(role == CLIENT_READER ? c->bytes_out : c->bytes_in));
@@ -134,6 +132,19 @@ static json_t *row_json(const struct admin *a, const client_row *c, enum client_
                             json_sprintf("%s, %s in all", c->throttled ? "now" : "earlier",
                                          units_period(c->throttle_ms).text));
     return row;
+}
+
+// JSON leaves out the fields that only the table needs, once --sort has used them.
+static int print_rows(struct admin *a, json_t *rows, const struct view *view)
+{
+    static const char *const cells[] = {"latency", "error", "idle", "rate", "total", "pauses"};
+    if (!a->json)
+        return admin_print(a, rows, view);
+    view_sort(view, rows);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        for (size_t k = 0; k < sizeof cells / sizeof *cells; k++)
+            json_object_del(json_array_get(rows, i), cells[k]);
+    return admin_print_json(rows);
 }
 
 static int clients_list(struct admin *a)
@@ -186,11 +197,11 @@ static int clients_list(struct admin *a)
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         for (const client_row *c = all[role].clients; c < all[role].clients + all[role].clients_count; c++)
             if (!c->node || args_flag(&a->args, "nodes"))
-                json_array_append_new(rows, row_json(a, c, role));
+                json_array_append_new(rows, row_json(c, role));
     admin_sort(rows, "host");
     admin_sort(rows, "client_id");
     if (status == ADMIN_OK || json_array_size(rows) > 0 || a->json)
-        (void)admin_print(a, rows, topic ? &of_topic : &clients);
+        (void)print_rows(a, rows, topic ? &of_topic : &clients);
     else
         json_decref(rows);
     bool partial = all[CLIENT_WRITER].partial || all[CLIENT_READER].partial;

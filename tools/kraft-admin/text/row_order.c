@@ -10,6 +10,7 @@
 #include "core/base/mem.h"
 #include "core/base/slice.h"
 
+#define KEY_BYTES 64
 #define FIELDS_MAX 3 // of one cell that count, as in "{topic}-{partition}"
 
 static struct {
@@ -124,8 +125,26 @@ static int compare_entries(const void *left, const void *right)
     return result != 0 ? result : (x->position > y->position) - (x->position < y->position);
 }
 
-static void sort(json_t *rows, const struct slice *keys, int keys_count)
+// A text such as "uptime" is rounded, and JSON may lack it. If the rows have its number, such as "uptime_ms",
+// returns that key, in `name`.
+static struct slice exact_key(const json_t *rows, struct slice key, char name[KEY_BYTES])
 {
+    static const char *const units[] = {"", "_ms", "_us", "_percent"};
+    for (size_t u = 0; u < sizeof units / sizeof *units; u++) {
+        (void)snprintf(name, KEY_BYTES, SLICE_FMT "%s", SLICE_ARG(key), units[u]);
+        for (size_t i = 0; i < json_array_size(rows); i++)
+            if (json_is_number(json_object_get(json_array_get(rows, i), name)))
+                return slice_str(name);
+    }
+    return key;
+}
+
+static void sort(json_t *rows, const struct slice *shown, int keys_count)
+{
+    char names[FIELDS_MAX][KEY_BYTES];
+    struct slice keys[FIELDS_MAX] = {0};
+    for (int k = 0; k < keys_count; k++)
+        keys[k] = exact_key(rows, shown[k], names[k]);
     size_t count = json_array_size(rows);
     struct entry *entries = mem_calloc(count + 1, sizeof *entries);
     for (size_t i = 0; i < count; i++) {

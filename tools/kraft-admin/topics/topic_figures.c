@@ -65,7 +65,8 @@ void topic_figures_read(struct admin *a, const struct kp_metadata_response *m, s
     *out = (struct topic_figures){0};
     activity_init(&out->activity, &a->arena);
     bool patient = args_flag(&a->args, "size");
-    if ((a->json && !patient) || m->topics_count == 0)
+    bool is_wanted = patient || !a->json || args_value(&a->args, "sort");
+    if (!is_wanted || m->topics_count == 0)
         return;
     out->sizes = arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *out->sizes);
     for (const named_topic *t = m->topics; t < m->topics + m->topics_count; t++) {

@@ -14,7 +14,7 @@ struct topic_figures {
 };
 
 // Asks about the topics of `m`. Figures stay unknown where brokers do not answer in time, or the user may not
-// describe the cluster. Scripts poll and compare JSON output, so that has them only with --size.
+// describe the cluster. Scripts poll and compare JSON output, so that needs --size or --sort.
 void topic_figures_read(struct admin *a, const struct kp_metadata_response *m, struct topic_figures *out);
 void topic_figures_fini(struct topic_figures *f);
 // Sets bytes, bytes_in, bytes_out and record_rate of `row` to the sums over `count` of the topic's
