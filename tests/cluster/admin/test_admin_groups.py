@@ -178,6 +178,10 @@ def test_a_group_can_be_changed_once_its_members_are_removed(group, background, 
     assert 'has members' in group.reset('--to-earliest', '--dry-run').stderr
     assert 'has members' in group.run('delete', check=False).stderr
     assert 'GROUP_SUBSCRIBED_TO_TOPIC' in group.run('delete-offsets', '--topic', group.name, check=False).stderr
+    preview = group.run('delete-offsets', '--topic', group.name, '--dry-run', check=False)
+    assert (preview.returncode, preview.stdout) == (1, 'no offset was deleted\n') and 'GROUP_SUBSCRIBED_TO_TOPIC' in preview.stderr
+    kraft.admin(group.address, 'topics', 'create', f'unread-{protocol}')
+    assert group.run('delete-offsets', '--topic', f'unread-{protocol}', '--dry-run').stderr == ''
     assert 'no member c' in group.run('remove-members', '--member=a', '--member=c', check=False).stderr
     for member in members:
         member.kill()

@@ -96,6 +96,7 @@ def test_reset_and_delete(node):
     session, _ = hold_all(node, 'again')
     for command in (['reset-offsets', 'again', '--all-topics', '--to-latest'], ['delete-offsets', 'again', 'again'], ['delete', 'again']):
         assert 'has members' in admin(node, 'groups', *command, check=False).stderr
+        assert 'has members' in admin(node, 'groups', *command, '--dry-run', check=False).stderr
     assert session.acknowledge({}, close=True) == {}
     assert [m['member_id'] for m in as_json(node, 'groups', 'remove-members', 'again', '--all')] == ['holder']
 

@@ -2,6 +2,7 @@
 // kraft-admin groups: the table of its commands, and those that configure or delete something.
 #include "tools/kraft-admin/groups/groups.h"
 
+#include "core/protocol/gen/consumer_protocol_subscription.h"
 #include "core/protocol/gen/delete_groups_request.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
@@ -128,6 +129,78 @@ static int delete_committed_offsets(struct group_client *g, json_t *table)
     return status ? status : group_check_rows(g, r, table);
 }
 
+static void add_names(json_t *set, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        json_object_set_new(set, json_string_value(json_array_get(names, i)), json_null());
+}
+
+// As the keys of an object. The topics of a pattern or a topology show in the assignments.
+static json_t *subscribed_topics(struct group_client *g, const struct group_entry *e)
+{
+    json_t *topics = group_hold(g, json_object()), *m, *assigned;
+    for (size_t i = 0; (m = field_at(e->answer, "members", i)); i++) {
+        const json_t *packed = json_object_get(m, "memberMetadata");
+        add_names(topics,
+                  packed ? json_object_get(group_unpack(g, &kp_consumer_protocol_subscription_type, packed),
+                                           "topics")
+                         : json_object_get(m, "subscribedTopicNames"));
+    }
+    for (size_t i = 0; (m = field_at(e->described, "members", i)); i++)
+        for (size_t k = 0; (assigned = field_at(m, "assignment", k)); k++)
+            json_object_set_new(topics, field_text(assigned, "topic"), json_null());
+    return topics;
+}
+
+static int refuse_subscribed(struct group_client *g, const struct group_entry *e, json_t *table)
+{
+    int status = ADMIN_OK;
+    const json_t *topics = subscribed_topics(g, e);
+    for (void *it = json_object_iter(table), *next; it; it = next) {
+        next = json_object_iter_next(table, it);
+        const json_t *row = json_object_iter_value(it);
+        const char *topic = field_text(row, "topic");
+        if (!json_object_get(topics, topic))
+            continue;
+        const char *name = arena_printf(&g->a->arena, "%s-%lld", topic, field_number(row, "partition"));
+        status = admin_refusal(g->a, slice_str(name), KE_GROUP_SUBSCRIBED_TO_TOPIC, SLICE_NULL);
+        json_object_del(table, json_object_iter_key(it));
+    }
+    if (status == ADMIN_OK && strcmp(field_text(e->described, "state"), "Stable") != 0)
+        (void)admin_refused(
+            g->a, "warning: group %s is rebalancing; it refuses this for a topic that it reads", g->id);
+    return status;
+}
+
+static bool tells_topics(const struct group_entry *e)
+{
+    return strcmp(field_text(e->described, "protocol_type"), "consumer") == 0 ||
+           strcmp(field_text(e->described, "type"), "streams") == 0;
+}
+
+// The request has no dry run, so this refuses as the coordinator would. It leaves the other rows in the
+// table.
+static int try_offset_deletion(struct group_client *g, json_t *table)
+{
+    struct group_batch one = group_batch_of_one(g);
+    const struct group_entry *e = one.at[0];
+    g->a->muted = true;
+    groups_lookup(g, one);
+    g->a->muted = false;
+    if (e->status != ADMIN_OK) {
+        (void)admin_refused(
+            g->a, "warning: the members of %s are unknown; it refuses this for a topic that it reads", g->id);
+        return ADMIN_OK;
+    }
+    if (e->described && !field_at(e->described, "members", 0))
+        return ADMIN_OK;
+    if (e->described && tells_topics(e))
+        return refuse_subscribed(g, e, table);
+    json_object_clear(table);
+    return e->described ? refuse_with_members(g->a, g->id)
+                        : admin_refusal(g->a, slice_str(g->id), KE_GROUP_ID_NOT_FOUND, SLICE_NULL);
+}
+
 static int groups_delete_offsets(struct group_client *g)
 {
     bool dry_run = args_flag(&g->a->args, "dry-run");
@@ -143,7 +216,9 @@ static int groups_delete_offsets(struct group_client *g)
         return status;
     if (!g->share && (status = warn_of_deletion(g, table)))
         return status;
-    if (!dry_run)
+    if (dry_run)
+        status = try_offset_deletion(g, table);
+    else
         status = g->share ? share_group_delete_offsets(g, table) : delete_committed_offsets(g, table);
     if (status == ADMIN_USAGE || status == ADMIN_UNREACHABLE)
         return status;

@@ -717,6 +717,8 @@ void impact_of_trim(struct admin *a, const listed_topic *topic, const struct par
     for (int32_t i = 0; i < c->partitions_count; i++)
         if (cuts[i].error == KE_NONE)
             c->partitions[i].offsets[IMPACT_CUT] = cuts[i].offset;
+        else if (cuts[i].error == KE_OFFSET_OUT_OF_RANGE || cuts[i].error == KE_POLICY_VIOLATION)
+            c->partitions[i].offsets[IMPACT_CUT] = 0; // a refused trim removes nothing
     fetch_and_report(&s, &b);
     survey_end(&s);
 }

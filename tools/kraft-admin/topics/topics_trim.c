@@ -6,6 +6,7 @@
 #include "core/protocol/gen/delete_records_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
@@ -159,6 +160,19 @@ static int trim_all(struct trim *t)
     return rc != 0 && rc != ERR_AGAIN ? admin_failed(a, rc) : ADMIN_OK;
 }
 
+// The request has no dry run. A policy that cannot be read is left to the leaders.
+static void preview(struct trim *t)
+{
+    struct slice policy = SLICE_NULL;
+    t->a->muted = true;
+    (void)configs_value(t->a, CONFIG_RESOURCE_TOPIC, t->name, "cleanup.policy", &policy);
+    t->a->muted = false;
+    if (config_list_has(policy, "compact") && !config_list_has(policy, "delete"))
+        for (int32_t i = 0; i < t->topic.partitions_count; i++)
+            t->rows[i].error = KE_POLICY_VIOLATION;
+    impact_of_trim(t->a, &t->topic, t->rows);
+}
+
 // With --partition the answer is one object, and with --all-partitions an array of them.
 static int report(struct trim *t, bool single)
 {
@@ -207,7 +221,7 @@ int topics_trim(struct admin *a)
         return status;
     int planned = plan_offsets(&t);
     if (t.dry_run)
-        impact_of_trim(a, &t.topic, t.rows);
+        preview(&t);
     else
         status = trim_all(&t);
     status = status == ADMIN_OK ? planned : status;
