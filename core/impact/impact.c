@@ -332,8 +332,11 @@ static void assess_abort(struct answer *a)
     }
     if (span.partial)
         span.records = 0; // a part of an upper bound bounds nothing
-    say(a, "Topic", "loses %s%s of the transaction: read_committed consumers never get %s",
-        span.partial ? "" : "up to ", lose(a, span).text, span.records == 1 ? "it" : "them");
+    (void)lose(a, span);
+    say(a, "Topic", "loses the records of the transaction: read_committed consumers never get them");
+    if (!span.partial)
+        strbuf_printf(&a->text, " They lie within %s, where other producers' records stay.",
+                      units_count(whole(span.records), "offset").text);
 }
 
 static void assess_gap(struct answer *a)

@@ -256,12 +256,13 @@ def test_an_abort_shows_what_it_destroys_and_a_terminal_is_asked(cluster):
     assert (job.add('t', 1), job.send('t', 'a'), job.send('t', 'b'), job.send_offset('g', 't', 1), lost.produce('t', 'x', 1)) == (0,) * 5
     offsets, records, producer = txn(node, 'abort', 'tx', '--dry-run')['destroys']
     assert [part['subject'] for part in (offsets, records, producer)] == ['__consumer_offsets', 't', 'tx']
-    assert records['records'] == 2 and records['text'].startswith('Topic t loses up to 2 records of the transaction')
+    assert records['records'] == 2 and records['text'].startswith('Topic t loses the records of the transaction')
+    assert 'within 2 offsets' in records['text'] and '2 records' not in records['text']
     hanging = 'abort', '--topic', 't:1', '--producer-id', str(lost.id)
     assert txn(node, *hanging, '--dry-run')[0]['destroys'][0]['records'] == 1
     for args in ('abort', 'tx'), hanging:
         status, shown = at_terminal(node, 'n\n', 'txn', *args)
-        assert status == 1 and 'Topic t loses up to' in shown
+        assert status == 1 and 'Topic t loses the records' in shown
     assert len(txn(node, 'blockers', '--topic', 't')) == 2
     assert at_terminal(node, 'y\n', 'txn', 'abort', 'tx')[0] == 0
     assert job.end() == txn_wire.FENCED
