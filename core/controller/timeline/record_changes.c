@@ -5,6 +5,7 @@
 #include "core/config/key.h"
 #include "core/controller/undo/controller_history.h"
 #include "core/controller/undo/history.h"
+#include "core/controller/undo/removal.h"
 #include "core/metadata/cluster_defaults.h"
 #include "core/metadata/demotion.h"
 #include "core/metadata/fence_reason.h"
@@ -59,6 +60,18 @@ static void topic_removed(struct step *s, struct uuid id)
         add_of_topic(s, was, "was deleted");
 }
 
+static void link_retention(struct timeline_draft *d, const struct event *e)
+{
+    for (uint32_t i = 0; i < d->count; i++) {
+        struct timeline_change *c = &d->changes[i];
+        if (c->scope != SCOPE_TOPIC_CONFIGS || !slice_equal(c->subject, e->subject))
+            continue;
+        for (int k = 0; k < RETENTION_KEYS; k++)
+            if (slice_equal_str(c->key, retention_keys[k]))
+                c->event = e->id;
+    }
+}
+
 // A deleted topic has its change already, since it needs one where undo is off too.
 static void event_stored(struct step *s, struct controller *c, log_offset id)
 {
@@ -75,6 +88,8 @@ static void event_stored(struct step *s, struct controller *c, log_offset id)
         }
         return;
     }
+    if (e.type == EVENT_RECORDS_REMOVED)
+        link_retention(d, &e);
     bool of_group = e.type == EVENT_OFFSETS_CHANGED;
     struct timeline_change *change =
         timeline_add(d, of_group ? TIMELINE_OFFSETS : TIMELINE_RECORDS, e.subject, "");

@@ -8,7 +8,10 @@
 
 #include <stdlib.h>
 
+#include "core/base/hmap.h"
 #include "core/base/strbuf.h"
+#include "core/base/unit_text.h"
+#include "core/config/check.h"
 #include "core/controller/undo/history.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/describe_history_response.h"
@@ -202,6 +205,7 @@ struct listing {
     time_ms since;
     struct arena *arena;
     struct strbuf rows; // of change_row
+    struct hmap events; // that a row names already
 };
 
 static struct slice take_field(struct slice *line)
@@ -221,8 +225,12 @@ static bool may_see(const struct listing *l, int64_t scope, struct slice subject
                            rights[scope].resource == ACL_CLUSTER ? ACL_CLUSTER_NAME : subject);
 }
 
-static struct slice tell_value(struct slice value)
+static struct slice tell_value(const struct listing *l, struct slice key, struct slice value)
 {
+    int64_t ms = 0;
+    bool is_time = key.len > 3 && slice_equal_str(slice_of(key.data + key.len - 3, 3), ".ms");
+    if (is_time && value.len > 0 && config_read_long(value, &ms) && ms >= 1000 && ms < INT64_MAX)
+        return slice_str(arena_printf(l->arena, "%lld (%s)", (long long)ms, units_period(ms).text));
     if (slice_is_null(value))
         return SLICE_LIT("the default");
     return value.len > 0 ? value : SLICE_LIT("\"\"");
@@ -258,15 +266,18 @@ static void list_change(struct listing *l, enum change_kind kind, struct slice l
         *fields[i] = take_field(&line);
     if (slice_is_null(row.what) || !may_see(l, scope, line))
         return;
+    // A lowered retention is also stored under "records", for those who do not see its row under "config".
+    if (event > 0 && hmap_put_u64(&l->events, (uint64_t)event, l) && kind == TIMELINE_RECORDS)
+        return;
     if (!may_see(l, SCOPE_CLUSTER, SLICE_NULL)) // as for the list of clients
         row.host = row.client_id = SLICE_NULL;
     struct event e;
     row.entry = event > 0 && event_find(l->image, event, &e) && e.state == EVENT_KEPT ? event : -1;
     row.subject = slice_str(timeline_text(line, WHAT_BYTES_MAX, l->arena));
+    struct slice former = tell_value(l, row.key, row.former), value = tell_value(l, row.key, row.value);
     if (!slice_is_null(row.key))
         row.what = slice_str(arena_printf(l->arena, "%.*s: %.*s went from %.*s to %.*s", SLICE_ARG(row.what),
-                                          SLICE_ARG(row.key), SLICE_ARG(tell_value(row.former)),
-                                          SLICE_ARG(tell_value(row.value))));
+                                          SLICE_ARG(row.key), SLICE_ARG(former), SLICE_ARG(value)));
     strbuf_add(&l->rows, &row, sizeof row);
 }
 
@@ -297,6 +308,7 @@ void timeline_describe(const struct image *image, const struct request_context *
                        time_ms now, struct arena *arena, struct kp_describe_history_response *out)
 {
     struct listing l = {.image = image, .viewer = viewer, .since = since, .arena = arena};
+    hmap_init(&l.events, HMAP_U64);
     for (enum change_kind kind = 0; kind < TIMELINE_KINDS; kind++) {
         int64_t end = written_count(image, kind), first = end > TIMELINE_KEPT ? end - TIMELINE_KEPT : 0;
         for (int64_t number = first; number < end; number++) {
@@ -313,5 +325,6 @@ void timeline_describe(const struct image *image, const struct request_context *
         out->changes = memcpy(arena_alloc(arena, l.rows.len), l.rows.data, l.rows.len);
         qsort(out->changes, (size_t)out->changes_count, sizeof(change_row), by_time);
     }
+    hmap_fini(&l.events);
     strbuf_fini(&l.rows);
 }

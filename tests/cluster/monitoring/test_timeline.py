@@ -12,6 +12,7 @@ import quorum
 import releases
 import replicated
 import wire
+from terminal import Terminal
 from viewing import Viewer
 
 
@@ -72,6 +73,29 @@ def test_changes_are_listed_with_their_former_values_and_no_secret(cluster):
     assert 'no change' in run(node, 'history --since 2h --until 1h').stdout
     for wrong in '--since soon', '--since 1h --until 2h', '5 --since 1h':
         assert run(node, f'history {wrong}', check=False).returncode == 2
+
+
+def test_the_newest_changes_come_first_in_a_watch_and_by_descending_time(cluster):
+    node = cluster.single()
+    run(node, 'topics create', *(f't{n}' for n in range(20)))
+    run(node, 'topics alter t0 -c segment.ms=1h -c max.message.bytes=5000')  # two rows of one millisecond
+    wait_told(node, 'became the active controller')
+    monitoring.until('the reverse', lambda: json.loads(run(node, 'history --since 1h --sort -time -o json').stdout) == timeline(node)[::-1])
+    with Terminal(kraft.tool('kraft-admin'), 'history', '--since=1h', '--watch', '-b', node.address, size=(14, 200)) as terminal:
+        terminal.expect('more lines')
+        assert 'topic t19 ' in terminal.text() and 'topic t1 ' not in terminal.text()
+
+
+def test_a_lowered_retention_is_one_row_for_each_viewer(cluster):
+    node = guarded.Node(cluster, ['reader'])
+    node.allow('reader', 'describe', '--topic', 't')
+    run(node.server, 'topics create t -p 1 -c retention.ms=7d')
+    run(node.server, 'topics alter t -c retention.ms=1h')
+    row, = (row for row in timeline(node.server) if 'retention' in row['what'])
+    assert (row['what'], row['value']) == ('topic t: retention.ms went from 604800000 (7 d) to 3600000 (1 h)', '3600000')
+    with node.connect('reader') as client:
+        sent = client.ask('DescribeHistory', 0, {'wantsTimeline': True})['changes']
+    assert [change['entry'] for change in sent if change['kind'] == 'records'] == [row['entry']]
 
 
 def test_a_viewer_sees_only_what_it_may_describe(cluster):

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin history --since: the timeline of all changes.
+#include <unistd.h>
+
 #include "core/base/time_text.h"
 #include "core/protocol/gen/describe_history_request.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -13,6 +15,15 @@ static json_t *change_json(const struct kp_describe_history_response_change *c)
         "what", admin_text(c->what), "by", admin_text(c->principal), "host", admin_text(c->host), "client_id",
         admin_text(c->client_id), "key", admin_text(c->key), "former", admin_text(c->former), "value",
         admin_text(c->value), "entry", c->entry < 0 ? json_null() : json_integer(c->entry));
+}
+
+// A watched screen has room only for the first rows. A sort keeps the order of those of one millisecond.
+static bool begins_with_newest(const struct admin *a)
+{
+    const char *column = args_value(&a->args, "sort");
+    if (column)
+        return *column == '-';
+    return args_flag(&a->args, "watch") && !args_flag(&a->args, "wide") && !a->json && isatty(STDOUT_FILENO);
 }
 
 int history_timeline(struct admin *a)
@@ -44,8 +55,9 @@ int history_timeline(struct admin *a)
     if (rc != 0 || !r.has_timeline)
         return admin_refused(a, "the timeline needs an active controller of Kraft 0.6.0 or later");
     json_t *rows = json_array();
+    bool reverses = begins_with_newest(a);
     for (int32_t i = 0; i < r.changes_count; i++) // a gap concerns the time before it
         if (r.changes[i].time_ms < until_ms || slice_equal_str(r.changes[i].kind, "gap"))
-            json_array_append_new(rows, change_json(&r.changes[i]));
+            json_array_insert_new(rows, reverses ? 0 : json_array_size(rows), change_json(&r.changes[i]));
     return admin_print(a, rows, &table);
 }
