@@ -4,10 +4,12 @@
 
 static int undo_event(struct admin *a, const struct entry *e)
 {
-    static const struct view view = {.line = "{dry_run?Would undo:Undid} entry {id}. {outcome}"};
     static const struct view repeated = {.line = "{outcome}"};
     struct event_undo u = {.entry = e, .name = args_value(&a->args, "as")};
     bool dry_run = args_flag(&a->args, "dry-run");
+    const struct view view = {
+        .line = dry_run ? "Would undo entry {id}. Nothing has changed yet. After the undo: {outcome}"
+                        : "Undid entry {id}. {outcome}"};
     bool has_begun = !entry_can_be_undone(e) && !entry_is_in_state(e, EVENT_GONE);
     if (has_begun && (dry_run || (u.name && !slice_equal_str(e->event->new_topic, u.name))))
         return admin_refused(a, "the undo of entry %s has begun already%s" SLICE_FMT, e->id,
