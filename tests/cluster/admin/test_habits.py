@@ -217,6 +217,17 @@ def test_rows_are_sorted_by_value(scene):
     assert 'one of TOPIC, PARTITIONS' in scene.run('topics list --sort colour', 2).stderr
 
 
+def test_json_is_sorted_by_columns_that_only_the_table_has(scene):
+    for name, size in ('a', 500), ('b', 5), ('c', 50):
+        scene.run(f'produce {LONG} --client-id {name}', text='x' * size)
+    for command, column, key in (('topics list', 'size', 'bytes'), ('brokers list', 'uptime', 'uptime_ms'), ('clients list', 'idle', 'idle_ms'),
+                                 (f'clients list {LONG}', 'latency', 'latency_us'), (f'clients list {LONG}', 'total', 'total_in')):
+        for sign in '', '-':
+            rows = scene.json(f'{command} --sort {sign}{column}')
+            values = [row[key] for row in rows if row[key] not in (None, -1) and row.get('role') != 'reader']
+            assert len(set(values)) > 1 and values == sorted(values, reverse=bool(sign)) and column not in rows[0], (command, column, rows)
+
+
 def test_a_duration_is_sorted_by_its_length(scene):
     now = int(time.time() * 1000)
     scene.create_topic('aged', [[1]] * 3)
@@ -283,6 +294,31 @@ def test_a_pipe_has_the_lines_of_earlier_releases(scene):
         assert [line.split()[0] for line in done.stdout.splitlines()] == ['group', 'TOPIC', 'small']
         assert bool(done.stderr) == ('6 rebalances' in done.stderr) == is_restless
     assert '6 rebalances' in scene.screen('groups describe piped', 200)
+
+
+def test_a_refused_alteration_changes_nothing(scene):
+    scene.run('topics create whole -p 2 -r 1')
+    before = scene.json('topics describe whole')
+    for wrong in '-p 4 -c retension.ms=1', '-p 4 -r 7', '-r 7 -c retention.ms=1d', '-p 1 -c retention.ms=1d':
+        assert scene.run(f'topics alter whole {wrong} --dry-run', 1).stdout == ''
+        assert 'nothing was changed' in scene.run(f'topics alter whole {wrong}', 1).stderr
+    for wrong in 'configs: {retension.ms: 1}', 'configs: {segment.bytes: 1}', 'replicationFactor: 7':
+        assert 'nothing was changed' in scene.run('apply -', None, f'topics: [{{name: whole, partitions: 4, {wrong}}}]').stderr
+    assert scene.json('topics describe whole') == before
+    scene.run('topics alter whole -p 3 -r 2 -c retention.ms=30d --wait')
+    sites.until('the replicas', lambda: [len(p['replicas']) for p in scene.json('topics describe whole')[0]['partitions']] == [2] * 3)
+
+
+def test_a_refused_trim_destroys_nothing(scene):
+    scene.run('topics create compacted -p 1 -r 1 -c cleanup.policy=compact')
+    scene.run('produce compacted --key-separator :', text='k:v\n')
+    for line in 'topics trim small -p 0 --before 999', 'topics trim compacted -p 0 --before 1':
+        preview = scene.run(f'{line} --dry-run', 1)
+        assert (preview.stdout, preview.stderr) == ('', scene.run(line, 1).stderr)
+
+
+def test_the_preview_of_an_undo_does_not_read_as_done(scene):
+    assert 'Nothing has changed yet. After the undo: Topic gone has' in scene.run('undo {entry} --dry-run').stdout
 
 
 def test_nouns_share_their_verbs_and_json_keys(scene):
