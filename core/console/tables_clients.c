@@ -3,7 +3,7 @@
 // addresses, so the viewer needs the same rights as for DescribeClients.
 #include "core/console/table.h"
 #include "core/console/viewer.h"
-#include "core/protocol/client_tally.h"
+#include "core/protocol/client_listing.h"
 #include "core/security/authorize.h"
 
 #define REFUSED_MS 60000 // for which a refusal puts its client at the top
@@ -44,7 +44,7 @@ static void add_role(struct table *t, enum client_role role)
     client_report all = client_tally_finish(&tally);
     t->lacks_rows |= all.partial;
     for (const client_row *c = all.clients; c < all.clients + all.clients_count; c++) {
-        if (c->node && t->broker < 0)
+        if (!client_is_listed(c) || (c->node && t->broker < 0))
             continue;
         bool reads = role == CLIENT_READER;
         bool writes = !reads && !slice_is_null(c->topic);

@@ -409,14 +409,14 @@ struct visit {
     struct request_loop *loop;
     const struct usage_query *query;
     struct client_tally *tallies; // by role
-    mono_us now, since;           // the second is 0, or when the connection at hand was opened
-    struct arena scratch;         // for the names of one connection
+    mono_us now;
+    struct arena scratch; // for the names of one connection
 };
 
-// A connection that has closed is spread over the whole period, so that many short ones add up.
+// Each connection is spread over the whole period, however young, so that a client's connections add up.
 static double rate_of(const struct visit *v, const struct rate_counter *c)
 {
-    return rate_counter_rate(*c, v->since, v->now);
+    return rate_counter_rate(*c, 0, v->now);
 }
 
 static void show_refusals(const struct visit *v, const struct refusals *r, client_row *row)
@@ -503,7 +503,6 @@ static void add_whole_row(struct visit *v, const struct client_usage *u, client_
 static void add_connection(struct visit *v, struct request_conn *c)
 {
     struct client_usage *u = &c->usage;
-    v->since = u->opened;
     client_row row = row_of(v, u, c->ctx.principal_name, c->ctx.client_host);
     row.connections = 1;
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
@@ -516,12 +515,10 @@ static void add_connection(struct visit *v, struct request_conn *c)
 static void add_departed(struct visit *v, struct departed *d)
 {
     struct client_usage *u = &d->usage;
-    v->since = 0;
     client_row row = row_of(v, u, slice_str(d->user), slice_str(d->host));
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         add_topics(v, u, role, &row);
-    if (u->refusals.count > 0 && u->refusals.time + USAGE_DEPARTED_US >= v->now)
-        add_whole_row(v, u, &row, d->left);
+    add_whole_row(v, u, &row, d->left);
 }
 
 void client_usage_tally(struct request_loop *l, const struct usage_query *query,

@@ -82,6 +82,20 @@ def test_each_kind_of_refusal_outlives_its_connection(node):
     assert 'MESSAGE_TOO_LARGE (Produce images, ' in table and table.replace('\n', '').isprintable()
 
 
+def test_a_client_and_its_topic_agree_after_a_connection_closes(node):
+    def both():
+        return [by_id(ask(node, command)).get('pim') for command in ('clients list', 'clients list images')]
+    with Named(node.port, 'pim') as staying:
+        with Named(node.port, 'pim') as leaving:
+            for client in staying, leaving, leaving:
+                client.produce('images', BATCH)
+            assert all(row['bytes_in'] <= row['total_in'] / 10 + 1 for row in both())
+        until('the close', lambda: both()[0]['connections'] == 1)
+        whole, topic = both()
+        assert (whole['records'], topic['records'], whole['total_in']) == (30, 30, staying.sent + leaving.sent)
+    until('the departure', lambda: both()[0] is None)
+
+
 def test_a_failed_login_is_listed(cluster):
     node = sasl.add_listeners(cluster.add(1), {'sasl.enabled.mechanisms': 'PLAIN', 'listener.name.users.plain.sasl.jaas.config': guarded.jaas(['alice'])},
                               USERS='SASL_PLAINTEXT')

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin clients list: the clients of all brokers, or those that write to a topic or fetch it.
 #include "core/protocol/activity.h"
+#include "core/protocol/client_listing.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/session/asking.h"
@@ -196,7 +197,7 @@ static int clients_list(struct admin *a)
     json_t *rows = json_array();
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         for (const client_row *c = all[role].clients; c < all[role].clients + all[role].clients_count; c++)
-            if (!c->node || args_flag(&a->args, "nodes"))
+            if (client_is_listed(c) && (!c->node || args_flag(&a->args, "nodes")))
                 json_array_append_new(rows, row_json(c, role));
     admin_sort(rows, "host");
     admin_sort(rows, "client_id");
