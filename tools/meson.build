@@ -73,6 +73,7 @@ admin_sources = files(
   'kraft-admin/groups/clients.c', 'kraft-admin/groups/groups.c', 'kraft-admin/groups/groups_describe.c',
   'kraft-admin/groups/groups_health.c', 'kraft-admin/groups/groups_lookup.c',
   'kraft-admin/groups/groups_lag.c', 'kraft-admin/groups/groups_reset.c', 'kraft-admin/groups/groups_share.c',
+  'kraft-admin/groups/groups_stuck.c',
   'kraft-admin/groups/groups_streams.c', 'kraft-admin/groups/txn.c', 'kraft-admin/groups/txn_blockers.c',
   'kraft-admin/security/acls.c', 'kraft-admin/security/acls_explain.c', 'kraft-admin/security/acls_options.c',
   'kraft-admin/security/quotas.c', 'kraft-admin/security/tokens.c', 'kraft-admin/security/trial.c',

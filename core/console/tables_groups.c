@@ -2,6 +2,7 @@
 // The tables of groups, their members, their offsets and their rebalances.
 #include "core/base/hash.h"
 #include "core/base/progress.h"
+#include "core/base/standstill.h"
 #include "core/console/table.h"
 
 #define ASSIGNMENT_TEXT_BYTES 300 // a longer list ends in dots
@@ -171,8 +172,13 @@ static void add_offsets(struct table *t, const struct group_lag *g)
         return;
     map_owners(g->stats, &owners);
     t->lacks_rows |= g->partial || g->has_gaps;
+    bool moves = false;
+    for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++)
+        moves |= o->committed >= 0 && o->read_per_hour > 0;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
+        bool stuck = moves && o->committed >= 0 && (m || g->stats->size == 0) &&
+                     is_standstill(o->lag_ms, progress_per_second(o->read_per_hour), count_expired(t, o));
         m = m ? m : &nobody;
         struct cell row[] = {cell_slice(g->stats->name),
                              cell_slice(topic_name(o->topic)),
@@ -186,10 +192,11 @@ static void add_offsets(struct table *t, const struct group_lag *g)
                              cell_slice(m->name),
                              cell_number(count_expired(t, o)),
                              cell_fraction(progress_per_second(o->read_per_hour)),
-                             cell_fraction(progress_per_second(o->written_per_hour))};
+                             cell_fraction(progress_per_second(o->written_per_hour)),
+                             cell_bool(stuck)};
         if (passes(t->topic, topic_name(o->topic)) &&
             (o->committed >= 0 || is_uncommitted(o) || m != &nobody))
-            TABLE_ADD(t, 0, row);
+            TABLE_ADD(t, stuck, row);
     }
     hmap_fini(&owners);
 }
@@ -202,7 +209,7 @@ static void fill_offsets(struct table *t)
 const struct table_type table_offsets = {fill_offsets,
                                          {"group", "topic", "partition", "committed", "end_offset", "lag",
                                           "lag_ms", "client_id", "host", "member_id", "expired", "read_rate",
-                                          "write_rate"},
+                                          "write_rate", "stuck"},
                                          SOURCE_GROUPS};
 
 static void add_rebalances(struct table *t, const struct group_lag *g)

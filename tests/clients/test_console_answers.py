@@ -3,12 +3,14 @@
 
 import itertools
 import shutil
+import time
 from pathlib import Path
 
 import pytest
 
 import kraft
 import monitoring
+import replicated
 import viewing
 import wire
 from browser import Browser
@@ -54,6 +56,21 @@ def picture(page, name):
     page.screenshot(Path(kraft.BUILD, "test-logs", f"console-{name}.png"))
     assert page.fits()
     assert not page.texts("img")
+
+
+def test_a_stuck_partition_is_marked(node, page):
+    brokers = replicated.Brokers([node])
+    brokers.create_topic("parcels", [[1], [1]])
+    for partition in 0, 1:
+        brokers.produce("parcels", wire.batch([b"v"] * 9), partition)
+    go(page, group="dispatch")
+    for offset, partitions in (1, 2), (1, 2), (5, 1):
+        time.sleep(0.01)
+        monitoring.commit([node], "dispatch", "parcels", offset, partitions)
+    until("the mark", lambda: column(page, "Committed") == ["stuck 1", "5"])
+    picture(page, "group-stuck")
+    kraft.admin(node.address, "groups", "delete", "dispatch")
+    until("the deletion", lambda: not monitoring.rows(node, "groups", group="dispatch"))
 
 
 def test_a_group_shows_its_outlook_its_rebalances_and_a_day(node, page):

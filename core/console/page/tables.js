@@ -116,7 +116,9 @@ const expired = records => records ? el('span', {class: 'state warning', title: 
 
 const perSecond = value => `${count(value)}/s`;
 const quotaValue = (value, {quota}) => el('span', {title: value}, quota.endsWith('byte_rate') ? rate(value) : `${count(value)}${quota.endsWith('percentage') ? '%' : '/s'}`);
-NUMERIC.push(perSecond, quotaValue);
+const STUCK = 'Other partitions move. The consumer may fail on this record, or wait for an open transaction.';
+const committedLink = (at, row) => row.stuck ? span('', el('span', {class: 'state warning', title: STUCK}, 'stuck'), ' ', offsetLink(at, row)) : offsetLink(at, row);
+NUMERIC.push(perSecond, quotaValue, committedLink);
 const PROGRESS = [['Read', 'read_rate', perSecond, false], ['Written', 'write_rate', perSecond, false]];
 const OUTLOOK_TONES = {'caught up': 'good', 'keeping up': 'good', 'catching up': 'busy'};
 const outlook = (name, {catch_up_ms: ms}) => span(`state ${OUTLOOK_TONES[name] ?? 'warning'}`, ms ? `catches up in ${duration(ms)}` : name);
@@ -183,7 +185,7 @@ const TABLES = {
   },
   offsets: {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
-    columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
+    columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', committedLink], ['End offset', 'end_offset', count], ...LAG,
       ...PROGRESS, ['Expired', 'expired', expired, false], ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
   },
   shares: {

@@ -3,6 +3,8 @@
 #include "tools/kraft-admin/brokers/brokers.h"
 
 #include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
 
 #include "core/health/lost_racks.h"
 #include "core/protocol/activity.h"
@@ -15,8 +17,12 @@
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/topics/configs.h"
 
 #define DRAIN_BROKERS_MAX 1000 // in one command
+#define DISPLACED_MIN 2        // leaderships that a broker must lack for a hint,
+#define DISPLACED_PERCENT 25   // and their share of the partitions that prefer it
+#define AUTO_ELECT "auto.leader.rebalance.enable"
 
 // What the rows of all brokers need.
 struct listing {
@@ -170,6 +176,58 @@ static void print_hints(struct admin *a, const struct listing *l, const json_t *
     }
 }
 
+// Only the controller's value counts, and a dedicated controller cannot be asked through a broker.
+static void print_auto_elect(struct admin *a, broker_id id)
+{
+    struct slice value;
+    a->muted = true;
+    (void)configs_value(a, CONFIG_RESOURCE_BROKER, arena_printf(&a->arena, "%d", id), AUTO_ELECT, &value);
+    a->muted = false;
+    if (value.len > 0 && strcasecmp(arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(value)), "false") == 0)
+        printf(AUTO_ELECT " is off on node %d. A controller without it moves no leader back.\n", id);
+    else
+        puts("The controller moves leaders back in time, if it has " AUTO_ELECT ".");
+}
+
+// Leaves out what an election would not change.
+static void print_displaced_leaders(struct admin *a, const struct inventory *inv)
+{
+    struct {
+        int64_t preferred, led, electable;
+    } *counts = arena_alloc(&a->arena, ((size_t)inv->brokers_count + 1) * sizeof *counts);
+    memset(counts, 0, (size_t)inv->brokers_count * sizeof *counts);
+    for (int32_t i = 0; i < inv->partitions_count; i++) {
+        const struct inventory_partition *p = &inv->partitions[i];
+        const struct inventory_broker *b =
+            p->info->replicas_count > 0 ? inventory_broker(inv, p->info->replicas[0]) : NULL;
+        if (!b || b->info.fenced || b->info.drained || b->info.demotion.len > 0)
+            continue;
+        counts[b - inv->brokers].preferred++;
+        if (p->info->leader == b->info.broker_id)
+            counts[b - inv->brokers].led++;
+        else if (broker_list_has(BROKER_LIST(p->info, isr), b->info.broker_id))
+            counts[b - inv->brokers].electable++;
+    }
+    struct broker_list few = broker_list_create(&a->arena, inv->brokers_count);
+    long long led = 0;
+    long long preferred = 0;
+    for (int32_t i = 0; i < inv->brokers_count; i++) {
+        if (counts[i].electable < DISPLACED_MIN || inv->brokers[i].bytes < 0 ||
+            counts[i].electable * 100 < counts[i].preferred * DISPLACED_PERCENT)
+            continue;
+        few.ids[few.count++] = inv->brokers[i].info.broker_id;
+        led += counts[i].led;
+        preferred += counts[i].preferred;
+    }
+    if (few.count == 0)
+        return;
+    bool one = few.count == 1;
+    printf("%s %s %s %lld of the %lld partitions that prefer %s. To mend that: kraft-admin topics elect\n",
+           one ? "Broker" : "Brokers", admin_numbers(a, few.ids, few.count), one ? "leads" : "lead", led,
+           preferred, one ? "it" : "them");
+    print_auto_elect(a, few.ids[0]);
+}
+
 static int list(struct admin *a)
 {
     static const struct view view = {
@@ -212,6 +270,8 @@ static int list(struct admin *a)
         puts("This is the last known state: there is no active controller.");
     (void)admin_print(a, json_incref(rows), &view);
     print_hints(a, &l, rows);
+    if (!a->json && !l.last_known && isatty(STDOUT_FILENO))
+        print_displaced_leaders(a, &l.inv);
     json_decref(rows);
     return status;
 }

@@ -38,6 +38,11 @@ void groups_warn_of_use(struct group_client *g, const struct group_entry *e,
                         const json_t *changed);             // by ages
 void groups_add_owners(json_t *table, const json_t *group); // a row for each assigned partition
 
+// ---- groups_stuck.c
+// Adds "stuck" and "held_by" to the "partitions" of an array of groups. May reset the arena of the command.
+void groups_find_stuck(struct admin *a, const json_t *groups);
+void groups_explain_stuck(const json_t *group); // on standard error
+
 // ---- groups_share.c
 // Sets g->share. Only then does the response describe the group, or say why it cannot.
 int share_group_describe(struct group_client *g, json_t **response);

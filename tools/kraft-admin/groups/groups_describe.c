@@ -9,6 +9,7 @@
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/text/table_layout.h"
 
 #define QUICK_ANSWER_MS 2000 // for each request about a lag without --lag
 #define QUICK_LAG_MS 10000   // for a batch of groups; after a slower one, the rest get no lag
@@ -180,6 +181,7 @@ static void print_group(struct admin *a, json_t *group)
     if (!in_full && field_number(group, "rebalances_last_hour") >= MANY_REBALANCES)
         print_causes(group, stderr);
     explain_stalls(a, json_object_get(group, "partitions"));
+    groups_explain_stuck(group);
 }
 
 // The JSON answer is an object for one name, and an array for several or for a pattern.
@@ -195,6 +197,7 @@ static int describe_once(struct group_client *g, const json_t *names)
     }
     if (json_array_size(groups) == 0)
         return status;
+    groups_find_stuck(a, groups);
     json_t *answer = names_is_single(a, NAMES_GROUP) ? json_array_get(groups, 0) : groups;
     if (a->json)
         (void)admin_print(a, json_incref(answer),
@@ -319,9 +322,9 @@ int groups_list(struct group_client *g)
                                           {TABLE_MINOR "EXPIRED", "{expired|-}"},
                                           {"READ/S", "{read_rate|-}"},
                                           {"WRITTEN/S", "{write_rate|-}"},
-                                          {"CATCH-UP", "{catch_up|-}"},
+                                          {TABLE_MINOR "CATCH-UP", "{catch_up|-}"},
                                           {"REBALANCES/H", "{rebalances_last_hour|-}"},
-                                          {"OUTLOOK", "{outlook|-}"}}};
+                                          {TABLE_VITAL "OUTLOOK", "{outlook|-}"}}};
     (void)admin_print(a, groups, &view);
     return status ? status : lag_status;
 }

@@ -13,6 +13,8 @@ int txn_lookup(struct group_client *g, const char *id, json_t **txn);
 json_t *txn_lookup_all(struct group_client *g, const json_t *ids);
 void txn_set_age(json_t *row, int64_t since); // sets "open_ms" and "open_for"; to null if `since` is negative
 
+// The rows of `txn blockers` for a table of partitions, as far as they can be found. May call group_release.
+json_t *txn_open_in(struct group_client *g, json_t *table);
 int txn_blockers(struct group_client *g);
 int txn_abort_hanging(struct group_client *g);
 // Adds to the impact report what the abort of this open transaction, from txn_lookup, destroys.

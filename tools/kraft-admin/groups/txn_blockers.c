@@ -197,10 +197,11 @@ static const char *producer_key(struct group_client *g, const json_t *row)
     return arena_printf(&g->a->arena, "%lld", field_number(row, "producer_id"));
 }
 
-static int find_blockers(struct group_client *g, json_t **blockers)
+// Takes over `open`.
+static int explain_all(struct group_client *g, json_t *open, json_t **blockers)
 {
-    json_t *open = json_array(), *ids = NULL, *row;
-    int status = find_open(g, open);
+    json_t *ids = NULL, *row;
+    int status = ADMIN_OK;
     int listed = json_array_size(open) > 0 ? txn_find_all(g, &ids) : ADMIN_OK;
     (void)group_hold(g, open);
     json_t *by_producer = group_hold(g, json_object());
@@ -227,6 +228,22 @@ static int find_blockers(struct group_client *g, json_t **blockers)
             json_array_append(*blockers, row);
     }
     return status;
+}
+
+static int find_blockers(struct group_client *g, json_t **blockers)
+{
+    json_t *open = json_array();
+    int status = find_open(g, open);
+    int explained = explain_all(g, open, blockers);
+    return explained ? explained : status;
+}
+
+json_t *txn_open_in(struct group_client *g, json_t *table)
+{
+    json_t *open = json_array(), *blockers;
+    (void)add_open_of_all(g, group_sorted(g, table, "topic"), open);
+    (void)explain_all(g, open, &blockers);
+    return blockers;
 }
 
 int txn_blockers(struct group_client *g)

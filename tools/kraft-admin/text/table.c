@@ -19,7 +19,7 @@ void table_set_screen(struct table_screen to)
 
 const char *table_head_text(const char *head)
 {
-    return head + (*head == *TABLE_MINOR);
+    return head + (*head == *TABLE_MINOR || *head == *TABLE_VITAL);
 }
 
 void table_add(struct table *t, const char *text)

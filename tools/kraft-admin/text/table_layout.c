@@ -46,7 +46,7 @@ static bool is_blank(const struct table *t, int column)
 
 static bool is_minor(const struct table *t, int column)
 {
-    return table_head_text(t->heads[column]) != t->heads[column];
+    return *t->heads[column] == *TABLE_MINOR;
 }
 
 static bool is_minor_and_uniform(const struct table *t, int column)
@@ -70,6 +70,8 @@ static int choose(const struct fitting *f, const struct step *s)
     int chosen = 0;
     for (int c = f->t->columns - 1; c > 0; c--) {
         if (f->l->places[c] != COLUMN_SHOWN || f->t->heads[c] == f->t->sorted_by)
+            continue;
+        if (s->place == COLUMN_HIDDEN && *f->t->heads[c] == *TABLE_VITAL)
             continue;
         if (!s->applies)
             return c;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics describe.
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/topics/configs.h"
@@ -92,6 +93,41 @@ static int find_topics(struct admin *a, const json_t *names, struct kp_metadata_
     return status;
 }
 
+static bool is_limit(const json_t *configs, const char *key)
+{
+    const char *value = json_string_value(json_object_get(configs, key));
+    return value && *value != '-';
+}
+
+// All topics without a policy of their own have the same one, so *inherited is asked for once.
+static bool only_compacts(struct admin *a, const json_t *topic, const char **inherited)
+{
+    const char *policy =
+        json_string_value(json_object_get(json_object_get(topic, "configs"), "cleanup.policy"));
+    if (!policy && !*inherited) {
+        struct slice value;
+        a->muted = true;
+        (void)configs_value(a, CONFIG_RESOURCE_TOPIC, json_string_value(json_object_get(topic, "topic")),
+                            "cleanup.policy", &value);
+        a->muted = false;
+        *inherited = value.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(value)) : "";
+    }
+    policy = policy ? policy : *inherited;
+    return strstr(policy, "compact") && !strstr(policy, "delete");
+}
+
+static void note_idle_retention(struct admin *a, const json_t *topics)
+{
+    static const char *const keys[] = {"retention.ms", "retention.bytes"};
+    const char *inherited = NULL;
+    const json_t *topic;
+    for (size_t i = 0; (topic = json_array_get(topics, i)); i++)
+        for (size_t k = 0; k < sizeof keys / sizeof *keys; k++)
+            if (is_limit(json_object_get(topic, "configs"), keys[k]) && only_compacts(a, topic, &inherited))
+                printf("%s has no effect on %s: its cleanup.policy is compact, without delete.\n", keys[k],
+                       json_string_value(json_object_get(topic, "topic")));
+}
+
 int topics_describe(struct admin *a)
 {
     static const struct view view = {
@@ -138,6 +174,9 @@ int topics_describe(struct admin *a)
     topic_figures_fini(&figures);
     if (all)
         admin_sort(out, "topic");
-    (void)admin_print(a, out, &view);
+    (void)admin_print(a, json_incref(out), &view);
+    if (!a->json && isatty(STDOUT_FILENO))
+        note_idle_retention(a, out);
+    json_decref(out);
     return status;
 }
