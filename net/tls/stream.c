@@ -219,6 +219,7 @@ ssize_t tls_stream_read(struct tls_stream *s, const struct iovec *iov, int count
 {
     size_t budget = with_overhead(total_len(iov, count)), done = 0, at = 0, n;
     budget = budget < RECEIVE_BYTES_MIN ? RECEIVE_BYTES_MIN : budget;
+    forget_errors();
     for (int i = 0; i < count && !s->error;) {
         if (at == iov[i].iov_len) {
             i++;
@@ -234,8 +235,7 @@ ssize_t tls_stream_read(struct tls_stream *s, const struct iovec *iov, int count
             s->has_plaintext = at == iov[i].iov_len && SSL_pending(s->session) > 0;
         } else {
             s->has_plaintext = false;
-            if (!SSL_want_read(s->session)) // which, unlike SSL_get_error, ignores the errors of other code
-                note_result(s, 0);
+            note_result(s, 0);
         }
     }
     if (s->out.to - s->out.from > UNSENT_BYTES_MAX)
