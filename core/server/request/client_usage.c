@@ -335,6 +335,10 @@ static bool is_refusal(const struct request *rq, int16_t error)
     switch (error) {
     case KE_UNKNOWN_TOPIC_OR_PARTITION: // that is how our own tool waits for a creation or a deletion
         return rq->api_key != KP_API_METADATA || !slice_equal_str(rq->client_id, "kraft-admin");
+    case KE_RESOURCE_NOT_FOUND: // our own tools ask whether there is a mirror, and for a group of each type
+    case KE_GROUP_ID_NOT_FOUND:
+        return !slice_equal_str(rq->client_id, "kraft-admin") &&
+               !slice_equal_str(rq->client_id, "kraft-console");
     case KE_NONE:
     case KE_MEMBER_ID_REQUIRED:
     case KE_REBALANCE_IN_PROGRESS:

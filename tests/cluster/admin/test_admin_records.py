@@ -222,7 +222,7 @@ def test_configs_take_units(topic):
 
 def test_lists_show_size_and_lag(hourly):
     stored = sum(os.path.getsize(f'{hourly.node.data}/{hourly.name}-{p}/{0:020}.log') for p in (0, 1))
-    assert next(line for line in hourly.admin('topic', 'list').stdout.splitlines() if hourly.name in line).endswith(f' {stored} B')
+    assert next(line for line in hourly.admin('topic', 'list').stdout.splitlines() if hourly.name in line).split()[3:5] == [str(stored), 'B']
     assert {row['topic']: row['bytes'] for row in json.loads(hourly.admin('topic', 'list', '--size', '-o', 'json').stdout)}[hourly.name] == stored
     hourly.admin('group', 'reset-offsets', 'lagging', '-t', hourly.name, '--to-offset', '1')
     assert [(g['group'], g['lag']) for g in json.loads(hourly.admin('group', 'list', '-o', 'json').stdout)] == [('lagging', 4)]

@@ -210,3 +210,11 @@ def test_the_figures_of_an_old_broker_are_unknown(cluster):
     for table in ask(one, 'topics describe orders --size')[0]['partitions'], rows(one, 'partitions', topic='orders'):
         assert [row['bytes_in'] for row in table] == [0, None]
     assert ask(one, 'topics list --size')[0]['bytes_in'] is None
+
+
+def test_the_probes_of_our_own_tool_are_no_refusals(cluster):
+    node = cluster.single()
+    kraft.admin(node.address, 'topics', 'create', 'probed')
+    kraft.admin(node.address, 'groups', 'reset-offsets', 'idle', '-t', 'probed', '--to-earliest')
+    kraft.admin(node.address, 'groups', 'describe', 'idle')
+    assert 'NOT_FOUND' not in kraft.admin(node.address, 'clients', 'list').stdout
