@@ -95,6 +95,20 @@ static struct arena_block *arena_grow(struct arena *a, size_t size)
     return b;
 }
 
+static void *take(struct arena *a, struct arena_block *b, size_t size)
+{
+    void *p = b->data + b->used;
+    b->used += size;
+    a->used += size;
+    return p;
+}
+
+// Not inlined, so that the usual allocation saves no registers.
+static __attribute__((noinline)) void *take_from_next_block(struct arena *a, size_t size)
+{
+    return take(a, arena_grow(a, size), size);
+}
+
 void *arena_alloc(struct arena *a, size_t size)
 {
     MUST(size < SIZE_MAX / 2);
@@ -102,12 +116,7 @@ void *arena_alloc(struct arena *a, size_t size)
     if (!size)
         size = 16;
     struct arena_block *b = a->head;
-    if (!b || b->cap - b->used < size)
-        b = arena_grow(a, size);
-    void *p = b->data + b->used;
-    b->used += size;
-    a->used += size;
-    return p;
+    return b && b->cap - b->used >= size ? take(a, b, size) : take_from_next_block(a, size);
 }
 
 void *arena_zalloc(struct arena *a, size_t size)

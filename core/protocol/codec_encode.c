@@ -86,7 +86,7 @@ static inline __attribute__((always_inline)) void put_length(struct writer *w, u
         bytes_store_be32(take(w, 4), null ? UINT32_MAX : (uint32_t)length);
 }
 
-static void put_slice(struct writer *w, uint8_t code, struct slice s)
+static inline __attribute__((always_inline)) void put_slice(struct writer *w, uint8_t code, struct slice s)
 {
     put_length(w, code, s.len, (code & KP_KIND_MASK) == KP_STRING, !s.data && (code & KP_NULLABLE));
     put_bytes(w, s);

@@ -34,7 +34,8 @@ static int64_t jitter_of(const struct partition_log *log, const struct segment *
 
 // Has the segment's time come, seen from a record of time `timestamp` (or from the clock, where the segment
 // has no timestamps)?
-static bool is_old(const struct partition_log *log, const struct segment *s, time_ms timestamp, time_ms now)
+static inline bool is_old(const struct partition_log *log, const struct segment *s, time_ms timestamp,
+                          time_ms now)
 {
     if (s->size == 0 || log->config->segment_ms == INT64_MAX)
         return false;
@@ -42,7 +43,7 @@ static bool is_old(const struct partition_log *log, const struct segment *s, tim
     int64_t age = timed ? timestamp - s->first_timestamp : now - s->created;
     if (s->first_timestamp > now && now - s->created > age) // no later record may ever reach that time
         age = now - s->created;
-    return age > log->config->segment_ms - jitter_of(log, s);
+    return age > log->config->segment_ms - (log->config->segment_jitter_ms > 0 ? jitter_of(log, s) : 0);
 }
 
 // `ahead`: bytes that go into the segment before this batch.
