@@ -25,7 +25,7 @@ function loadRows(brokers) {
     return [keyed(broker.broker, span('', String(broker.broker), ...broker.rack === null ? [] : [span('soft aside', text(broker.rack))])),
       broker.up ? span('state good', 'up') : span('state critical', `down ${duration(broker.away_ms)}`),
       measure('replicas', count, 'busy'), measure('leaders', count, 'record_rate'), measure('bytes', bytes, 'busy'), measure('traffic', rate, 'bytes_in'),
-      loadBar(disk ?? 0, 100, 0, disk === null ? '?' : `${disk}%`, !broker.up ? 'idle' : disk >= 90 ? 'critical' : disk >= 75 ? 'warning' : 'good')];
+      loadBar(disk ?? 0, 100, 0, disk === null ? '?' : `${disk}%`, diskState(broker))];
   });
 }
 
@@ -76,4 +76,10 @@ class AutopilotPanel {
       patch(this.node, [AutopilotPanel.card('Autopilot', [], el('p', {class: 'notice warning'}, explain(error)))]);
     }
   }
+}
+
+function diskState({up, disk_percent}) {
+  if (!up) return 'idle';
+  if (disk_percent >= 90) return 'critical';
+  return disk_percent >= 75 ? 'warning' : 'good';
 }

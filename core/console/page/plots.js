@@ -37,9 +37,10 @@ function plot([label, field, format, lower]) {
   const line = name => curve(points.map(point => [x(point), point[name] ?? 0]), peak), picture = line(field), second = lower && line(lower).querySelector('.line');
   if (second) picture.append(fill(second, {class: 'line lower'}, []));
   if (picked) picture.append(svg('path', {class: 'line cursor', d: `M${x(picked)} 0V100`}));
+  const exact = shown?.partial && format !== latency ? null : value;
   const caption = el('figcaption', {},
     span('', label), span('', picked ? new Date(picked.time).toLocaleTimeString() : `last ${duration(Math.round(length / 60000) * 60000)}`),
-    el('b', {}, value === null ? '–' : atLeast(shown.partial && format !== latency ? null : value, value, format)),
+    el('b', {}, value === null ? '–' : atLeast(exact, value, format)),
     span('', lower && value !== null ? `median ${format(shown[lower])}` : `peak ${format(peak)}`));
   return el('figure', {class: `plot ${field}`, title: PLOT_HINTS[field] ?? ''}, caption, picture);
 }

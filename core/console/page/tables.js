@@ -115,7 +115,11 @@ const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
 const expired = records => records ? el('span', {class: 'state warning', title: 'Deleted before the group read them'}, count(records)) : span('soft', '–');
 
 const perSecond = value => `${count(value)}/s`;
-const quotaValue = (value, {quota}) => el('span', {title: value}, quota.endsWith('byte_rate') ? rate(value) : `${count(value)}${quota.endsWith('percentage') ? '%' : '/s'}`);
+function quotaText(value, quota) {
+  if (quota.endsWith('byte_rate')) return rate(value);
+  return quota.endsWith('percentage') ? `${count(value)}%` : perSecond(value);
+}
+const quotaValue = (value, {quota}) => el('span', {title: value}, quotaText(value, quota));
 const STUCK = 'Other partitions move. The consumer may fail on this record, or wait for an open transaction.';
 const committedLink = (at, row) => row.stuck ? span('', el('span', {class: 'state warning', title: STUCK}, 'stuck'), ' ', offsetLink(at, row)) : offsetLink(at, row);
 NUMERIC.push(perSecond, quotaValue, committedLink);
@@ -342,8 +346,9 @@ class Card {
 
   header(column) {
     const [label, field, format] = column, [first, second] = linesOf(column).map(line => this.sorter(line, format));
-    return el('th', {class: alignment(format), title: COLUMN_HINTS[field] ?? ''},
-      format === trend || !label ? label : first, ...second ? [el('br'), second] : []);
+    const lines = [format === trend || !label ? label : first];
+    if (second) lines.push(el('br'), second);
+    return el('th', {class: alignment(format), title: COLUMN_HINTS[field] ?? ''}, ...lines);
   }
 
   // Stands in for the headers while the table is a list.
