@@ -9,7 +9,7 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
 
-#define QUIET_BYTES_MAX (128U << 10) // one read-ahead, which costs a recovery less than the side files do
+#define QUIET_BYTES_MAX (128U << 10) // more for a recovery to read: one read-ahead of Linux
 #define DEFERRALS_MAX 60             // in a row
 
 enum point_file { POINT_INDEX, POINT_TIMEINDEX, POINT_BATCHES, POINT_SNAPSHOT, POINT_FILES };
