@@ -180,13 +180,14 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
 }
 
 // A source that has just restarted may give its log start as its high watermark, and the start may lie inside
-// a batch. A copy that has begun there without a record must begin again. So must one that a failback has cut
-// at its own log start.
+// a batch. A copy that has begun there without a record must begin again, even if the source has since lost
+// that trim. So must one that a failback has cut at its own log start.
 static bool ends_inside_first_batch(const struct mirror_position *at, const struct mirror_response *r)
 {
     struct batch_iter it = batch_iter_of(r->records);
-    return at->empty && (r->log_start == at->log_end || at->cut == at->log_end) && batch_iter_next(&it) &&
-           batch_base_offset(it.batch) < at->log_end && batch_last_offset(it.batch) >= at->log_end;
+    return at->empty && (at->unwritten || r->log_start == at->log_end || at->cut == at->log_end) &&
+           batch_iter_next(&it) && batch_base_offset(it.batch) < at->log_end &&
+           batch_last_offset(it.batch) >= at->log_end;
 }
 
 static enum mirror_step on_records(struct mirror_position *at, const struct mirror_response *r,
@@ -258,7 +259,7 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
         mirror_position_set_last(at, last, now);
         at->last_epoch = batch_leader_epoch(last);
         at->log_end = batch_next_offset(last);
-        at->empty = false;
+        at->empty = at->unwritten = false;
     }
     if (at->last_epoch > at->copied)
         at->copied = at->last_epoch;

@@ -16,6 +16,7 @@ struct mirror_position {
     log_offset log_end; // of the copy
     log_offset cut;     // where it was last cut; -1 never
     bool empty;         // it has no record
+    bool unwritten;     // it is known never to have had one; only the leader that began it can know
     bool fresh;         // it never had one, or gives up those that it has, so it may begin anywhere
     bool skips;         // it gives them up, because the source starts beyond them
     bool keeps;         // what the source deletes

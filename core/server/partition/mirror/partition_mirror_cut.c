@@ -144,7 +144,7 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     MUST_HOLD(&p->lock);
     at->log_end = at->from = p->state.log_end;
     at->empty = p->state.log_start == at->log_end;
-    at->fresh = at->log_end == 0;
+    at->fresh = at->unwritten = at->log_end == 0;
     at->cut = p->mirror->role.cut_offset;
     struct slice last;
     int err = partition_mirror__read_before_locked(p, at->log_end, &last, why);

@@ -83,6 +83,21 @@ static void an_empty_copy_that_ends_inside_the_first_batch_begins_again(void **s
     assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).restart, 10);
 }
 
+static void a_copy_that_began_at_a_lost_trim_begins_again_until_it_has_had_records(void **state)
+{
+    struct answer s;
+    struct mirror_position at = {.log_end = 11, .empty = true, .unwritten = true};
+    ANSWER(&s, 10)->log_start = 0;
+    struct mirror_move move = mirror_on_fetch(&at, &s.response, NOW, &s.why);
+    assert_int_equal(move.step, MIRROR_STEP_APPEND);
+    assert_int_equal(move.restart, 10);
+    mirror_appended(&at, &move, NOW);
+
+    at.empty = true; // by retention
+    mirror_on_leader(&at, 1);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 12), NOW, &s.why).step, MIRROR_STEP_STOP);
+}
+
 static void damaged_batches_are_not_appended(void **state)
 {
     struct answer s;
@@ -250,6 +265,7 @@ TEST_GROUP("mirror_rules")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_must_have_the_last_batch),
         cmocka_unit_test(an_empty_copy_that_ends_inside_the_first_batch_begins_again),
+        cmocka_unit_test(a_copy_that_began_at_a_lost_trim_begins_again_until_it_has_had_records),
         cmocka_unit_test(damaged_batches_are_not_appended),
         cmocka_unit_test(a_beginning_by_a_clock_that_was_ahead_excuses_no_purge),
         cmocka_unit_test(a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark),
