@@ -5,6 +5,7 @@ One run holds many cells: each has partitions of its own, or a log directory of 
 committed records and no aborted one. Whole directories are replaced by copies in the same way.
 test_damage.py covers the files without which a node refuses to start.
 """
+import contextlib
 import fnmatch
 import itertools
 import os
@@ -135,7 +136,11 @@ def segments_alone(directory, old, peer):
 
 
 def files_of(directory):
-    return {path.name: path.read_bytes() for path in directory.iterdir()}
+    """A running broker may be compacting them, so they are read until two passes agree."""
+    def read():
+        with contextlib.suppress(FileNotFoundError):
+            return {path.name: path.read_bytes() for path in directory.iterdir()}
+    return kraft.wait_for(f'a steady {directory}', lambda: (files := read()) == read() and files)
 
 
 def written_over(directory, files):

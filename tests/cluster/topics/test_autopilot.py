@@ -421,6 +421,8 @@ def test_an_upgraded_cluster_only_advises(cluster):
         node.program = tools / 'kraft-server'
         node.write_config()
         node.start()
+        if node is controller:  # an unformatted broker asks only once
+            kraft.wait_for('its election', lambda: 'this node is the active controller' in controller.log_tail())
     kraft.wait_for('all brokers', lambda: all(len(kraft.live_brokers(n.port)) == len(nodes) for n in nodes))
     brokers = replicated.Brokers(nodes, [controller])
     create_events(brokers, 8, 3, ids=[11, 12, 13, 14])
