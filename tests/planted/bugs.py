@@ -36,6 +36,7 @@ OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
 PARTITIONS = 'tests/unit/core/controller/test_controller partitions'
 BEST_LOG = 'tests/unit/core/controller/test_controller best_log'
+SILENT_BROKERS = 'tests/unit/core/controller/test_controller silent_brokers'
 REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
@@ -110,7 +111,7 @@ BUGS = [
 
     # Voters that come from Kafka, and recovered quorums
     Bug('raft-commit-position-as-index', 'raft/positions.c', 'w->leader_commit = commit_index(q, w, prev);', '', RAFT_KAFKA),
-    Bug('raft-vote-position-as-index', 'raft/positions.c', 'index_at(q, m->request_vote.last_log_index)', 'm->request_vote.last_log_index', RAFT_KAFKA),
+    Bug('raft-vote-position-as-index', 'raft/positions.c', 'index_at(q, m->request_vote.last_log_index)', 'm->request_vote.last_log_index', RAFT_IMPORT),
     Bug('raft-stale-mark-kept', 'raft/kafka_quorum.c', 'strcmp(name, "raft-mark") == 0 ||', '', RAFT_KAFKA),
     Bug('raft-kafka-voter-change-missed', 'raft/voter_set.c', 'tag != NULL || is_kafkas(&r)', 'tag != NULL && !is_kafkas(&r)', RAFT_IMPORT),
     Bug('raft-old-generation-admitted', 'raft/handshake.c', 'h->generation < q->generation', 'false', RAFT_FOUND),
@@ -152,7 +153,7 @@ BUGS = [
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
     Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'p->env->settings->ack_lease.period_ms == 0', 'true', HALF_WORKING),
-    Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', PAUSES),
+    Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', SILENT_BROKERS),
     Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),
     Bug('full-leader-stays', 'core/controller/leader_fitness.c', '|| is_on_full_disk(session, self, p)', '', HALF_WORKING),
     Bug('shortest-log-leads', 'core/controller/best_log.c', 'sign(a->end, b->end)', 'sign(b->end, a->end)', BEST_LOG),
@@ -162,8 +163,8 @@ BUGS = [
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
     Bug('kept-segment-not-synced', 'storage/aside/log_keep.c', 'plog__sync(k->unsynced[i])', '0', 'tests/unit/storage/test_storage aside'),
     Bug('recovery-cutoff-evicted', 'storage/aside/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage aside'),
-    Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
-        'tests/sim/runner/sim_run --plan tests/sim/corpus/follower-restarts-inside-a-batch.plan'),
+    Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_session.c', '= e->saved_start;', '= e->at.log_start;',
+        'tests/unit/core/server/test_server follower_start'),
 
     # Damage
     Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',
@@ -175,7 +176,8 @@ BUGS = [
     Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
 
     # Tiered logs
-    Bug('local-retention-before-commit', 'core/server/upkeep/tier/local_retention.c', 'head->objects > 0 ? head->end : 0;', 'INT64_MAX;', TIERED),
+    Bug('local-retention-trusts-the-store', 'core/server/upkeep/tier/local_retention.c', 'segment->base < r->below ?', 'false ?',
+        'tests/unit/core/server/test_server tier_losses'),
     Bug('lost-object-goes-unnoticed', 'core/server/partition/tier/remote_objects.c', 'if (err != ERR_NOTFOUND && err != ERR_CORRUPT)',
         'err = err == ERR_NOTFOUND ? 0 : err; if (err != ERR_CORRUPT)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault store-loss --seeds 30'),

@@ -154,6 +154,11 @@ static void votes_compare_offsets(void **state)
     start(c, 0);
     start(c, 1);
     assert_true(raft_last_index(&c->servers[0].q->raft) > raft_last_index(&c->servers[1].q->raft));
+    struct raft_message m = {.type = RAFT_REQUEST_VOTE};
+    m.request_vote.last_log_index = raft_last_index(&c->servers[0].q->raft);
+    assert_true(quorum__small_to_positions(c->servers[0].q, &m));
+    quorum__small_from_positions(c->servers[1].q, &m);
+    assert_int_equal(m.request_vote.last_log_index, raft_last_index(&c->servers[1].q->raft) - 1);
     cluster_settle(c, 10000);
     assert_true(cluster_active(c) == 1 && has(c, 0, "committed"));
     kafka_log_free(&log);

@@ -377,15 +377,25 @@ static void a_lost_segment_of_a_compacted_log_is_remembered_on_a_full_or_failing
         n++;
 }
 
+// Its patch writes the segment anew, with the good batches too.
+static void cut_inside_last_batch(struct replica *r, log_offset base)
+{
+    const char *path = segment_path(base, ".log");
+    struct slice bytes = vfs_faulty_peek(r->store.disk, path, false);
+    vfs_faulty_replace(r->store.disk, path, slice_of(bytes.data, bytes.len - 1));
+}
+
 static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
 {
     bool failed = true;
     for (uint64_t n = 1; failed; n++) {
-        for (uint64_t seed = 0; seed < 8; seed++) {
+        for (uint64_t seed = 0; seed < 12; seed++) {
             struct replica r;
             replica_init(&r, NULL, true);
             go_down(&r, STOPPED);
-            if (seed % 2)
+            if (seed >= 8)
+                cut_inside_last_batch(&r, 32);
+            else if (seed % 2)
                 remove_segment(&r, 32);
             else
                 flip(&r, 18, 70, 1);
@@ -399,6 +409,12 @@ static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
             vfs_faulty_heal(r.store.disk);
             vfs_faulty_crash(r.store.disk, seed + n);
             come_up(&r, KILLED);
+            if (seed >= 8) { // the next patch would hide a loss
+                struct slice file = vfs_faulty_peek(r.store.disk, segment_path(32, ".log"), false);
+                size_t good = (PER_SEGMENT - 1) * r.batch_bytes;
+                assert_true(file.len >= good);
+                assert_memory_equal(file.data, fetch(&r, 32, PER_SEGMENT).data, good);
+            }
             patch_all(&r);
             assert_whole(&r);
             replica_fini(&r);
