@@ -134,5 +134,6 @@ def test_from_the_oldest_kafka_with_zookeeper(west, background, tmp_path):
     wait_listening(node.controller_port)
     background(*kafka.command('kafka.Kafka', node.config, jars=jars))
     wait_listening(node.port)
+    kraft.api_versions(node.port, PATIENCE)  # it listens before it answers
     until('the broker', lambda: kraft.live_brokers(node.port))
     check_move(node, west, 'kafka2', node.address)

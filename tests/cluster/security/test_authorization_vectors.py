@@ -28,7 +28,9 @@ class Replay:
     def __init__(self, cluster, rights):
         setup = read('denied')[0]
         cluster.cluster_id = setup['cluster_id']
-        self.node = node = guarded.Node(cluster, ['nobody', 'admin', *rights], {'delegation.token.secret.key': 'the-key'})
+        settings = {'delegation.token.secret.key': 'the-key',  # the member of `cg` sends one heartbeat, and must stay to the end
+                    'group.consumer.session.timeout.ms': 600000, 'group.consumer.max.session.timeout.ms': 600000}
+        self.node = node = guarded.Node(cluster, ['nobody', 'admin', *rights], settings)
         self.ids = {setup[topic]: node.create_topic(topic) for topic in ('orders', 'secret')}
         kraft.admin(node.server.address, 'produce', '--topic', 'orders', '--idempotent', input='one\n')
         node.create_group('g', 'orders', 'secret')
