@@ -111,7 +111,7 @@ def test_a_busy_producer_reauthenticates(cluster):
     node = sasl.single(cluster, {'sasl.enabled.mechanisms': 'SCRAM-SHA-256', 'connections.max.reauth.ms': 5000}, SASL='SASL_PLAINTEXT').start()
     kraft.admin(node.address, 'topics', 'create', '--topic', 'events')
     printed = kafka.tool('ProducerPerformance', '--bootstrap-server', f'{kraft.HOST}:{node.ports["SASL"]}', '--topic', 'events', '--print-metrics',
-                         '--num-records', 3000, '--record-size', 100, '--throughput', 200,
+                         '--num-records', 6000, '--record-size', 100, '--throughput', 200,  # the time of the first login counts too
                          '--command-config', sasl.client_file(f'{cluster.root}/client', 'SCRAM-SHA-256'), timeout=180)
     metrics = dict(re.findall(r'producer-metrics:([\w-]+):.*: (\d+)', printed))
     assert int(metrics['successful-reauthentication-total']) >= 2
