@@ -13,6 +13,7 @@ shift
 if [ ! -e "$build/build.ninja" ]; then
     flags=$(DEB_BUILD_MAINT_OPTIONS=hardening=+all DEB_CFLAGS_MAINT_STRIP=-g dpkg-buildflags --export=sh)
     eval "$flags"
-    meson setup "$build" "$(dirname "$0")/.." -Dtests=false -Ddebug=false -Dwerror=false -Db_lto=true "$@"
+    # The Debian package needs the static libraft, and linking again for it would repeat the whole optimization.
+    meson setup "$build" "$(dirname "$0")/.." -Dtests=false -Ddebug=false -Dwerror=false -Db_lto=true -Dstatic_raft=true "$@"
 fi
 ninja -C "$build"

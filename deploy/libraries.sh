@@ -6,7 +6,6 @@ arch=${DEB_HOST_ARCH:-$(dpkg --print-architecture)}
 multiarch=$(dpkg-architecture -a"$arch" -qDEB_HOST_MULTIARCH 2>/dev/null)
 emulator=()
 [ "$arch" = "$(dpkg --print-architecture)" ] || emulator=("qemu-${multiarch%%-*}-static")
-static_libraries=("/usr/lib/$multiarch/libsnappy.a" "$("$multiarch-gcc" -print-file-name=libstdc++.a)")
 
 install_stripped() { install -s --strip-program="$multiarch-strip" "$@"; }
 
@@ -25,6 +24,13 @@ needed_libraries() {
     found=$(linked_libraries "$@" "${named[@]}") || return
     ! grep 'not found' <<<"$found" >&2 || return 1
     { printf '%s\n' "${named[@]}" && grep -E '^\s' <<<"$found" | grep -o '/[^ ]*\.so[^ :]*'; } | sort -u
+}
+
+# static_libraries NEEDED-LIBRARIES: the archives that are linked into programs which need those.
+static_libraries() {
+    echo "/usr/lib/$multiarch/libsnappy.a"
+    "$multiarch-gcc" -print-file-name=libstdc++.a
+    [[ $1 = */libraft.so* ]] || echo "/usr/lib/$multiarch/libraft.a"
 }
 
 # packages_of FILE...: as NAME or NAME:ARCH; fails if one is from no package. dpkg knows a file under /usr/lib or under /lib.

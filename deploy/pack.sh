@@ -6,7 +6,6 @@ set -euo pipefail
 . deploy/libraries.sh
 out=$(mktemp -d)
 
-# The tarball comes first, because the package links the programs again.
 tarball=$(KRAFT_TARBALL_DIR=$out deploy/tarball.sh --from build)
 deploy/package.sh --from build >&2
 cp build-deb/kraft-server_*.deb "$out/"

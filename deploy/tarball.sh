@@ -55,8 +55,8 @@ done
 
 legacy=/usr/lib/$multiarch/ossl-modules/legacy.so # the ciphers of older PKCS12 files
 libraries=$(needed_libraries "$top"/libexec/kraft-*) || die "a library is missing (see above)"
-# shellcheck disable=SC2086
-packages=$(packages_of $libraries "$legacy" "${static_libraries[@]}") || die "use deploy/tarball.sh --docker"
+# shellcheck disable=SC2046,SC2086
+packages=$(packages_of $libraries "$legacy" $(static_libraries "$libraries")) || die "use deploy/tarball.sh --docker"
 for file in $libraries; do install "$file" "$top/lib/"; done
 install "$legacy" "$top/lib/ossl-modules/"
 for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader/${program##*/}"; done

@@ -40,8 +40,8 @@ for file in "${shell[@]}"; do
 done
 [ ${#emulator[@]} = 0 ] || apt-get install -y -qq --no-install-recommends "${foreign_packages[@]/%/:$arch}"
 libraries=$(needed_libraries "$root"/usr/bin/*)
-# shellcheck disable=SC2086
-packages=$(packages_of $libraries "/usr/lib/$multiarch/ossl-modules/legacy.so" "${static_libraries[@]}")
+# shellcheck disable=SC2046,SC2086
+packages=$(packages_of $libraries "/usr/lib/$multiarch/ossl-modules/legacy.so" $(static_libraries "$libraries"))
 for file in $libraries; do install -D "$file" "$root$file"; done
 for package in $packages; do dpkg -s "$package" | describe "${package%:*}"; done
 applets=$("${emulator[@]}" "$root/usr/bin/busybox" --list)

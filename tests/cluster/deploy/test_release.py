@@ -33,6 +33,10 @@ def machines_of(folder):
     return {header[18] for header in headers if header.startswith(b'\x7fELF')}
 
 
+def build_id(program):
+    return re.search(r'Build ID: (\w+)', output('readelf', '--notes', program))[1]
+
+
 @pytest.mark.parametrize(('mistake', 'message'), [
     ('touch notes', 'notes'), ('rm -rf .git', 'no git clone'), ('mkdir ../out && touch ../out/kept', 'is not empty'),
     ('sed -i s/^appVersion.*/appVersion:\\ 0/ deploy/helm/kraft/Chart.yaml && git commit -qam old', 'Chart.yaml'),
@@ -84,7 +88,7 @@ def test_the_libraries_are_listed(release, arch):
     rows = [line.split('\t') for line in (release / 'libraries.tsv').read_text().splitlines()]
     assert all(len(row) == 5 and all(row) for row in rows)
     listed = {kind: {row[2] for row in rows if row[:2] == [kind, arch]} for kind in ('tarball', 'image', 'package')}
-    assert {'libc6', 'libraft0', 'libsnappy-dev', 'libcjose0'} <= listed['tarball'] & listed['image']
+    assert {'libc6', 'libraft-dev', 'libsnappy-dev', 'libcjose0'} <= listed['tarball'] & listed['image']
     assert {'bash', 'busybox', 'jq', 'libjq1'} <= listed['image']
     assert listed['package'] == {'raft', 'snappy'}
 
@@ -98,6 +102,7 @@ def test_the_tarball_and_the_package_have_the_files_that_the_manual_names(releas
     deb, = release.glob(f'kraft-server_{VERSION}+*_{arch}.deb')
     subprocess.run(['dpkg-deb', '-x', deb, package], check=True)
     assert machines_of(tarball) == machines_of(package) == {ELF_MACHINES[arch]}
+    assert build_id(tarball / 'libexec/kraft-server') == build_id(package / 'usr/bin/kraft-server'), 'the server was linked twice'
     assert 'libraft' not in output('dpkg-deb', '-f', deb, 'Depends')
     manual = package / 'usr/share/doc/kraft-server'
     for top, examples in (tarball, tarball / 'share/examples'), (manual, manual / 'examples'):
