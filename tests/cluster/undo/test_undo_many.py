@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Undoing several entries at once, replacing an empty namesake, and the rights of what comes back."""
 import json
+from pathlib import Path
 
 import guarded
 import kraft
@@ -77,6 +78,8 @@ def test_the_parts_that_two_brokers_have_come_back_one_after_the_other(cluster):
     old = brokers.wait_leader(TOPIC).id
     admin(brokers, 'partitions', 'move', TOPIC, '0', '--from', str(old), '--to', str(23 - old))
     kraft.wait_for('the move', lambda: brokers.wait_leader(TOPIC).id != old)
+    # Until then the former replica would keep the records of the next trim too.
+    kraft.wait_for('the former replica to go', lambda: not Path(brokers[old].data, f'{TOPIC}-0').exists())
     trim(brokers, 5)
     entry = entry_of(brokers, TOPIC)['id']
     assert 'undo it again' in admin(brokers, 'undo', entry, '--as', 'first', check=False).stderr
