@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The write-behind queue of one log directory and the job that empties it.
 //
-// A partition is written when it has 256 KiB, or 32 KiB that are 10 seconds old. Smaller tails and the last
+// A partition is written when it has 960 KiB, or 32 KiB that are 10 seconds old. Smaller tails and the last
 // partial page are left to the kernel and not counted. Partitions take turns with up to 2 MiB each, and no
 // write starts while 4 MiB are in flight, so reads and syncs find a short queue. Above a quarter of
 // kraft.log.dir.backlog.bytes, the whole backlog is due at once. Below that, partitions that grew old
