@@ -63,21 +63,26 @@ void loop_touch(struct node_loop *l)
     l->active = true;
 }
 
-void loop_wake(struct node_loop *l)
+void node_loop_wake(struct node_loop *l)
 {
     // The loop's own callbacks need no wake-up: on_check follows the poll.
     if (current != l && atomic_load(&l->sleeping) && atomic_exchange(&l->sleeping, 0))
         (void)eventfd_write(l->wake_fd, 1);
 }
 
-void node_loop_post(struct node_loop *l, struct node_task *t)
+void node_loop_queue(struct node_loop *l, struct node_task *t)
 {
     work_begin(&l->count);
     struct node_task *head = atomic_load(&l->inbox);
     do
         t->next = head;
     while (!atomic_compare_exchange_weak(&l->inbox, &head, t));
-    loop_wake(l);
+}
+
+void node_loop_post(struct node_loop *l, struct node_task *t)
+{
+    node_loop_queue(l, t);
+    node_loop_wake(l);
 }
 
 void loop_hold(struct node_loop *l, struct chunk *c)

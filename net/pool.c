@@ -33,7 +33,7 @@ static void job_finish(struct node_job *j)
     do
         j->next = head;
     while (!atomic_compare_exchange_weak(&l->jobs_done, &head, j));
-    loop_wake(l);
+    node_loop_wake(l);
 }
 
 static void *pool_main(void *arg)
@@ -79,15 +79,16 @@ void node_pool_run(struct node_pool *p, struct node_job *j)
     p->queued++;
     int err = 0;
     // A thread that waits may have a job to come for. After a stop has given up waiting, none is started.
-    if (p->queued > p->idle && p->threads < p->threads_max && !p->stopping) {
+    bool grows = p->queued > p->idle && p->threads < p->threads_max && !p->stopping;
+    if (grows) {
         err = pthread_create(&p->ids[p->threads], NULL, pool_main, p);
         if (!err)
             p->threads++;
-    } else {
-        pthread_cond_signal(&p->work);
     }
     bool none = p->threads == 0;
     pthread_mutex_unlock(&p->mutex);
+    if (!grows) // under the mutex, the thread would wake only to wait for that
+        pthread_cond_signal(&p->work);
     if (err && none)
         node_stop(p->node, "cannot start a thread: %s", strerror(err));
 }

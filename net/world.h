@@ -279,7 +279,6 @@ static inline void loop_count(struct node_loop *l, enum net_metric m, int64_t by
 void loop_touch(struct node_loop *l); // something happens: the turn will end with hooks
 void loop_hold(struct node_loop *l,
                struct chunk *c);          // releases the caller's reference at the end of the turn
-void loop_wake(struct node_loop *l);      // any thread
 void loop_stop_join(struct node_loop *l); // main thread
 void loop_timer_update(struct node_loop *l);
 

@@ -58,6 +58,10 @@ atomic_int *
 node_loop_users(struct node_loop *loop); // its open connections and its claims (loop_placement.h); any thread
 mono_us node_loop_busy_us(struct node_loop *loop); // time so far in which it has not waited for events
 
+// The two halves of node_loop_post. A task that is only queued may wait until something else wakes the loop.
+void node_loop_queue(struct node_loop *loop, struct node_task *t);
+void node_loop_wake(struct node_loop *loop);
+
 struct node_hook {
     void (*run)(struct node_hook *h); // at the end of every turn in which something happened
     struct node_hook *next;           // owned by the interface

@@ -161,6 +161,15 @@ void image_diff(const struct image *from, const struct image *to, struct arena *
     out->tokens_changed = maps_differ(&from->tokens, &to->tokens);
 }
 
+bool image_delta_is_empty(const struct image_delta *d)
+{
+    return d->brokers_count + d->controllers_count + d->topics_count + d->partitions_count +
+                   d->configs_count ==
+               0 &&
+           !d->features_changed && !d->producer_ids_changed && !d->acls_changed && !d->scram_changed &&
+           !d->quotas_changed && !d->tokens_changed;
+}
+
 void image_delta_add(struct image_delta *delta, const struct delta_partition *more, size_t count)
 {
     if (count == 0)

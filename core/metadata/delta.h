@@ -57,6 +57,7 @@ struct image_delta {
 // Never fails. `arena` is the caller's and must outlive the delta.
 void image_diff(const struct image *from, const struct image *to, struct arena *arena,
                 struct image_delta *out);
+bool image_delta_is_empty(const struct image_delta *d); // as after no-op records
 // Names further partitions. One may then stand twice.
 void image_delta_add(struct image_delta *delta, const struct delta_partition *more, size_t count);
 

@@ -252,10 +252,13 @@ static void await_dir(struct watchdog *w, unsigned i)
 // `late_dir`: a directory that the loop may be waiting for, or NULL.
 static void review_loop(struct watchdog *w, struct watched_loop *l, const char *late_dir, struct stall *worst)
 {
-    bool waiting = atomic_load(&l->probe.posted);
+    bool waiting = atomic_exchange(&l->probe.posted, true);
     l->started |= !waiting;
     l->age = waiting && l->started ? l->age + 1 : 0;
-    send_errand(&l->probe);
+    if (waiting)
+        node_loop_wake(l->probe.loop);
+    else // a loop with traffic takes it without a wake-up of its own
+        node_loop_queue(l->probe.loop, &l->probe.task);
     enum stall_level level = stall_of_loop(&w->limits, l->age, late_dir != NULL);
     worst->blocks_requests |= level != STALL_NONE && l->probe.loop != w->server->controller_loop;
     note(worst, level, late_dir ? "dir" : "loop", late_dir ? late_dir : l->name);

@@ -47,7 +47,10 @@ void broker_publish(struct broker *b, const struct image *image, struct image_de
     image_unref(old);
     for (unsigned i = 0; i < b->loops_count; i++) {
         if (!atomic_exchange(&b->loops[i].image_task_posted, true)) {
-            node_loop_post(b->loops[i].requests.loop, &b->loops[i].image_task);
+            node_loop_queue(b->loops[i].requests.loop, &b->loops[i].image_task);
+        }
+        if (!image_delta_is_empty(delta)) {
+            node_loop_wake(b->loops[i].requests.loop);
         }
     }
 }

@@ -110,6 +110,14 @@ void node_loop_post(struct node_loop *loop, struct node_task *t)
     w->job_until = until;
 }
 
+// A simulated loop never sleeps.
+void node_loop_queue(struct node_loop *loop, struct node_task *t)
+{
+    node_loop_post(loop, t);
+}
+
+void node_loop_wake(struct node_loop *loop) {}
+
 // ---- timers -----------------------------------------------------------------------------------------------
 // A running timer points at its shot (in `next`), and the shot at it; a stopped one leaves its shot empty.
 struct timer_shot {

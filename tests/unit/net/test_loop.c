@@ -65,6 +65,20 @@ static void posts_of_four_threads_all_run_each_threads_in_order(void **state)
     WAIT_UNTIL(atomic_load(&ran) == 4 * POSTS);
 }
 
+static void a_queued_task_runs_after_a_wake_or_before_the_next_post(void **state)
+{
+    atomic_store(&ran, 0);
+    last_number[0] = 0;
+    for (int i = 0; i < 3; i++)
+        posts[0][i] = (struct numbered){.task.run = run_numbered, .number = i + 1};
+    node_loop_queue(loops[0], &posts[0][0].task);
+    node_loop_wake(loops[0]);
+    WAIT_UNTIL(atomic_load(&ran) == 1);
+    node_loop_queue(loops[0], &posts[0][1].task);
+    node_loop_post(loops[0], &posts[0][2].task);
+    WAIT_UNTIL(atomic_load(&ran) == 3);
+}
+
 static int hops;
 static sem_t hops_done;
 static void run_hop(struct node_task *t)
@@ -324,6 +338,7 @@ TEST_GROUP("loop")
     const struct CMUnitTest tests[] = {
         T(tasks_run_on_their_loop),
         T(posts_of_four_threads_all_run_each_threads_in_order),
+        T(a_queued_task_runs_after_a_wake_or_before_the_next_post),
         T(a_task_may_post_itself_to_and_fro),
         T(hooks_run_in_order_at_the_end_of_each_turn),
         T(timers_fire_in_order_and_never_early),
