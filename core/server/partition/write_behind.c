@@ -202,7 +202,7 @@ void write_behind_count_locked(struct partition *p)
 
 // ---- the job ----------------------------------------------------------------------------------------------
 
-// Takes the next piece of a partition that has left the due list, and lists the partition again if much is
+// Takes the next piece of a partition that has left the due list, and gives it another turn if much is
 // left.
 static bool take_piece(struct write_behind *w, struct partition *p, struct piece *out)
 {
@@ -216,7 +216,7 @@ static bool take_piece(struct write_behind *w, struct partition *p, struct piece
     set_counted(w, p, stays ? s->unwritten : 0);
     if (stays) {
         mutex_lock(&w->lock);
-        enqueue(w, p);
+        make_due(w, p);
         mutex_unlock(&w->lock);
     } else {
         atomic_store(&s->queue, NULL);
