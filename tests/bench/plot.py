@@ -17,7 +17,7 @@ DOCS = Path(__file__).resolve().parents[2] / 'docs'
 LEFT, DECADE, ROW, TOP = 400, 280, 22, 56  # pixels
 WIDTH, HEIGHT = 350, 190  # of a panel
 LINES = {'kraft': ('Kraft', 'stroke="#2a6f97"'), 'kafka': ('Kafka 4.4', 'stroke="#c8553d" stroke-dasharray="6 3"')}
-LADDERS = {'L4': 'Batches of one record', 'L5': 'Batches of 64 KiB'}
+LADDERS = {'L4': 'Batches of up to 4 KB', 'L5': 'Batches of 64 KiB'}
 P99_TICKS_MS, P99_LIMIT_MS = [1, 10, 50, 200, 1000], 50
 
 Results = dict[str, dict[str, list[dict[str, float]]]]

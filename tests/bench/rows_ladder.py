@@ -4,7 +4,7 @@
 Three nodes, three replicas, acks=all, TLS to clients and between brokers. `kraft-admin bench` writes records of 1,000 bytes on a fixed
 schedule and reads each once. The latency runs from when a record was due to its arrival at the consumer.
 
-L4  small batches: one keyed record each, over 120 partitions. A request has the batches that are due
+L4  small batches: up to four keyed records each, over 120 partitions, with a linger of 20 ms
 L5  full batches of 64 KiB, over 6 partitions, with rolls and retention
 
 The rates lie on a ladder with four rungs to a doubling. A peer's first turn doubles the rate until the cluster is overloaded, and then
@@ -35,7 +35,8 @@ class Shape(NamedTuple):
     warm_rate: int
 
 
-SHAPES = {'L4': Shape(120, '--batch-bytes 1200 --keys 12000', 250, 500), 'L5': Shape(6, '--batch-bytes 65536 --linger 15', 5000, 10_000)}
+SHAPES = {'L4': Shape(120, '--batch-bytes 4400 --keys 12000 --linger 20', 500, 1000),
+          'L5': Shape(6, '--batch-bytes 65536 --linger 15', 5000, 10_000)}
 ROWS = list(SHAPES)
 FIGURES = [('sustained_per_s', 'records/s under a p99 of 50 ms', 1)]
 MARKS = [('L4', 'sustained_per_s', 'L4 sustained small batches', 3, None, 1, '')]

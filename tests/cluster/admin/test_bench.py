@@ -77,6 +77,14 @@ def test_an_existing_topic_is_used_only_on_request_and_stays(shared_node):
     assert stored(shared_node, 'mine') == 301
 
 
+def test_lingering_keyed_batches_leave_together(shared_node):
+    kraft.admin(shared_node.address, 'topics', 'create', '--topic', 'together', '--partitions', '30')
+    kraft.wait_for('the topic', lambda: 'together' in topics(shared_node))
+    bench(shared_node.address, 'produce', '--existing-topic', 'together', '--rate', '30', '--linger', '500', '--keys', '30', *SHORT)
+    sent = kraft.admin(shared_node.address, 'consume', 'together', '--from-beginning', '-e', '--format', '%T\\n').stdout.split()
+    assert len(sent) == 30 and len(set(sent)) < 15
+
+
 def test_lingering_fills_one_partition_at_a_time_and_keys_go_where_java_puts_them(shared_node):
     def written(topic, *args):
         kraft.admin(shared_node.address, 'topics', 'create', '--topic', topic, '--partitions', '3')

@@ -92,7 +92,7 @@ static void make_values(struct sender *s)
 }
 
 // When the partition next has a batch to send. Needs the lock.
-static int64_t ready_ns(const struct sender *s, int32_t index, int64_t now)
+static int64_t ready_ns(const struct sender *s, int32_t index, int64_t linger_ms, int64_t now)
 {
     const struct bench *b = s->w->b;
     const struct bench_partition *p = &b->partitions[index];
@@ -101,7 +101,7 @@ static int64_t ready_ns(const struct sender *s, int32_t index, int64_t now)
         return ready;
     if (now >= b->phase.take_until_ns || p->taken >= schedule_count(&s->schedule, index))
         return SCHEDULE_ENDLESS;
-    int64_t lingered = schedule_due_ns(&s->schedule, index, p->taken) + b->o.linger_ms * NS_PER_MS;
+    int64_t lingered = schedule_due_ns(&s->schedule, index, p->taken) + linger_ms * NS_PER_MS;
     int64_t full = schedule_due_ns(&s->schedule, index, p->taken + s->batch_records - 1);
     int64_t due = lingered < full ? lingered : full;
     return due > ready ? due : ready;
@@ -122,6 +122,17 @@ static struct bench_range take_range(struct sender *s, int32_t index, int64_t no
     return range;
 }
 
+// As in Java's producer, a keyed batch that is ready takes the broker's lingering ones along. Needs the lock.
+static int64_t linger_ms_now(const struct sender *s, int64_t now)
+{
+    const struct bench *b = s->w->b;
+    bool lingers = b->phase.active[BENCH_PRODUCER] && b->o.keys > 0 && b->o.linger_ms > 0;
+    for (int32_t i = 0; lingers && i < b->partitions_count; i++)
+        if (bench_worker_owns(s->w, &b->partitions[i]) && ready_ns(s, i, b->o.linger_ms, now) <= now)
+            return 0;
+    return b->o.linger_ms;
+}
+
 // Fills `r` with the batches that are ready. If there are none, returns when to look again.
 static int64_t take(struct sender *s, struct request *r)
 {
@@ -131,6 +142,7 @@ static int64_t take(struct sender *s, struct request *r)
     s->schedule = b->phase.schedule;
     r->count = 0;
     r->begun_ns = now;
+    int64_t linger_ms = linger_ms_now(s, now);
     for (int32_t i = 0; b->phase.active[BENCH_PRODUCER] && i < b->partitions_count; i++) {
         if (bytes >= REQUEST_BYTES || r->count == REQUEST_BATCHES_MAX)
             break;
@@ -138,7 +150,7 @@ static int64_t take(struct sender *s, struct request *r)
         s->turn = (s->turn + 1) % b->partitions_count;
         if (!bench_worker_owns(s->w, &b->partitions[index]))
             continue;
-        int64_t ready = ready_ns(s, index, now);
+        int64_t ready = ready_ns(s, index, linger_ms, now);
         if (ready <= now) {
             r->ranges[r->count] = take_range(s, index, now);
             bytes += r->ranges[r->count++].count * s->record_bytes;
