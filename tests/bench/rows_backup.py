@@ -4,7 +4,7 @@
 B1  backup create beside two consumers of the same topic: one that discards the records, and one that writes them to a synced file
 B2  backup restore beside a producer that runs for as long
 
-Both also report the command's peak memory, for the topic and for one of 256 MiB.
+Both also report the command's peak memory, for the topic and for one of 256 MiB. A backup waits for its store, so try --work /dev/shm too.
 """
 import json
 import math

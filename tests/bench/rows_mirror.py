@@ -2,7 +2,7 @@
 """Rows about mirroring. Each copies the same backlog of LZ4 batches from one Kraft node; these rows need root and iproute2.
 
 Z1  CPU for each byte: a mirror, a new follower, and (with the peer "kafka") MirrorMaker 2 without the broker that it writes to
-Z2  the rate of a mirror across a round trip of 80 ms, against the same path without delay
+Z2  the rate of a mirror across a round trip of 80 ms, against the same path without delay, whose rate the delay line limits
 """
 import contextlib
 import subprocess

@@ -4,6 +4,9 @@
 J1   one partition, batches of 16 KiB and 500 records a fetch, as with the clients' defaults; J2: 12 partitions
 J3   one partition, batches of 10 records and one of them a fetch; J4: 12 partitions
 J5   memory with 10,000 idle share partitions: 100 groups on 100 partitions, each with a member whose fetch waits
+
+The workers are connections of one thread. Each accepts its records with its next ShareFetch, and neither decodes them nor sends heartbeats.
+A run fails if a record comes twice or is left out. In J1, the partition's 2,000 locks keep only four workers busy at a time.
 """
 import contextlib
 import json

@@ -6,6 +6,8 @@ O2   one consumer reads 4 GB of remote records; curl downloads the same objects,
 O2d  the same with 30 ms added to each request
 O3   p99 of small produce requests while another topic is uploaded without a rate limit, and while the store is paused
 O4   the memory that 100,000 remote segments add to a broker, at rest and after a consumer has read them all
+
+Use --work /dev/shm, so that the store does not compete for the disk, and curl 7.75 or later. A noisy machine lowers the factor of O3.
 """
 import contextlib
 import fcntl
