@@ -8,7 +8,6 @@
 #include "net/world.h"
 
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <string.h>
 
 #include "core/base/assert.h"
@@ -180,26 +179,16 @@ static bool transport_is_ready(struct node_conn *c)
     return err == 0;
 }
 
-// sendfile has no MSG_MORE, so the few bytes after a range would take a packet of their own.
-static void cork(const struct node_conn *c, int on)
-{
-    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
-}
-
 void conn_flush(struct node_conn *c)
 {
     struct node_loop *l = c->loop;
     struct step s;
     size_t written = 0;
-    bool full = false, corked = false;
+    bool full = false;
     if (!transport_is_ready(c))
         return;
     while (c->out.len && written < NET_FLUSH_BYTES_MAX && !full) {
         int err = gather(c, &s);
-        if (s.file && c->out.count > 1 && !corked) {
-            cork(c, 1);
-            corked = true;
-        }
         ssize_t n = err ? -EIO : write_step(c, &s);
         if (n == -EAGAIN || n == -EWOULDBLOCK) {
             full = true;
@@ -218,8 +207,6 @@ void conn_flush(struct node_conn *c)
         consume(c, (size_t)n);
         written += (size_t)n;
     }
-    if (corked)
-        cork(c, 0);
     if (written) {
         c->last_io = node_now(l);
         loop_count(l, NET_BYTES_OUT, (int64_t)written);
