@@ -65,6 +65,10 @@ static void apply(struct node_job *j)
         replica_manager_strand(b->replicas, job->stalled, &job->delta, job->applier->pool);
     }
     broker_publish(b, job->to, &job->delta, &job->guard);
+    // The delta may be empty, but the loops must let go of stranded partitions before a request finds one.
+    for (unsigned i = 0; job->stalled != NULL && i < b->loops_count; i++) {
+        node_loop_wake(b->loops[i].requests.loop);
+    }
 }
 
 static void pass(struct list *barriers)
