@@ -26,7 +26,7 @@ import brokers  # noqa: E402
 # A turn of the loop makes four calls (poll, receive, write, send) for all requests that it finds.
 CALLS_MAX = {5: 0.81, 64: 0.08}
 # Calls between threads have their own limit, because their number depends on the disk and the scheduler. The loop wakes the
-# write-behind thread at most every 960 requests, with up to three calls, and not at all while that thread is busy.
+# write-behind thread at most every 256 requests, with up to three calls, and not at all while that thread is busy.
 THREAD_CALLS, THREAD_CALLS_MAX = ('futex', 'sched_yield'), 0.05
 INSTRUCTIONS, INSTRUCTIONS_COMPILER = 4650, 'gcc 12'
 INSTRUCTIONS_MARGIN = 1.10

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The write-behind queue of one log directory and the job that empties it.
 //
-// A partition is written when it has 960 KiB, or 32 KiB that are 10 seconds old. Smaller tails and the last
+// A partition is written when it has 256 KiB, or 32 KiB that are 10 seconds old. Smaller tails and the last
 // partial page are left to the kernel and not counted. Partitions take turns with up to 2 MiB each, and no
 // write starts while 4 MiB are in flight, so reads and syncs find a short queue. Above a quarter of
 // kraft.log.dir.backlog.bytes, the whole backlog is due at once. Below that, partitions that grew old
@@ -202,7 +202,7 @@ void write_behind_count_locked(struct partition *p)
 
 // ---- the job ----------------------------------------------------------------------------------------------
 
-// Takes the next piece of a partition that has left the due list, and gives it another turn if much is
+// Takes the next piece of a partition that has left the due list, and lists the partition again if much is
 // left.
 static bool take_piece(struct write_behind *w, struct partition *p, struct piece *out)
 {
@@ -216,7 +216,7 @@ static bool take_piece(struct write_behind *w, struct partition *p, struct piece
     set_counted(w, p, stays ? s->unwritten : 0);
     if (stays) {
         mutex_lock(&w->lock);
-        make_due(w, p);
+        enqueue(w, p);
         mutex_unlock(&w->lock);
     } else {
         atomic_store(&s->queue, NULL);

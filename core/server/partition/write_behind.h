@@ -20,7 +20,7 @@
 #include "core/base/types.h"
 
 #define WRITE_BEHIND_STEP_BYTES (32U << 10)   // counted at a time; less is not worth a write of its own
-#define WRITE_BEHIND_EAGER_BYTES (960U << 10) // written at once: about the largest usual batch
+#define WRITE_BEHIND_EAGER_BYTES (256U << 10) // written at once
 #define WRITE_BEHIND_PIECE_BYTES (2U << 20)   // of one partition in its turn
 #define WRITE_BEHIND_WAIT_US 10000000         // for more bytes; the kernel steps in after 30 s
 #define WRITE_BEHIND_BURST_US 1000000         // after a rest of this length, writing starts this much later

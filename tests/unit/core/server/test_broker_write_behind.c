@@ -17,9 +17,9 @@
 #include "tests/unit/test_group.h"
 
 #define KIB ((size_t)1024)
-#define LARGE_BYTES ((size_t)WRITE_BEHIND_EAGER_BYTES)
+#define LARGE_BYTES (512 * KIB)
 #define LIMIT_BYTES (16 * KIB * KIB) // of each directory in the fixture
-#define FLOOD_REQUESTS 32            // of LARGE_BYTES: well above the limit
+#define FLOOD_REQUESTS 60            // of LARGE_BYTES: well above the limit
 #define WIDE_PARTITIONS 12
 #define MANY_PARTITIONS 200
 #define SLOW_WRITERS 120 // their backlog stays below a quarter of the limit
