@@ -12,6 +12,8 @@ static inline void prefetch(const void *object, size_t bytes)
     for (size_t at = 0; at < bytes; at += CACHE_LINE_BYTES)
         __builtin_prefetch((const char *)object + at);
     __builtin_prefetch((const char *)object + bytes - 1);
+    // To gcc, a function that only prefetches has no effect, and it would drop the calls of one.
+    __asm__ volatile("");
 }
 
 #endif

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A read of a partition for a consumer or a follower: epoch checks, divergence, bounds, the range of bytes.
 #include "core/base/mem.h"
+#include "core/base/prefetch.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
@@ -276,6 +277,7 @@ static unsigned work_of(const struct partition_read_args *args)
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl)
 {
+    prefetch(p, sizeof *p);
     *out = (struct partition_read){
         .high_watermark = -1, .last_stable = -1, .log_start = -1, .diverging_epoch = -1, .diverging_end = -1};
     mutex_lock(&p->lock);
