@@ -238,7 +238,8 @@ BUGS = [
     Bug('commits-wait-for-a-demoted-follower', 'core/replica/isr_removal.c', 'return followers[place].leaves;', 'return false;', SLOW.format(1)),
     Bug('demotion-has-no-memory', 'core/controller/demotion/demotions.c', 'd.state = DEMOTION_PROBATION;', 'd.state = DEMOTION_NONE;', SLOW.format(2)),
     Bug('hung-disk-is-given-up-for-good', 'core/server/watchdog.c', 'worst->hung_dirs++;',
-        'worst->hung_dirs++; if (level == STALL_HUNG) log_dir_offline(replica_manager_dir(b->replicas, i), "it hangs");', SLOW.format(3)),
+        'worst->hung_dirs++; if (level == STALL_HUNG) log_dir_offline(replica_manager_dir(w->server->broker.replicas, i), "it hangs");',
+        SLOW.format(3)),
     Bug('simulated-dial-needs-a-lookup', 'tests/sim/world/world_dial.c', '(n->known_names >> h->number & 1)', '!n->host->lookups_fail', SLOW.format(26)),
     Bug('every-dial-needs-a-lookup', 'net/dial.c', '!known_names_get(d->loop->node, d->host, &last)', 'true', 'tests/unit/net/test_net_dial dial'),
 
