@@ -303,6 +303,8 @@ static broker_id try_election(struct partition_change *b, struct record_list *re
     b->elr_count = is_whole ? list_without(b->elr, b->elr_count, leader) : 0;
     if (is_whole && replaces_isr)
         populate_elr(b);
+    else if (b->isr_count >= effective_min_isr(b)) // it commits alone, so the others fall behind
+        b->elr_count = 0;
     return leader;
 }
 

@@ -437,6 +437,20 @@ static void with_elr_the_isr_may_be_empty_and_an_eligible_replica_leads(void **s
     assert_int_equal(a0(k)->elr_count, 1);
 }
 
+static void a_leader_that_commits_alone_leaves_no_replica_eligible(void **state)
+{
+    struct cluster *k = *state;
+    elr_on(k, "2");
+    cluster_gone(k, 3);
+    cluster_gone(k, 2);
+    cluster_gone(k, 1);
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", "min.insync.replicas", "1");
+    assert_int_equal(a0(k)->elr_count, 2);
+    unfence(k, 2);
+    assert_int_equal(a0(k)->leader, 2);
+    assert_int_equal(a0(k)->elr_count, 0);
+}
+
 static void an_eligible_replica_leads_only_where_the_isr_is_empty(void **state)
 {
     struct cluster *k = *state;
@@ -631,6 +645,7 @@ TEST_GROUP("partitions")
         T(a_smaller_factor_waits_for_every_target_replica),
         T(those_that_leave_an_isr_below_the_minimum_stay_eligible),
         T(with_elr_the_isr_may_be_empty_and_an_eligible_replica_leads),
+        T(a_leader_that_commits_alone_leaves_no_replica_eligible),
         T(an_eligible_replica_leads_only_where_the_isr_is_empty),
         T(a_process_that_lost_its_data_is_no_longer_eligible),
         T(a_restart_with_lost_data_leaves_the_isr_before_it_can_lead),
