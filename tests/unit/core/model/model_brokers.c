@@ -160,7 +160,7 @@ static void registers(struct trial *t, broker_id id)
     b->stopping = same && b->stopping;
     b->registered = true;
     b->incarnation = incarnation;
-    if (b->dir != 0 && b->dir != dir && !t->nameless)
+    if (b->dir != 0 && b->dir != dir) // at every metadata.version (former_dirs.h)
         b->superseded[b->superseded_count++] = b->dir;
     b->dir = dir;
     b->host = host;
