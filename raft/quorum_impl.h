@@ -201,6 +201,8 @@ struct quorum {
     struct quorum_state state; // term and vote on disk
     leader_epoch generation;   // as on disk (generation.h)
     struct last_known known;   // as on disk
+    // The newest bytes of raft-last-known, until the log's thread takes them; NULL: no write is waiting.
+    _Atomic(struct strbuf *) known_waiting;
     enum quorum_damage damage; // why the load has failed
     struct mlog_place damage_at;
     raft_term term_to_store; // set_term remembered it; 0: none (rule 24)

@@ -59,16 +59,23 @@ int last_known_load(struct quorum *q, struct errmsg *msg)
 struct known_write {
     struct node_job job;
     struct quorum *q; // its close waits for this
-    struct strbuf bytes;
 };
+
+static void free_bytes(struct strbuf *bytes)
+{
+    strbuf_fini(bytes);
+    mem_free(bytes);
+}
 
 // No file is better than an outdated one, and unlinking needs no space.
 static void write_work(struct node_job *job)
 {
     struct known_write *w = LIST_ENTRY(job, struct known_write, job);
-    const struct quorum *q = w->q;
+    struct quorum *q = w->q;
+    struct strbuf *bytes = atomic_exchange(&q->known_waiting, NULL);
     struct errmsg why = {""};
-    int err = quorum_file_replace(q->opts.fs, q->dir, KNOWN_NAME, strbuf_slice(&w->bytes), &why);
+    int err = quorum_file_replace(q->opts.fs, q->dir, KNOWN_NAME, strbuf_slice(bytes), &why);
+    free_bytes(bytes);
     if (err && err != ERR_NOSPACE)
         node_stop(q->opts.node, "the list of voters could not be written: %s", why.text);
     if (err) {
@@ -82,20 +89,26 @@ static void write_done(struct node_job *job)
 {
     struct known_write *w = LIST_ENTRY(job, struct known_write, job);
     struct quorum *q = w->q;
-    strbuf_fini(&w->bytes);
     mem_free(w);
     q->close_waits--;
     if (q->closing)
         quorum__close_settle(q);
 }
 
-// The log's thread writes it before the entry that changes the voters.
+// The log's thread writes it before the entry that changes the voters. A write that has not begun takes
+// the newer bytes: a member that catches up would otherwise wait two syncs for each past configuration.
 static void write_known(struct quorum *q, struct slice bytes)
 {
+    struct strbuf *copy = mem_alloc(sizeof *copy);
+    strbuf_init(copy);
+    strbuf_add(copy, bytes.data, bytes.len);
+    struct strbuf *outdated = atomic_exchange(&q->known_waiting, copy);
+    if (outdated) {
+        free_bytes(outdated);
+        return;
+    }
     struct known_write *w = mem_alloc(sizeof *w);
     *w = (struct known_write){.job = {.work = write_work, .done = write_done, .loop = q->opts.loop}, .q = q};
-    strbuf_init(&w->bytes);
-    strbuf_add(&w->bytes, bytes.data, bytes.len);
     q->close_waits++;
     node_pool_run(q->opts.raft_log, &w->job);
 }

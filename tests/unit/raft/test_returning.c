@@ -483,6 +483,34 @@ static void a_new_quorum_may_start_with_disk_replaced_everywhere(void **state)
     expect_healed(c, 0);
 }
 
+static void expect_newest_voters_on_disk(void *data)
+{
+    struct quorum *q = data, loaded = {.opts = q->opts, .dir = q->dir};
+    assert_int_equal(last_known_load(&loaded, NULL), 0);
+    assert_non_null(loaded.known.voters);
+    assert_non_null(voter_set_find_voter(loaded.known.voters, q->opts.id, q->opts.directory_id));
+    voter_set_unref(loaded.known.voters);
+}
+
+// The log's thread also writes raft-last-known. Writing it for each of 60 configurations takes too long.
+static void a_new_voter_does_not_store_every_past_list_of_voters(void **state)
+{
+    struct cluster *c = running(1, (struct cluster_opts){.voters = 1, .servers = 3, .dynamic = true});
+    cluster_start(c, 1);
+    for (unsigned n = 1; n <= 40; n++) {
+        (n % 2 ? cluster_add : cluster_remove)(c, 1);
+        assert_true(cluster_wait_change(c, n, 20000));
+        assert_int_equal(c->change_err, 0);
+    }
+    cluster_start(c, 2);
+    world_host_set_disk_us(c->servers[2].host, 500000, 500000);
+    cluster_add(c, 2);
+    assert_true(cluster_wait_change(c, 41, 15000));
+    assert_int_equal(c->change_err, 0);
+    (void)world_call(world_host_node(c->servers[2].host), expect_newest_voters_on_disk, c->servers[2].q);
+    cluster_free(c);
+}
+
 TEST_GROUP("returning")
 {
     const struct CMUnitTest tests[] = {
@@ -505,6 +533,7 @@ TEST_GROUP("returning")
         cmocka_unit_test(a_voter_that_lost_its_vote_does_not_follow_an_old_leader),
         cmocka_unit_test(a_removed_voter_that_lost_its_vote_and_its_log_can_be_added_again),
         cmocka_unit_test(a_new_quorum_may_start_with_disk_replaced_everywhere),
+        cmocka_unit_test(a_new_voter_does_not_store_every_past_list_of_voters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
