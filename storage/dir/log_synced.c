@@ -226,6 +226,8 @@ static int begin_new_file(struct log_dir *d, const char *path)
     int rc = small_file_remove(d->fs, path, NULL);
     if (rc == 0)
         rc = d->fs->ops->open(d->fs, path, VFS_WRITE | VFS_CREATE, &f->file, NULL);
+    if (rc == 0) // a sync of the file does not cover its name
+        rc = d->fs->ops->sync_dir(d->fs, d->path);
     return rc == ERR_NOSPACE ? 0 : rc;
 }
 

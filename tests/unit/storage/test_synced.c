@@ -107,6 +107,20 @@ static void a_flush_counts_after_a_power_cut_once_the_notes_are_synced(void **st
     assert_int_equal(plog_end_offset(t), 10);
 }
 
+// The stop removes the file of the notes, and nothing but the start syncs the name of the new one.
+static void the_notes_outlast_a_power_cut_that_follows_a_clean_start(void **state)
+{
+    append_and_flush(2);
+    assert_int_equal(plog_close(t, NULL), 0);
+    store_close_dir(&s);
+    store_open_dir(&s);
+    t = store_reopen(&s, "t", true, &report);
+    append_and_flush(8);
+    sync_notes();
+    restart(POWER_CUT, 5);
+    assert_int_equal(plog_end_offset(t), 10);
+}
+
 static void what_was_not_flushed_still_ends_at_a_bad_batch(void **state)
 {
     append_and_flush(5);
@@ -301,6 +315,7 @@ TEST_GROUP("synced")
     const struct CMUnitTest tests[] = {
         TEST(a_flush_just_before_a_kill_counts),
         TEST(a_flush_counts_after_a_power_cut_once_the_notes_are_synced),
+        TEST(the_notes_outlast_a_power_cut_that_follows_a_clean_start),
         TEST(what_was_not_flushed_still_ends_at_a_bad_batch),
         TEST(a_synced_end_that_is_destroyed_is_a_loss_until_that_is_cleared),
         TEST(a_damaged_note_says_nothing),
