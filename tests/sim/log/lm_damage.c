@@ -118,6 +118,15 @@ static bool spoil(struct lm_life *f, int k, const struct lm_batch *x, struct lm_
     return true;
 }
 
+// Whether the spoiled batch reaches the end of a block that begins with an earlier batch.
+static bool ends_untied_block(const struct lm_book *b, const struct lm_batch *x, const struct lm_injury *j)
+{
+    uint64_t block = j->pos - j->pos % 4096, pos = 0;
+    for (unsigned n = lm_book_at(b, j->segment); pos < block; n++)
+        pos += b->in[n]->base >= j->segment ? b->in[n]->size : 0;
+    return pos == block && j->pos > block && j->pos + x->size >= block + 4096;
+}
+
 static bool in_a_batch(struct lm_life *f, int k, struct lm_injury *j)
 {
     const struct lm_book *b = &f->books[k];
@@ -125,7 +134,17 @@ static bool in_a_batch(struct lm_life *f, int k, struct lm_injury *j)
     if (first >= b->in_count)
         return false;
     const struct lm_batch *x = b->in[first + lm_random(f->run, b->in_count - first)];
-    return x->base >= b->durable && spoil(f, k, x, j);
+    if (x->base < b->durable || !spoil(f, k, x, j))
+        return false;
+    // No checksum ties such a block to its file. Its other batches are promised to stay only if the damage
+    // looks like an unfinished write, which leaves zeros up to the end of a sector. Else they may be foreign.
+    if (ends_untied_block(b, x, j)) {
+        static const uint8_t zeros[512];
+        struct slice unwritten = slice_of(zeros, sizeof zeros - j->pos % sizeof zeros);
+        LM_CHECK(f->run, "model", vfs_faulty_overwrite(f->disk, j->path, j->pos, unwritten) == 0,
+                 "%s cannot be damaged", j->path);
+    }
+    return true;
 }
 
 // After a kill: the process is down, all that it wrote is there.

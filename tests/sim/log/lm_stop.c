@@ -322,6 +322,7 @@ struct listed {
     bool there[LM_LOGS];
     bool lacks_id[LM_LOGS]; // neither the manifest nor a partition.metadata has it
     struct vfs *fs;
+    uint64_t failed; // calls that had failed before this start
 };
 
 static int note_entry(void *data, const struct log_dir_entry *e)
@@ -389,7 +390,10 @@ static int open_log(struct lm_life *f, int k, const struct listed *l, struct plo
     bool told = e && !l->lacks_id[k] && !e->from_manifest;
     if (told && lm_one_in(f->run, 4)) {
         int rc = open_as(f, k, e, topic_of(f, k, 1), report, msg);
-        LM_CHECK(f->run, "topic-id-is-kept", rc == ERR_INVALID || vfs_faulty_failed(f->disk) > before,
+        // A sync that failed while an earlier log was opened has taken the directory offline.
+        bool offline = rc == ERR_OFFLINE && before > l->failed;
+        LM_CHECK(f->run, "topic-id-is-kept",
+                 rc == ERR_INVALID || offline || vfs_faulty_failed(f->disk) > before,
                  "log %d of another topic is opened: %s", k, err_text(rc));
         if (rc != ERR_INVALID)
             return rc ? rc : ERR_IO;
@@ -416,7 +420,7 @@ static int try_start(struct lm_life *f, struct listed *l, struct plog_recovery r
 {
     f->files = file_cache_new(LM_FILES_MAX);
     struct log_dir_options opts = {.fs = vfs_faulty_fs(f->disk), .path = "/data", .files = f->files};
-    *l = (struct listed){.fs = opts.fs};
+    *l = (struct listed){.fs = opts.fs, .failed = vfs_faulty_failed(f->disk)};
     int rc = log_dir_open(&opts, &f->dir, msg);
     if (rc)
         return rc;
