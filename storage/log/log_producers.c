@@ -156,6 +156,26 @@ void plog__snapshot_tried(struct partition_log *log, log_offset end, bool writte
     }
 }
 
+// A power cut may tear the new file, so a good one is not replaced without need, as each recovery would.
+static bool is_stored(const struct partition_log *log, const char *name, struct slice bytes)
+{
+    char *data;
+    size_t len;
+    if (plog__read_file(log, name, &data, &len, NULL) != 0)
+        return false;
+    bool is_same = slice_equal(slice_of(data, len), bytes);
+    mem_free(data);
+    return is_same;
+}
+
+static bool is_stale(const struct log_loaded *l, log_offset offset)
+{
+    for (unsigned i = 0; i < l->stale_count; i++)
+        if (l->stale[i] == offset)
+            return true;
+    return false;
+}
+
 int plog__snapshot_write(struct partition_log *log, const struct producer_states *states, log_offset end,
                          struct errmsg *msg)
 {
@@ -166,24 +186,16 @@ int plog__snapshot_write(struct partition_log *log, const struct producer_states
     uint8_t *bytes;
     size_t len;
     producer_states_encode(states, &bytes, &len);
-    plog__snapshots_drop_stale(log);
-    int rc = small_file_write(log_dir_fs(log->dir), path, slice_of(bytes, len),
+    int rc = 0;
+    if (log->dir->had_failed_sync || !is_stale(log->loaded, end) ||
+        !is_stored(log, strrchr(path, '/') + 1, slice_of(bytes, len))) {
+        plog__snapshots_drop_stale(log);
+        rc = small_file_write(log_dir_fs(log->dir), path, slice_of(bytes, len),
                               msg); // its checksum tells a torn one
+    }
     mem_free(bytes);
     plog__snapshot_tried(log, end, rc == 0);
     return rc;
-}
-
-// A power cut may tear the new file, so a good one is not replaced without need, as each recovery would.
-static bool is_stored(const struct partition_log *log, struct slice batches)
-{
-    char *data;
-    size_t len;
-    if (plog__read_file(log, PRODUCER_BATCHES_NAME, &data, &len, NULL) != 0)
-        return false;
-    bool is_same = slice_equal(slice_of(data, len), batches);
-    mem_free(data);
-    return is_same;
 }
 
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
@@ -195,7 +207,9 @@ int plog__write_recent_batches(struct partition_log *log, const struct producer_
     size_t len;
     producer_batches_encode(states, &bytes, &len);
     struct slice batches = slice_of(bytes, len);
-    int rc = is_stored(log, batches) ? 0 : plog__save_file(log, SMALL_BATCHES, batches, msg);
+    int rc = is_stored(log, PRODUCER_BATCHES_NAME, batches)
+                 ? 0
+                 : plog__save_file(log, SMALL_BATCHES, batches, msg);
     mem_free(bytes);
     return rc == ERR_NOSPACE ? 0 : rc;
 }

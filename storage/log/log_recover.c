@@ -418,9 +418,9 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     bool resumed = l->count && resume_at_sync_point(&r);
     plog__snapshots_distrust_above(log, r.replay_from); // they may be of batches that a truncation removed
     // The producer snapshot that the log begins with stays, and need not be on the disk: the segment that it
-    // is the end of may have gone before a flush.
-    if (l->count && r.first == 0)
-        l->segments[0]->sides_unsynced = SIDES_ALL;
+    // is the end of may have gone before a flush. Nor need a sync point's files, if a failed stop wrote them.
+    if (l->count && (r.first == 0 || resumed))
+        l->segments[r.first]->sides_unsynced = SIDES_ALL;
     int rc = resumed ? 0 : plog__producers_rebuild(log, r.next, r.next, msg);
     for (unsigned i = r.first; i < l->count && rc == 0; i++)
         rc = recover_segment(&r, i, intact_below, msg);

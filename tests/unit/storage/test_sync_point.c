@@ -222,11 +222,49 @@ static void a_log_that_was_only_flushed_keeps_what_lies_behind_damage(void **sta
     assert_true(plog_needs_sync_point(log_of_t));
 }
 
+static void flush_two_segments(void)
+{
+    append(5, 3000);
+    assert_int_equal(plog_roll(log_of_t, 0, NULL), 0);
+    append(5, 3000);
+    assert_int_equal(plog_flush_all(log_of_t, NULL), 0);
+}
+
+static void recover_after_a_kill(void)
+{
+    store_drop_dir(&s);
+    vfs_faulty_kill(s.disk);
+    store_open_dir(&s);
+    log_of_t = store_reopen(&s, "t", false, NULL);
+}
+
+static void a_recovery_from_the_start_leaves_a_right_snapshot_on_the_disk(void **state)
+{
+    struct vfs *fs = vfs_faulty_fs(s.disk);
+    flush_two_segments();
+    plog_drop(log_of_t);
+    assert_int_equal(fs->ops->unlink(fs, "/data/.kraft-synced"), 0);
+    recover_after_a_kill();
+    assert_int_equal(fs->ops->sync_dir(fs, "/data/t-0"), 0);
+    assert_true(has_durable_snapshot(5));
+}
+
+static void a_flush_syncs_the_point_that_an_unfinished_stop_has_left(void **state)
+{
+    flush_two_segments();
+    assert_int_equal(plog_close(log_of_t, NULL), 0);
+    recover_after_a_kill();
+    assert_int_equal(plog_flush_all(log_of_t, NULL), 0);
+    assert_true(has_durable_snapshot(10));
+}
+
 TEST_GROUP("sync_point")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(each_point_leaves_the_indexes_and_a_snapshot),
                                        TEST(a_snapshot_stays_until_the_checkpoint_covers_a_newer_one),
+                                       TEST(a_recovery_from_the_start_leaves_a_right_snapshot_on_the_disk),
+                                       TEST(a_flush_syncs_the_point_that_an_unfinished_stop_has_left),
                                        TEST(the_indexes_are_written_anew_after_a_truncation),
                                        TEST(a_quiet_log_is_only_flushed_until_it_has_grown_or_waited),
                                        TEST(a_log_that_was_only_flushed_keeps_what_lies_behind_damage),
