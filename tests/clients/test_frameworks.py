@@ -166,7 +166,8 @@ def test_streams_outlives_a_frozen_transaction_coordinator(cluster, start, tmp_p
         brokers.create_topic(topic, [[11, 12, 13]])
     start(f'{SOURCES}/WordCount.java', {'application.id': 'words', 'bootstrap.servers': brokers.bootstrap, 'processing.guarantee': 'exactly_once_v2',
                                         'replication.factor': 3, 'state.dir': tmp_path, 'commit.interval.ms': 5000, 'transaction.timeout.ms': 10000,
-                                        'producer.request.timeout.ms': 30000, 'statestore.cache.max.bytes': 0})
+                                        'producer.request.timeout.ms': 30000, 'statestore.cache.max.bytes': 0,
+                                        'admin.request.timeout.ms': 5000})  # an assignment must not wait for the frozen broker past its session
 
     def counts(address, isolation='read_committed'):
         return consume(address, 'counts', '--isolation-level', isolation)

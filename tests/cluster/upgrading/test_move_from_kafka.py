@@ -99,7 +99,10 @@ class Clients:
         assert self.producer.flush(PATIENCE) == 0 and not self.errors
         kraft.wait_for('last records', lambda: self.poll() or len(set(self.consumed)) >= self.sent, PATIENCE, 0.1)
         written = [(i % PARTITIONS, i // PARTITIONS, b'%d' % i) for i in range(self.sent)]
-        assert sorted(self.acknowledged) == sorted(self.consumed) == self.read('events') == sorted(written)
+        assert sorted(self.consumed) == self.read('events') == sorted(written)
+        # librdkafka reports no offset for a batch whose response was lost, and which it takes as stored because a later one is.
+        assert sorted(int(value) for _, _, value in self.acknowledged) == list(range(self.sent))
+        assert {record for record in self.acknowledged if record[1] is not None} <= set(written)
         try:
             self.consumer.commit(asynchronous=False)
         except KafkaException as e:  # the automatic commit may have been first
