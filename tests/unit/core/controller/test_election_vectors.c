@@ -124,12 +124,12 @@ static const char *list_text(struct arena *arena, const broker_id *ids, int32_t 
 }
 
 // The ELR is a set of replicas (Kafka also keeps former replicas in it). Reserved directories are all alike.
-static const char *describe(struct cluster *k, partition_id index)
+static const char *describe(struct cluster *k, partition_id index, bool with_elr)
 {
     struct arena *a = &k->arena;
     const struct image_partition *p = cluster_part(k, "t", index), *before = cluster_part(k, "t", 2);
     unsigned elr = 0;
-    for (int32_t i = 0; i < p->replicas_count; i++)
+    for (int32_t i = 0; with_elr && i < p->replicas_count; i++)
         if (partition_has_replica(before, p->ids[i]) &&
             broker_list_has(broker_list_of(partition_elr(p), p->elr_count), p->ids[i]))
             elr |= 1U << i;
@@ -179,14 +179,24 @@ static bool avoids_a_removed_leader(struct cluster *k)
                 : ours->leader == LEADER_NONE && !names_a_removed_replica(ours));
 }
 
+// Under a minimum of 1, Kafka leaves replicas eligible beside the one that it elects, which commits alone.
+static bool leaves_none_eligible(struct cluster *k)
+{
+    const struct image_partition *ours = cluster_part(k, "t", 0), *before = cluster_part(k, "t", 2);
+    bool commits_alone = k->opts.min_insync_replicas == 1 || before->replicas_count == 1;
+    return commits_alone && ours->leader != before->leader && ours->isr_count == 1 && ours->elr_count == 0 &&
+           strcmp(describe(k, 0, false), describe(k, 1, false)) == 0;
+}
+
 static bool agrees(const json_t *vector)
 {
     struct cluster k;
     cluster_init(&k);
     set_up(&k, vector);
     change(&k, vector);
-    const char *ours = describe(&k, 0), *theirs = describe(&k, 1);
-    bool same = strcmp(ours, theirs) == 0 || ends_what_kafka_cannot(&k) || avoids_a_removed_leader(&k);
+    const char *ours = describe(&k, 0, true), *theirs = describe(&k, 1, true);
+    bool same = strcmp(ours, theirs) == 0 || ends_what_kafka_cannot(&k) || avoids_a_removed_leader(&k) ||
+                leaves_none_eligible(&k);
     if (!same)
         print_message("case %d\n  Kraft: %s\n  Kafka: %s\n", number(vector, "case"), ours, theirs);
     cluster_fini(&k);
