@@ -173,14 +173,20 @@ int plog__sync_recovered_names(struct partition_log *log, struct mutex *lock, st
     return rc;
 }
 
+// A load lowers a recovery point without making the checkpoint due. No lock.
+static int write_checkpoint(struct log_dir *dir, struct errmsg *msg)
+{
+    log_dir__touch(dir, false);
+    return log_dir_checkpoint_now(dir, msg);
+}
+
 // Lowers the checkpointed recovery point, below which recovery would take an unfinished write for damage.
 static int lower_saved_recovery_point(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     if (!plog__checkpoint_is_ahead(log))
         return 0;
-    log_dir__touch(log->dir, false);
     plog__release(log, lock);
-    int rc = log_dir_checkpoint_now(log->dir, msg);
+    int rc = write_checkpoint(log->dir, msg);
     plog__reacquire(log, lock);
     return rc;
 }
@@ -303,7 +309,7 @@ static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
     }
     r->synced_old = r->sync_old;
     if (r->checkpoint)
-        rc = log_dir_checkpoint(r->log->dir, msg);
+        rc = write_checkpoint(r->log->dir, msg);
     if (rc == 0)
         rc = create_segment(&r->at, r->base, r->reserve, now, &r->fresh, msg);
     if (rc)

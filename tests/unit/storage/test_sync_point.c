@@ -258,6 +258,20 @@ static void a_flush_syncs_the_point_that_an_unfinished_stop_has_left(void **stat
     assert_true(has_durable_snapshot(10));
 }
 
+// Otherwise the next recovery would skip the closed segment, whose side files are not synced.
+static void a_roll_lowers_the_checkpoint_that_a_recovery_has_found_ahead(void **state)
+{
+    append(10, 3000);
+    assert_int_equal(plog_flush_all(log_of_t, NULL), 0);
+    assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
+    assert_int_equal(plog_truncate_to(log_of_t, 5, NULL), 0);
+    plog_drop(log_of_t);
+    recover_after_a_kill();
+    assert_int_equal(plog__load(&log_of_t->recovery_on_disk), 10);
+    assert_int_equal(plog_roll(log_of_t, 0, NULL), 0);
+    assert_int_equal(plog__load(&log_of_t->recovery_on_disk), 5);
+}
+
 TEST_GROUP("sync_point")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -265,6 +279,7 @@ TEST_GROUP("sync_point")
                                        TEST(a_snapshot_stays_until_the_checkpoint_covers_a_newer_one),
                                        TEST(a_recovery_from_the_start_leaves_a_right_snapshot_on_the_disk),
                                        TEST(a_flush_syncs_the_point_that_an_unfinished_stop_has_left),
+                                       TEST(a_roll_lowers_the_checkpoint_that_a_recovery_has_found_ahead),
                                        TEST(the_indexes_are_written_anew_after_a_truncation),
                                        TEST(a_quiet_log_is_only_flushed_until_it_has_grown_or_waited),
                                        TEST(a_log_that_was_only_flushed_keeps_what_lies_behind_damage),
