@@ -102,7 +102,7 @@ class Clients:
         assert sorted(self.consumed) == self.read('events') == sorted(written)
         # librdkafka reports no offset for a batch whose response was lost, and which it takes as stored because a later one is.
         assert sorted(int(value) for _, _, value in self.acknowledged) == list(range(self.sent))
-        assert {record for record in self.acknowledged if record[1] is not None} <= set(written)
+        assert set(written[-PARTITIONS:]) <= {record for record in self.acknowledged if record[1] is not None} <= set(written)
         try:
             self.consumer.commit(asynchronous=False)
         except KafkaException as e:  # the automatic commit may have been first

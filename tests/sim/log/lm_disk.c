@@ -62,7 +62,7 @@ static bool is_right(const struct lm_book *b, log_offset at, struct producer_sta
     return true;
 }
 
-// A load needs the newest snapshot and those of rolls, and removes the others.
+// A load needs the newest snapshot and those of rolls, and removes the others. No flush syncs those.
 static bool is_stray(const struct names *n, log_offset at)
 {
     bool has_newer = false;
@@ -71,8 +71,7 @@ static bool is_stray(const struct names *n, log_offset at)
     return has_newer && !is_among(n->segments, n->segments_count, at);
 }
 
-// No flush syncs a stray, so it may be torn. It must never be wrong.
-static void check_snapshot(struct lm_life *f, int k, const char *dir, const struct names *n, log_offset at)
+static void check_snapshot(struct lm_life *f, int k, const char *dir, log_offset at, bool may_be_torn)
 {
     char path[LAYOUT_PATH_BYTES];
     struct errmsg msg = {""};
@@ -81,8 +80,8 @@ static void check_snapshot(struct lm_life *f, int k, const char *dir, const stru
                              ? vfs_faulty_peek(f->disk, path, true)
                              : SLICE_NULL;
     int rc = producer_states_decode(says, bytes, &msg);
-    LM_CHECK(f->run, "producer-snapshots-agree", rc == 0 || is_stray(n, at),
-             "%s has %zu bytes on the disk: %s", path, bytes.len, msg.text);
+    LM_CHECK(f->run, "producer-snapshots-agree", rc == 0 || may_be_torn, "%s has %zu bytes on the disk: %s",
+             path, bytes.len, msg.text);
     LM_CHECK(f->run, "producer-snapshots-agree", rc != 0 || is_right(&f->books[k], at, says),
              "%s says of producer %lld what no batches below it say", path,
              (long long)lm_producer_id(lm_first_mismatch(says, f->books[k].producers)));
@@ -138,7 +137,7 @@ void lm_check_flushed(struct lm_life *f, int k)
     vfs_faulty_peek_names(f->disk, dir, true, note_name, &n);
     for (unsigned i = 0; i < n.snapshots_count; i++)
         if (n.snapshots[i] >= bases[0]) // one of a segment that retention took is never read
-            check_snapshot(f, k, dir, &n, n.snapshots[i]);
+            check_snapshot(f, k, dir, n.snapshots[i], is_stray(&n, n.snapshots[i]));
     for (unsigned i = 1; i < count; i++)
         LM_CHECK(f->run, "producer-snapshots-agree", is_among(n.snapshots, n.snapshots_count, bases[i]),
                  "log %d was flushed, but the producers at the roll to segment %lld are not on the disk", k,
@@ -192,7 +191,7 @@ void lm_check_closed(struct lm_life *f, int k)
     LM_CHECK(f->run, "producer-snapshots-agree", is_among(n.snapshots, n.snapshots_count, f->books[k].end),
              "log %d was closed at %lld, and its producers are not on the disk", k,
              (long long)f->books[k].end);
-    check_snapshot(f, k, dir, &n, f->books[k].end);
+    check_snapshot(f, k, dir, f->books[k].end, false);
 }
 
 void lm_check_deleted(struct lm_life *f, int k)
