@@ -48,23 +48,45 @@ static bool survives_compaction(struct replay *r, log_offset at)
     return true;
 }
 
-// Without the file of recent batches, a replay of the active segment finds most of them. That is not worth
-// it for a directory that never had the file.
-static bool recall_batches(struct replay *r, log_offset at)
+static bool recall_from_file(struct replay *r)
 {
     char *data;
     size_t len;
-    if (producer_states_count(r->states) == 0)
-        return true;
-    bool good = plog__read_file(r->log, PRODUCER_BATCHES_NAME, &data, &len, NULL) == 0;
-    if (good) {
-        good = producer_batches_merge(r->states, slice_of(data, len));
-        mem_free(data);
-    }
-    const struct segment *active = plog__active(r->log);
-    if (good || !r->log->loaded->checksums.found || !active || at <= active->base)
-        return true;
-    return active->base > 0 && !plog__has_snapshot(r->log, active->base);
+    if (plog__read_file(r->log, PRODUCER_BATCHES_NAME, &data, &len, NULL) != 0)
+        return false;
+    bool good = producer_batches_merge(r->states, slice_of(data, len));
+    mem_free(data);
+    return good;
+}
+
+// Feeds `seen` the batches below `at` of the producers that the snapshot knows, as far as they can be read.
+static void scan_producers(struct replay *r, unsigned i, log_offset at, struct producer_states *seen)
+{
+    struct segment_reader reader;
+    struct slice b;
+    if (plog__reader_open_plain(&reader, r->log, i, false, NULL) != 0)
+        return;
+    reader.stop_at_damage = true;
+    while (segment_reader_next(&reader, &b) == 0 && batch_base_offset(b.data) < at)
+        if (batch_has_producer(b.data) && producer_states_find(r->states, batch_producer_id(b.data)))
+            plog__feed_producers(r->log, seen, b.data, b.len, NULL);
+    segment_reader_fini(&reader);
+}
+
+// The snapshot at `at` has only each producer's last batch. A power cut may tear the file with the others
+// just after a roll, when those that await a retry are in the segment before the active one. Reading both is
+// not worth it for a directory that never had the file.
+static void recall_batches(struct replay *r, log_offset at)
+{
+    const struct log_loaded *l = r->log->loaded;
+    if (producer_states_count(r->states) == 0 || recall_from_file(r) || !l->checksums.found)
+        return;
+    struct producer_states *seen = producer_states_new();
+    for (unsigned i = l->count > 1 ? l->count - 2 : 0; i < l->count && l->segments[i]->base < at; i++)
+        scan_producers(r, i, at, seen);
+    for (unsigned i = 0; i < producer_states_count(seen); i++)
+        producer_states_recall(r->states, producer_states_at(seen, i));
+    producer_states_free(seen);
 }
 
 // ERR_NOTFOUND: this snapshot cannot be used. One that is damaged is removed.
@@ -85,7 +107,10 @@ static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
-    return survives_compaction(r, at) && recall_batches(r, at) ? 0 : ERR_NOTFOUND;
+    if (!survives_compaction(r, at))
+        return ERR_NOTFOUND;
+    recall_batches(r, at);
+    return 0;
 }
 
 // Starts from the newest usable snapshot at or below `base`, or from nothing at the first segment.

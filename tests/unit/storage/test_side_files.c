@@ -561,20 +561,22 @@ static void recovery_does_not_replace_their_file_with_an_equal_one(void **state)
     world_fini(&w);
 }
 
-static void without_their_file_the_batches_of_the_active_segment_are_recognized(void **state)
+static void without_their_file_the_batches_of_two_segments_are_recognized(void **state)
 {
-    struct world w;
-    world_init(&w, false);
-    for (int i = 0; i < 6; i++) {
-        write_as(&w, IDEMPOTENT);
-        if (i == 2)
-            roll(&w);
+    for (int run = 0; run < 2 * 6; run++) {
+        struct world w;
+        world_init(&w, false);
+        for (int i = 0; i < 6; i++) {
+            write_as(&w, IDEMPOTENT);
+            if (i == run / 2)
+                roll(&w);
+        }
+        stop(&w, run % 2);
+        assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/producer-batches", 3, 1), 0);
+        start(&w);
+        assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+        world_fini(&w);
     }
-    stop(&w, true);
-    assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/producer-batches", 30, 1), 0);
-    start(&w);
-    assert_int_equal(recognized_retries(&w), 4); // and the one in the snapshot of the roll
-    world_fini(&w);
 }
 
 // ---- compacted logs ---------------------------------------------------------------------------------------
@@ -814,7 +816,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
         cmocka_unit_test(recovery_does_not_replace_their_file_with_an_equal_one),
-        cmocka_unit_test(without_their_file_the_batches_of_the_active_segment_are_recognized),
+        cmocka_unit_test(without_their_file_the_batches_of_two_segments_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
         cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),
         cmocka_unit_test(a_power_failure_after_a_pass_shows_no_damage),
