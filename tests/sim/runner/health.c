@@ -94,6 +94,8 @@ void run_health(struct run *r, struct problems *list)
         return;
     }
     problems_of_controller(list, active->server->controller);
+    if (!image_broker_next(sim_node_image(active), NULL)) // the command expects one, unless told of more
+        problems_add(list, PROBLEM_TOO_FEW_BROKERS, OF_CLUSTER, "no broker has registered");
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
         const struct image_broker *b = image_broker(sim_node_image(active), n->id);

@@ -42,6 +42,7 @@ static bool stops_clients(const struct finding *f)
         return false;
     case PROBLEM_BROKER_UNREACHABLE:
     case PROBLEM_BROKEN_LINK:
+    case PROBLEM_TOO_FEW_BROKERS:
         return true;
     default:
         return f->type->severity == SEVERITY_CRITICAL;
