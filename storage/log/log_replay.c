@@ -59,34 +59,38 @@ static bool recall_from_file(struct replay *r)
     return good;
 }
 
-// Feeds `seen` the batches below `at` of the producers that the snapshot knows, as far as they can be read.
-static void scan_producers(struct replay *r, unsigned i, log_offset at, struct producer_states *seen)
+// Takes from segment i the batches that precede those in the snapshot at `at`. Damage ends the search.
+static void recall_from_segment(struct replay *r, unsigned i, log_offset at)
 {
     struct segment_reader reader;
     struct slice b;
     if (plog__reader_open_plain(&reader, r->log, i, false, NULL) != 0)
         return;
     reader.stop_at_damage = true;
+    struct producer_states *seen = producer_states_new();
     while (segment_reader_next(&reader, &b) == 0 && batch_base_offset(b.data) < at)
-        if (batch_has_producer(b.data) && producer_states_find(r->states, batch_producer_id(b.data)))
-            plog__feed_producers(r->log, seen, b.data, b.len, NULL);
+        plog__feed_producers(r->log, seen, b.data, b.len, NULL);
     segment_reader_fini(&reader);
+    for (unsigned k = 0; k < producer_states_count(seen); k++)
+        producer_states_recall(r->states, producer_states_at(seen, k));
+    producer_states_free(seen);
 }
 
-// The snapshot at `at` has only each producer's last batch. A power cut may tear the file with the others
-// just after a roll, when those that await a retry are in the segment before the active one. Reading both is
-// not worth it for a directory that never had the file.
-static void recall_batches(struct replay *r, log_offset at)
+// Without the file of recent batches, the last two segments have most of them: a power cut may tear the file
+// just after a roll. Reading those is not worth it for a directory that never had the file.
+// False: the replay is to begin at the active segment's base.
+static bool recall_batches(struct replay *r, log_offset at)
 {
     const struct log_loaded *l = r->log->loaded;
-    if (producer_states_count(r->states) == 0 || recall_from_file(r) || !l->checksums.found)
-        return;
-    struct producer_states *seen = producer_states_new();
-    for (unsigned i = l->count > 1 ? l->count - 2 : 0; i < l->count && l->segments[i]->base < at; i++)
-        scan_producers(r, i, at, seen);
-    for (unsigned i = 0; i < producer_states_count(seen); i++)
-        producer_states_recall(r->states, producer_states_at(seen, i));
-    producer_states_free(seen);
+    if (producer_states_count(r->states) == 0 || recall_from_file(r) || !l->checksums.found || l->count == 0)
+        return true;
+    log_offset active_base = plog__active(r->log)->base;
+    if (at > active_base)
+        return active_base > 0 && !plog__has_snapshot(r->log, active_base);
+    bool answers_retries = r->states == l->producers; // a scratch copy does not
+    if (answers_retries && l->count > 1 && at > l->segments[l->count - 2]->base)
+        recall_from_segment(r, l->count - 2, at);
+    return true;
 }
 
 // ERR_NOTFOUND: this snapshot cannot be used. One that is damaged is removed.
@@ -107,10 +111,7 @@ static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
-    if (!survives_compaction(r, at))
-        return ERR_NOTFOUND;
-    recall_batches(r, at);
-    return 0;
+    return survives_compaction(r, at) && recall_batches(r, at) ? 0 : ERR_NOTFOUND;
 }
 
 // Starts from the newest usable snapshot at or below `base`, or from nothing at the first segment.
