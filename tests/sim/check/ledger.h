@@ -84,6 +84,7 @@ struct ledger_partition {
     log_offset rots_from;   // the first segment of which this disk has returned wrong bytes; INT64_MAX: none
     log_offset rotted_from; // the same of any disk, since an earlier one may come back
     mono_us able_us;        // since when the faults have let it serve; 0: not known yet
+    mono_us second_log_us;  // when it last had no leader for want of a second log
     int32_t due_epoch;      // its partition epoch when service became due
     uint64_t made_ms;       // when it was first seen
 

@@ -98,12 +98,22 @@ static mono_us replicas_since(struct run *r, const struct ledger_partition *p,
                  whole ? sound_since(r, whole, 1) : sound_since(r, all, ip->replicas_count));
 }
 
+// The controller's wait begins when it finds the partition without a leader.
+static bool awaits_second_log(struct run *r, const struct ledger_partition *p)
+{
+    uint64_t sound = (p->replicas.isr | p->replicas.elr) >> 1 & ~r->service.faulty;
+    return r->sim.plan->syncs && p->replicas.leader < 0 && __builtin_popcountll(sound) == 1 &&
+           world_now(r->sim.world) < later(p->able_us, p->replicas.leaderless_at) + RECOVERY_WAIT_US;
+}
+
 static void look_at_partition(struct run *r, struct ledger_partition *p, const struct image_partition *ip,
                               int64_t passed_ms)
 {
     mono_us now = world_now(r->sim.world);
     mono_us since = p->able_us == 0 || has_fault(r, p) ? now : replicas_since(r, p, ip);
     p->able_us = later(p->able_us, later(since, r->service.quorum_us));
+    if (awaits_second_log(r, p))
+        p->second_log_us = now;
     bool is_due = r->sim.plan->latency_ms ? run_slow_is_due(r, p) : now >= p->able_us + RUN_DUE_US;
     struct sim_tally *t = &(r->sim.site ? r->sim.peer : &r->sim)->tally;
     t->partition_ms += passed_ms;
@@ -184,17 +194,15 @@ static bool is_held_up(struct run *r, const struct sim_note *n)
            (plan_has_share_group(r->sim.plan) && sim_share_state_is_lost(&r->sim, n->partition));
 }
 
-static bool awaits_second_log(struct run *r, const char *topic)
+// Of a topic, or with NULL of all.
+static mono_us awaited_second_log_until(struct run *r, const char *topic)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
-    for (size_t i = 0; r->sim.plan->syncs && i < sim_ledger_count(l); i++) {
-        const struct ledger_partition *p = sim_ledger_at(l, i);
-        uint64_t sound = (p->replicas.isr | p->replicas.elr) >> 1 & ~r->service.faulty;
-        if ((!topic || strcmp(p->topic, topic) == 0) && p->replicas.leader < 0 &&
-            __builtin_popcountll(sound) == 1 && world_now(r->sim.world) < p->able_us + RECOVERY_WAIT_US)
-            return sim_excused(&r->sim, EXCUSE_SECOND_LOG);
-    }
-    return false;
+    mono_us until = 0;
+    for (size_t i = 0; i < sim_ledger_count(l); i++)
+        if (!topic || strcmp(sim_ledger_at(l, i)->topic, topic) == 0)
+            until = later(until, sim_ledger_at(l, i)->second_log_us);
+    return until;
 }
 
 void run_service_waiting(struct run *r, const struct sim_note *n)
@@ -205,9 +213,11 @@ void run_service_waiting(struct run *r, const struct sim_note *n)
     struct node *was = world_enter_none(r->sim.world);
     bool needs_coordinators = !n->topic || strcmp(n->topic, PLAN_TXN_TOPIC_NAME) == 0;
     mono_us since = needs_coordinators ? coordinators_since(r) : topic_since(r, n->topic, n->partition);
-    if ((needs_coordinators && is_held_up(r, n)) ||
-        (now >= since + patience && awaits_second_log(r, needs_coordinators ? NULL : n->topic)))
+    mono_us awaited = awaited_second_log_until(r, needs_coordinators ? NULL : n->topic);
+    if (needs_coordinators && is_held_up(r, n))
         n->effort->since_us = now;
+    else if (now >= since + patience && now < awaited + patience && sim_excused(&r->sim, EXCUSE_SECOND_LOG))
+        n->effort->since_us = awaited;
     else if (now >= since + patience)
         sim_fail(
             &r->sim, "service-is-due",
