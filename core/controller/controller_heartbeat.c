@@ -90,6 +90,9 @@ void controller__write_fence(struct controller *c, const struct image_broker *b,
     struct kp_broker_registration_change_record *r = change_record(c, b, records);
     r->fenced = 1;
     fence_reason_write(reason, &r->unknown_tags, c->arena);
+    // An election may wait for this broker's answer, even if it is in none of the partition's lists.
+    if (hmap_count(&c->sessions->surveys.by_partition) > 0)
+        log_surveys_wake_at(&c->sessions->surveys, c->now);
 }
 
 // Moves leaders and ISRs away, then fences. False: one batch did not hold it all, the fence comes with a
