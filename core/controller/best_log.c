@@ -320,10 +320,13 @@ bool best_log_check_flags(const struct partition_change *b, struct record_list *
     return true;
 }
 
-// NULL if the election checks none.
-static const struct log_survey *survey_of_flags(const struct partition_change *b)
+// NULL if the election of this replica checks none.
+static const struct log_survey *survey_of_flags(const struct partition_change *b, broker_id candidate)
 {
-    return may_compare(b) && logs_are_uncompared(b->c->image, b->topic, b->index) ? start_survey(b) : NULL;
+    const struct image *img = b->c->image;
+    bool checks = logs_are_uncompared(img, b->topic, b->index) ||
+                  log_is_unconfirmed(img, b->topic, b->index, candidate);
+    return checks && may_compare(b) ? start_survey(b) : NULL;
 }
 
 // A second log is enough to show a snapshot up. One that was out of sync is not, while an eligible one is
@@ -360,9 +363,10 @@ static bool continues(const struct tally *t, const struct log_answer *a, const s
            (a->damaged == 0 && fork >= b->end && (last < 0 || has_epoch(a, last)));
 }
 
-broker_id best_log_confirm(const struct partition_change *b, broker_id eligible)
+broker_id best_log_confirm(const struct partition_change *b)
 {
-    const struct log_survey *survey = survey_of_flags(b);
+    broker_id eligible = b->candidate;
+    const struct log_survey *survey = survey_of_flags(b, eligible);
     if (!survey)
         return eligible;
     struct tally t = tally_of(b, survey);
@@ -379,18 +383,23 @@ broker_id best_log_confirm(const struct partition_change *b, broker_id eligible)
     return best ? best->broker : eligible;
 }
 
-bool best_log_shows_lack(const struct partition_change *b, broker_id leader, broker_id replica)
+enum log_standing best_log_standing(const struct partition_change *b, broker_id leader, broker_id replica)
 {
-    const struct tally t = {.b = b, .survey = survey_of_flags(b)};
-    if (!t.survey)
-        return false;
+    const struct log_survey *survey = survey_of_flags(b, b->candidate);
+    if (!survey || replica == leader || !can_answer(b, replica))
+        return LOG_NOT_IN_DOUBT;
+    const struct tally t = {.b = b, .survey = survey, .last_leader = last_leader_of(b->p)};
     const struct log_answer *own = readable_answer(&t, leader), *other = readable_answer(&t, replica);
-    return own && other && other->end < own->high_watermark;
+    if (!own)
+        return LOG_NOT_IN_DOUBT;
+    if (other && other->end < own->high_watermark)
+        return LOG_LACKING;
+    return !other || compare_position(&t, own, other) > 0 ? LOG_UNCONFIRMED : LOG_NOT_IN_DOUBT;
 }
 
 bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out)
 {
-    const struct log_survey *survey = survey_of_flags(b);
+    const struct log_survey *survey = survey_of_flags(b, b->candidate);
     const struct log_answer *own = survey ? log_survey_answer(survey, leader) : NULL;
     if (!own || own->unreadable || own->former_end <= own->end)
         return false;
@@ -399,9 +408,19 @@ bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, s
     return true;
 }
 
+static bool checks_a_running_heir(const struct partition_change *b)
+{
+    struct broker_list heirs = b->isr_count > 0 ? BROKER_LIST(b, isr) : BROKER_LIST(b, elr);
+    for (int32_t i = 0; i < heirs.count; i++)
+        if (partition_change__acceptable(b, heirs.ids[i]) && survey_of_flags(b, heirs.ids[i]))
+            return true;
+    return false;
+}
+
 bool best_log_ask(const struct partition_change *b)
 {
-    return (compares_logs(b) || survey_of_flags(b)) && b->c->now < tally_of(b, start_survey(b)).running_until;
+    bool asks = compares_logs(b) || survey_of_flags(b, LEADER_NONE) || checks_a_running_heir(b);
+    return asks && b->c->now < tally_of(b, start_survey(b)).running_until;
 }
 
 // ---- what an election costs -----------------------------------------------------------------------------
@@ -478,15 +497,6 @@ static const char *name_wait(const struct tally *t, mono_us until)
         (unsigned long long)(until - c->now + 999999) / 1000000, name_brokers(c->arena, t->silent));
 }
 
-static bool has_running_heir(const struct partition_change *b)
-{
-    struct broker_list heirs = b->isr_count > 0 ? BROKER_LIST(b, isr) : BROKER_LIST(b, elr);
-    for (int32_t i = 0; i < heirs.count; i++)
-        if (partition_change__acceptable(b, heirs.ids[i]))
-            return true;
-    return false;
-}
-
 const char *best_log_waits_for(const struct partition_change *b)
 {
     struct controller *c = b->c;
@@ -496,7 +506,7 @@ const char *best_log_waits_for(const struct partition_change *b)
         return NULL;
     struct tally t = tally_of(b, survey);
     if (!compares_logs(b)) {
-        bool checks = survey_of_flags(b) && has_running_heir(b) && c->now < checks_until(&t);
+        bool checks = checks_a_running_heir(b) && c->now < checks_until(&t);
         return checks && t.silent.count > 0 ? name_wait(&t, checks_until(&t)) : NULL;
     }
     const char *silent = name_brokers(c->arena, t.silent);

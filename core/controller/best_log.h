@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The elections that compare logs: of a partition that has no in-sync or eligible replica, and the first one
-// after a replica has stayed eligible by its durability flag.
+// The elections that compare logs: of a partition that has no in-sync or eligible replica, the first one
+// after a replica has stayed eligible by its durability flag, and that of a replica which is still
+// unconfirmed.
 #ifndef KRAFT_CONTROLLER_BEST_LOG_H
 #define KRAFT_CONTROLLER_BEST_LOG_H
 
@@ -16,11 +17,16 @@ bool best_log_may_lose(const struct partition_change *b, broker_id leader, struc
 // election compare logs, and the partition must be without a leader until then. False: its logs are never
 // compared.
 bool best_log_check_flags(const struct partition_change *b, struct record_list *records);
-// The leader in place of `eligible`: that one, or after best_log_check_flags a replica whose log continues
-// its log. LEADER_NONE while the election waits.
-broker_id best_log_confirm(const struct partition_change *b, broker_id eligible);
-// Whether that comparison has shown that a replica lacks records which the leader knows to be committed.
-bool best_log_shows_lack(const struct partition_change *b, broker_id leader, broker_id replica);
+// The leader in place of b->candidate: that one, or, if its flag is still to be checked, a replica whose log
+// continues its log. LEADER_NONE while the election waits.
+broker_id best_log_confirm(const struct partition_change *b);
+enum log_standing {
+    LOG_NOT_IN_DOUBT, // it reaches as far as the leader's, or the election has compared none
+    LOG_UNCONFIRMED, // it is behind the leader's or was not seen; a high watermark can be too old to say more
+    LOG_LACKING,     // it lacks records which the leader knows to be committed
+};
+// What that comparison has shown of another replica's log.
+enum log_standing best_log_standing(const struct partition_change *b, broker_id leader, broker_id replica);
 // Whether recovery has cut intact batches which that leader lacks. Nothing says that they were committed.
 bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out);
 // Starts the survey of a leaderless partition. True: a running replica has yet to answer.

@@ -115,6 +115,7 @@ struct partition_change {
     bool zk_epoch_bump;              // metadata.version below 3.6-IV0: a smaller ISR bumps the leader epoch
     broker_id removed;               // broker that must not lead now; -1 none
     broker_id added;                 // broker that may lead although the image does not say so; -1 none
+    broker_id candidate;             // the election's choice before a comparison of logs; -1 none
     broker_id *unclean;              // brokers that may have lost records: kept out of the ELR
     int32_t unclean_count;           // of them
     broker_id *replicas, *isr, *elr, *last_elr, *removing, *adding; // targets, in the arena
@@ -142,7 +143,7 @@ struct kp_partition_change_record *partition_change__add_record(struct controlle
 void partition_change__set_leader(struct controller *c, struct kp_partition_change_record *r,
                                   broker_id leader);
 // Elects, completes a reassignment that is done, and appends the record if anything changes. True: a record
-// was added. It is the last one; that of a loss may precede it.
+// was added. It is the last one; those of a loss or of marks may precede it.
 bool partition_change__finish(struct partition_change *b, struct record_list *records);
 
 // Appends the record that fences a broker, which must have left its ISRs.

@@ -50,7 +50,7 @@ void partition_change__init(struct partition_change *b, struct controller *c, co
                             partition_id index, const struct image_partition *p)
 {
     *b = (struct partition_change){.c = c, .topic = t, .p = p, .index = index, .recovery = p->recovery};
-    b->removed = b->added = LEADER_NONE;
+    b->removed = b->added = b->candidate = LEADER_NONE;
     b->zk_epoch_bump = controller__mv(c)->level < METADATA_VERSION_NO_EPOCH_BUMP_ON_SHRINK;
     b->election = controller__unclean_allowed(c, t) ? ELECTION_UNCLEAN : ELECTION_ONLINE;
     b->replicas = list_copy(b, partition_replicas(p), b->replicas_count = p->replicas_count);
@@ -244,7 +244,7 @@ static broker_id last_resort(const struct partition_change *b)
 }
 
 // The leader among the replicas that hold every committed record. False: none of them can lead.
-static bool elect_whole(const struct partition_change *b, broker_id *out)
+static bool elect_whole(struct partition_change *b, broker_id *out)
 {
     if (b->deposes)
         *out = LEADER_NONE;
@@ -253,8 +253,8 @@ static bool elect_whole(const struct partition_change *b, broker_id *out)
         *out = b->replicas[0];
     else if (valid_leader(b, b->p->leader))
         *out = b->p->leader;
-    else if ((*out = fittest_valid(b)) != LEADER_NONE)
-        *out = best_log_confirm(b, *out);
+    else if ((b->candidate = fittest_valid(b)) != LEADER_NONE)
+        *out = best_log_confirm(b);
     else
         return false;
     return true;
@@ -268,12 +268,37 @@ static bool may_lose_records(const struct partition_change *b, broker_id leader,
     return b->p->replicas_count > 1 && !was_whole && best_log_may_lose(b, leader, loss);
 }
 
-// A snapshot of a disk has passed for the whole log of such a replica, and would win the next election.
-static void drop_lacking_from_elr(struct partition_change *b, broker_id leader)
+// A snapshot of a disk may have passed for the whole log of a replica, and would win the next election. So
+// only the logs that match the leader's stay in sync. Without the ELR, the partition would then depend on its
+// leader alone, and mere doubt is not enough.
+static void apply_comparison(struct partition_change *b, broker_id leader, struct record_list *records)
 {
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (best_log_shows_lack(b, leader, b->replicas[i]))
-            b->elr_count = list_without(b->elr, b->elr_count, b->replicas[i]);
+    const struct image *img = b->c->image;
+    int32_t in_sync = b->isr_count;
+    for (int32_t i = 0; i < b->replicas_count; i++) {
+        enum log_standing standing = best_log_standing(b, leader, b->replicas[i]);
+        if (standing == LOG_LACKING || (standing == LOG_UNCONFIRMED && controller__elr_enabled(img)))
+            partition_change__remove_from_isr(b, b->replicas[i]);
+    }
+    if (b->isr_count < in_sync)
+        populate_elr(b);
+    for (int32_t i = b->elr_count - 1; i >= 0; i--) {
+        broker_id id = b->elr[i];
+        enum log_standing standing = best_log_standing(b, leader, id);
+        if (standing == LOG_LACKING)
+            b->elr_count = list_without(b->elr, b->elr_count, id);
+        else if (standing == LOG_UNCONFIRMED && !log_is_unconfirmed(img, b->topic, b->index, id))
+            log_mark_unconfirmed(records, b->topic, b->index, id, true);
+    }
+}
+
+static void unmark_those_that_leave_elr(const struct partition_change *b, struct record_list *records)
+{
+    for (int32_t i = 0; i < b->p->elr_count; i++) {
+        broker_id id = partition_elr(b->p)[i];
+        if (!contains(b->elr, b->elr_count, id) && log_is_unconfirmed(b->c->image, b->topic, b->index, id))
+            log_mark_unconfirmed(records, b->topic, b->index, id, false);
+    }
 }
 
 // Returns the leader for the record, and appends the loss that it may cause.
@@ -480,7 +505,8 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     populate_elr(b);
     broker_id leader = try_election(b, records);
     if (leader >= 0)
-        drop_lacking_from_elr(b, leader);
+        apply_comparison(b, leader, records);
+    unmark_those_that_leave_elr(b, records);
     struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
     // A new leader epoch would void the marks of lost logs.

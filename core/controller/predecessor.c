@@ -162,6 +162,9 @@ static void retire_replica(const struct crash *x, const struct image_walk *w, st
         b.deposes = best_log_check_flags(&b, records);
     }
     (void)partition_change__finish(&b, records);
+    if (!b.deposes && broker_list_has(BROKER_LIST(&b, elr), x->broker) &&
+        !log_is_unconfirmed(x->c->image, w->topic, w->index, x->broker))
+        log_mark_unconfirmed(records, w->topic, w->index, x->broker, true);
 }
 
 static void retire_replicas(const struct crash *x, struct record_list *records)

@@ -12,7 +12,8 @@
 // docs/internals/formats.md lists these rows, and the test metadata_private_state prints them if they differ.
 
 // clang-format off
-PRIVATE(LOST_LOG, "lost-log/", PARTITION, SWEPT, "BROKER = LEADER-EPOCH [unclean]; end-BROKER = LEADER-EPOCH OFFSET", "controller/loss/lost_logs.h")
+PRIVATE(LOST_LOG, "lost-log/", PARTITION, SWEPT,
+        "BROKER = LEADER-EPOCH [unclean]; end-BROKER = LEADER-EPOCH OFFSET; unconfirmed-BROKER = true", "controller/loss/lost_logs.h")
 PRIVATE(LOSS, "loss/", PARTITION, SWEPT, "CAUSE = ID TIME BROKER FROM TO", "controller/loss/losses.h")
 PRIVATE(GIVEN_UP, "given-up/", PARTITION, SWEPT,
     "FIRST-LAST = FROM TO EPOCH [PRODUCER-ID PRODUCER-EPOCH COMMIT TIMESTAMP]...", "controller/loss/given_up.h")

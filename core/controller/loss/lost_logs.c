@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads and writes the marks of lost logs. Older controllers take an unclean mark and a former end for
-// obsolete and delete them.
+// Reads and writes the marks of lost logs. Older controllers take an unclean or unconfirmed mark and a
+// former end for obsolete and delete them.
 #include "core/controller/loss/lost_logs.h"
 
 #include <stdio.h>
+
+#include "core/base/broker_list.h"
 
 #define NUMBER_BYTES 12
 #define VALUE_BYTES (NUMBER_BYTES + sizeof " unclean")
 #define END_PREFIX "end-" // of the key of a former end
 #define END_KEY_BYTES (sizeof END_PREFIX + NUMBER_BYTES)
+#define UNCONFIRMED_PREFIX "unconfirmed-"
+#define UNCONFIRMED_KEY_BYTES (sizeof UNCONFIRMED_PREFIX + NUMBER_BYTES)
 // In the place of a broker id.
 #define RESTORED (-1)
 #define UNCOMPARED (-2)
@@ -130,6 +134,29 @@ bool logs_are_uncompared(const struct image *img, const struct image_topic *t, p
     return log_mark_of(img, t, index, UNCOMPARED) != LOG_MARK_NONE;
 }
 
+static struct slice unconfirmed_key(broker_id id, char out[UNCONFIRMED_KEY_BYTES])
+{
+    (void)snprintf(out, UNCONFIRMED_KEY_BYTES, UNCONFIRMED_PREFIX "%d", id);
+    return slice_str(out);
+}
+
+void log_mark_unconfirmed(struct record_list *records, const struct image_topic *t, partition_id index,
+                          broker_id id, bool unconfirmed)
+{
+    char key[UNCONFIRMED_KEY_BYTES];
+    private_section_set(records, partition_section(PRIVATE_LOST_LOG, topic_id(t), index),
+                        unconfirmed_key(id, key), unconfirmed ? SLICE_LIT("true") : SLICE_NULL);
+}
+
+bool log_is_unconfirmed(const struct image *img, const struct image_topic *t, partition_id index,
+                        broker_id id)
+{
+    char key[UNCONFIRMED_KEY_BYTES];
+    return broker_list_has(PARTITION_LIST(topic_partition(t, index), elr), id) &&
+           !slice_is_null(private_section_get(img, partition_section(PRIVATE_LOST_LOG, topic_id(t), index),
+                                              unconfirmed_key(id, key)));
+}
+
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index)
 {
@@ -144,5 +171,7 @@ bool lost_log_is_marked_by(const struct image *img, const struct kp_config_recor
 bool log_mark_has_lapsed(const struct image *img, struct private_section s, struct image_config_entry e)
 {
     const struct image_partition *p = image_partition(img, s.topic, s.index);
+    if (p && private_state_take_prefix(&e.key, SLICE_LIT(UNCONFIRMED_PREFIX)))
+        return !broker_list_has(PARTITION_LIST(p, elr), (broker_id)private_state_take_number(&e.key));
     return mark_in(e.value, p) == LOG_MARK_NONE && former_end_in(e.value, p) == 0;
 }

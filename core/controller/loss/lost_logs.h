@@ -38,6 +38,12 @@ bool logs_are_restored(const struct image *img, const struct image_topic *t, par
 void log_mark_uncompared(struct record_list *records, const struct image_topic *t, partition_id index,
                          leader_epoch epoch);
 bool logs_are_uncompared(const struct image *img, const struct image_topic *t, partition_id index);
+// An eligible replica that no other log has shown to be whole leads only after a comparison. This mark holds
+// while the replica is in the ELR, in any leader epoch.
+void log_mark_unconfirmed(struct record_list *records, const struct image_topic *t, partition_id index,
+                          broker_id id, bool unconfirmed);
+bool log_is_unconfirmed(const struct image *img, const struct image_topic *t, partition_id index,
+                        broker_id id);
 // Whether this record, which `img` has replayed, marks a log as lost, and of which partition.
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index);

@@ -137,7 +137,87 @@ static void a_log_that_lacks_committed_records_is_no_longer_eligible(void **stat
 
 static void one_that_lacks_only_uncommitted_records_stays_eligible(void **state)
 {
-    assert_int_equal(next_leader_beside((struct log){.end = 90}), 3);
+    assert_int_equal(next_leader_beside((struct log){.end = 90}), LEADER_NONE);
+    answer(3, (struct log){.end = 90});
+    pass_ms(WAIT_MS);
+    assert_int_equal(leader(), 3);
+    assert_int_equal(losses(), 0);
+}
+
+static void one_that_is_equal_leads_at_once(void **state)
+{
+    assert_int_equal(next_leader_beside((struct log){.end = 95}), 3);
+}
+
+// Broker 1 returns from a snapshot, and broker 2 is elected beside it.
+static void elect_beside_a_snapshot(log_offset committed)
+{
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "min.insync.replicas", "2");
+    cluster_gone(k, 3);
+    cut_all_power();
+    return_synced(1);
+    return_synced(2);
+    answer(1, (struct log){.end = 10});
+    answer(2, (struct log){.end = 90, .committed = committed});
+    assert_int_equal(leader(), 2);
+    assert_int_equal(partition()->isr_count, 1);
+}
+
+static void a_log_that_lacks_committed_records_leaves_the_isr(void **state)
+{
+    elect_beside_a_snapshot(80);
+    assert_int_equal(partition()->elr_count, 0);
+}
+
+static void a_snapshot_loses_the_next_election_too(void **state)
+{
+    elect_beside_a_snapshot(0);
+    cluster_gone(k, 2);
+    answer(1, (struct log){.end = 10});
+    assert_int_equal(leader(), LEADER_NONE);
+    join(new_process(2, image_broker(k->img, 2)->epoch));
+    answer(2, (struct log){.end = 90, .committed = 80});
+    assert_int_equal(leader(), 2);
+    assert_int_equal(partition()->elr_count, 0);
+}
+
+static void a_high_watermark_beyond_its_log_leaves_the_leader_in_the_isr(void **state)
+{
+    elect_beside_a_snapshot(100);
+}
+
+static void a_replica_that_returns_under_a_running_leader_is_unconfirmed(void **state)
+{
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "min.insync.replicas", "2");
+    cluster_gone(k, 3);
+    cluster_gone(k, 2);
+    return_synced(2);
+    cluster_gone(k, 1);
+    answer(2, (struct log){.end = 10});
+    assert_int_equal(leader(), LEADER_NONE);
+    join(new_process(1, image_broker(k->img, 1)->epoch));
+    assert_int_equal(leader(), 1);
+}
+
+static void a_replica_that_has_caught_up_needs_no_second_log(void **state)
+{
+    elect_beside_a_snapshot(0);
+    assert_int_equal(set_isr(k, "t", broker_list_of((int32_t[]){2, 1}, 2)), KE_NONE);
+    assert_int_equal(set_isr(k, "t", broker_list_of((int32_t[]){2}, 1)), KE_NONE);
+    cluster_gone(k, 2);
+    assert_int_equal(leader(), 1);
+}
+
+static void the_wait_ends_when_a_replica_outside_the_isr_is_fenced(void **state)
+{
+    assert_int_equal(set_isr(k, "t", broker_list_of((int32_t[]){1, 2}, 2)), KE_NONE);
+    cut_all_power();
+    return_synced(1);
+    return_synced(2);
+    answer(1, (struct log){.end = 90});
+    answer(2, (struct log){.end = 90});
+    wait_with(1, 2, SESSION_MS + 1000);
+    assert_int_equal(leader(), 1);
 }
 
 static void a_damaged_log_leads_if_it_has_committed_more(void **state)
@@ -237,6 +317,13 @@ TEST_GROUP("promises")
         BOTH(the_promise_of_an_older_registration_does_not_count),
         ONCE(a_log_that_lacks_committed_records_is_no_longer_eligible),
         ONCE(one_that_lacks_only_uncommitted_records_stays_eligible),
+        ONCE(one_that_is_equal_leads_at_once),
+        BOTH(a_log_that_lacks_committed_records_leaves_the_isr),
+        ONCE(a_snapshot_loses_the_next_election_too),
+        BOTH(a_high_watermark_beyond_its_log_leaves_the_leader_in_the_isr),
+        ONCE(a_replica_that_returns_under_a_running_leader_is_unconfirmed),
+        ONCE(a_replica_that_has_caught_up_needs_no_second_log),
+        BOTH(the_wait_ends_when_a_replica_outside_the_isr_is_fenced),
         ONCE(a_broker_that_dies_before_it_is_unfenced_makes_way_for_the_elr),
         ONCE(intact_batches_that_were_cut_leave_a_doubt_for_a_day),
     };
