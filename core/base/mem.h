@@ -31,7 +31,8 @@ void *mem_calloc(size_t count, size_t size) __attribute__((malloc, returns_nonnu
 void *mem_realloc(void *ptr, size_t size) __attribute__((returns_nonnull));
 void *mem_aligned(size_t align, size_t size) __attribute__((malloc, returns_nonnull));
 char *mem_strdup(const char *text) __attribute__((malloc, returns_nonnull));
-void *mem_dup(const void *data, size_t size) __attribute__((returns_nonnull)); // not `malloc`: the copy may hold pointers
+// Not `malloc`: the copy may hold pointers.
+void *mem_dup(const void *data, size_t size) __attribute__((returns_nonnull));
 void mem_free(void *ptr); // NULL is allowed
 
 #endif
