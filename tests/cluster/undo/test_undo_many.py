@@ -72,7 +72,7 @@ def test_a_name_is_used_again_at_once_and_each_of_its_topics_is_kept(cluster):
 
 def test_the_parts_that_two_brokers_have_come_back_one_after_the_other(cluster):
     brokers = start(cluster, 2, configs=EACH_BATCH)
-    admin(brokers, 'topics', 'alter', TOPIC, '--replication-factor', '1', '--yes')
+    admin(brokers, 'topics', 'alter', TOPIC, '--replication-factor', '1', '--yes', '--wait')
     write(brokers, 6)
     trim(brokers, 3)
     old = brokers.wait_leader(TOPIC).id
