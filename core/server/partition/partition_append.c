@@ -158,9 +158,15 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
         verdict = PRODUCER_OUT_OF_ORDER;
         goes_on = goes_on_since_undo(s->p, states, &b, &dup);
     }
-    if (verdict == PRODUCER_OUT_OF_ORDER && (goes_on || is_first_since_undo(s->p, states, b.producer_id))) {
+    bool begins_anew = verdict == PRODUCER_OUT_OF_ORDER && is_first_since_undo(s->p, states, b.producer_id);
+    if (goes_on || begins_anew) {
         b.control = true; // so it need not follow the stored sequences, while the rules of transactions hold
         verdict = producer_states_admit(states, &b, e->guard, &dup);
+    }
+    if (verdict == PRODUCER_OK && e->follows_refused &&
+        (begins_anew || producer_states_find(states, b.producer_id) == NULL)) {
+        fail(s->p, e, KE_NOT_ENOUGH_REPLICAS); // every client retries that, even for its oldest batch
+        return false;
     }
     if (verdict == PRODUCER_OK) {
         return true;

@@ -7,6 +7,7 @@ server_sources += files(
   'login.c',
   'produce_window.c',
   'quota_meter.c',
+  'refused_batches.c',
   'request.c',
   'request_memory.c',
   'request_stats.c',

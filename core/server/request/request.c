@@ -847,6 +847,7 @@ static void closed_cb(struct node_conn *conn, int reason)
         client_usage_refuse_frame(c, KE_MESSAGE_TOO_LARGE, -1);
     }
     client_usage_close(c);
+    refused_batches_forget(&c->refused);
     mem_free(c->delegation);
     login_close(c);
     if (!c->dirty) {

@@ -8,6 +8,7 @@
 #include "core/server/request/client_usage.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/produce_window.h"
+#include "core/server/request/refused_batches.h"
 #include "core/server/request/request.h"
 
 // What a connection holds of the memory budget; see request_memory.h.
@@ -51,6 +52,7 @@ struct request_conn {
     struct produce_window window;     // its unanswered acks=all requests
     struct client_usage usage;        // for DescribeClients
     struct produce_hold *hold;        // while it is paused for a congested disk
+    struct refused_batches *refused;  // which later batches must not overtake
     uint32_t turn_frames;             // requests since its responses were last sent
     bool yielded;                     // paused until the end of the turn
     bool has_spoken;                  // a frame has arrived, so the TLS handshake is over

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Undoing the deletion of a topic, and how long its records are kept."""
 import json
+import re
 import shutil
 import signal
+import time
 from pathlib import Path
 
 import guarded
@@ -12,6 +14,7 @@ import quorum
 import replicated
 import txn_wire
 import wire
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from steady_load import Load
 from test_undo_offsets import SETTINGS, TOPIC, Application, admin, entry_of, history, start
@@ -50,7 +53,7 @@ def assert_healthy(brokers):
 
 def test_a_topic_comes_back_under_its_producer_and_its_group(cluster):
     brokers = start(cluster, 3)
-    admin(brokers, 'topics', 'alter', TOPIC, '--config', 'max.message.bytes=5000')
+    admin(brokers, 'topics', 'alter', TOPIC, '--config', 'max.message.bytes=2000000')
     app = Application(brokers)
     with Load(brokers, {'enable.idempotence': True, 'topic.metadata.refresh.interval.ms': 200}) as load:
         app.work(load, reset='earliest')
@@ -290,6 +293,43 @@ def test_the_first_batch_after_an_undo_does_not_overtake_one_that_was_refused(cl
     assert writer.send(TOPIC, 'second') == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
     writer.sequences[TOPIC, 0] -= 2
     assert writer.send(TOPIC, 'first') == writer.send(TOPIC, 'second') == wire.NONE
+
+
+def test_the_undo_arrives_between_two_batches(cluster):
+    brokers = start(cluster, 1)
+    with wire.Client(brokers[11].port) as client:
+        def send(sequence):
+            return client.produce(TOPIC, wire.batch(producer=(7001, 0, sequence)))
+        assert send(0) == (wire.NONE, 0)
+        entry = delete(brokers)
+        assert send(1)[0] == 3  # UNKNOWN_TOPIC_OR_PARTITION
+        admin(brokers, 'undo', entry)
+        assert send(2)[0] == 19  # NOT_ENOUGH_REPLICAS
+        assert [send(1), send(2)] == [(wire.NONE, 1), (wire.NONE, 2)]
+
+
+def test_what_librdkafka_reports_as_delivered_around_an_undo_is_stored(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11]])
+    brokers.create_topic('slow', [[11, 12]])
+    producer = Producer({'bootstrap.servers': brokers[11].address, 'enable.idempotence': True, 'linger.ms': 0, 'log_level': 0})
+    errors = []
+
+    def send(topic, value):
+        producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error))
+        time.sleep(0.02)  # a request of its own
+    send(TOPIC, b'before')
+    send('slow', b'before')
+    assert producer.flush(30) == 0
+    entry = delete(brokers)
+    with kraft.frozen(brokers[12]):
+        send('slow', b'holds back the later responses')
+        send(TOPIC, b'refused')
+        assert guarded.Connection(brokers[11].port).ask('AlterHistory', 0, {'id': int(entry), 'action': 0, 'name': None})['errorCode'] == 0
+        time.sleep(0.1)
+        send(TOPIC, b'behind')
+    assert producer.flush(30) == 0 and errors == [None] * 5
+    assert re.findall(b'before|refused|behind', replicated.log_bytes(brokers[11].data, TOPIC)) == [b'before', b'refused', b'behind']
 
 
 def test_an_undo_needs_the_rights_to_read_and_to_create(cluster):

@@ -42,6 +42,49 @@ static partition_answer new_answer(partition_id index)
                               .current_leader = {.leader_id = -1, .leader_epoch = -1}};
 }
 
+// ---- the order of a producer's batches ------------------------------------------------------------------
+
+static struct batch_place place_of(struct slice records)
+{
+    if (records.len < BATCH_HEADER_BYTES)
+        return (struct batch_place){.producer_id = -1};
+    return (struct batch_place){batch_producer_id(records.data), batch_base_sequence(records.data),
+                                batch_producer_epoch(records.data)};
+}
+
+static struct partition_name name_of(const topic_answer *of, const partition_answer *a)
+{
+    return (struct partition_name){of->name, of->topic_id, a->index};
+}
+
+__attribute__((cold)) static void remember_refusal(struct request *rq, const topic_answer *of,
+                                                   const partition_answer *a, struct batch_place place)
+{
+    if (rq->conn != NULL)
+        refused_batches_add(&rq->conn->refused, name_of(of, a), place, node_now(rq->loop->loop));
+}
+
+// Covers the batches that have no partition here, and so are no part.
+__attribute__((cold)) static void remember_early_refusals(struct produce_op *op,
+                                                          const struct kp_produce_request *in)
+{
+    for (int32_t i = 0; i < in->topic_data_count; i++) {
+        const topic_answer *t = &op->out.responses[i];
+        for (int32_t k = 0; k < t->partition_responses_count; k++) {
+            if (t->partition_responses[k].error_code != KE_NONE)
+                remember_refusal(op->rq, t, &t->partition_responses[k],
+                                 place_of(in->topic_data[i].partition_data[k].records.bytes));
+        }
+    }
+}
+
+static bool follows_refused(struct request *rq, const struct produce_part *part)
+{
+    return rq->conn->refused != NULL &&
+           refused_batches_precede(&rq->conn->refused, name_of(part->of, part->answer), part->place,
+                                   node_now(rq->loop->loop));
+}
+
 // ---- the answer -----------------------------------------------------------------------------------------
 
 static void add_endpoints(struct request *rq, struct produce_op *op)
@@ -123,10 +166,15 @@ static void answer(struct produce_op *op)
                                           part->records_count);
             } else {
                 a->base_offset = part->commit.entry.base_offset;
+                remember_refusal(rq, part->of, a, part->place); // a truncation may take it out again
             }
             a->log_start_offset = part->commit.entry.log_start;
             if (error == KE_POLICY_VIOLATION) {
                 name_mirror(rq, part);
+            }
+            if (error == KE_NOT_ENOUGH_REPLICAS && part->commit.entry.follows_refused) {
+                a->error_message =
+                    SLICE_LIT("An earlier batch of this producer was refused, and must come first.");
             }
             if (leader_hints_wanted(error) && rq->version >= HINTS_FROM) {
                 a->current_leader.leader_id = part->commit.entry.leader;
@@ -219,8 +267,11 @@ static void appended(struct commit *c)
     struct request_conn *conn = op->rq->conn;
     if (conn != NULL) {
         conn->appends--;
-        for (const struct commit_part *part = c->first; part != NULL; part = part->next) {
-            produce_hold_if_congested(op->rq, part->partition);
+        for (const struct produce_part *part = op->parts; part < op->parts + op->parts_count; part++) {
+            produce_hold_if_congested(op->rq, part->commit.partition);
+            if (part->commit.entry.error != KE_NONE) {
+                remember_refusal(op->rq, part->of, part->answer, part->place);
+            }
         }
     }
     if (conn != NULL && op->deferred) {
@@ -298,6 +349,8 @@ static void take_topic(struct produce_op *op, const struct kp_produce_request_to
         }
         struct produce_part *part = &op->parts[op->parts_count++];
         part->answer = a;
+        part->of = to;
+        part->place = place_of(records);
         part->partition = p;
         part->topic = id;
         part->records = records;
@@ -417,12 +470,14 @@ static void submit(struct produce_op *op)
     int32_t kept = 0;
     for (int32_t i = 0; i < op->parts_count; i++) {
         if (op->parts[i].answer->error_code != KE_NONE) {
+            remember_refusal(rq, op->parts[i].of, op->parts[i].answer, op->parts[i].place);
             continue;
         }
         struct produce_part *part = &op->parts[kept++];
         if (part != &op->parts[i]) {
             *part = op->parts[i];
         }
+        part->commit.entry.follows_refused = follows_refused(rq, part);
         part->records_count = batch_count(part->commit.entry.batch);
         client_usage_add_write(rq->conn, part->topic, (int64_t)part->commit.entry.size, part->records_count);
         commit_add(&op->commit, &part->commit, part->partition);
@@ -485,6 +540,9 @@ void api_produce(struct request *rq)
     }
     if (preload_defer(&op->preload) || (transactional && defer_for_verification(op, in->transactional_id))) {
         return;
+    }
+    if (op->parts_count < parts) {
+        remember_early_refusals(op, in);
     }
     if (produce_validate(op, submit)) {
         submit(op);

@@ -8,6 +8,7 @@
 #include "core/server/broker/commit.h"
 #include "core/server/broker/preload.h"
 #include "core/server/request/produce_window.h"
+#include "core/server/request/refused_batches.h"
 
 typedef struct kp_produce_response_topic_produce_response topic_answer;
 typedef struct kp_produce_response_partition_produce_response partition_answer;
@@ -18,6 +19,8 @@ struct produce_part {
     struct partition *partition; // borrowed while the handler runs
     struct slice records;        // as sent
     partition_answer *answer;    // its place in the answer
+    const topic_answer *of;      // and its topic's
+    struct batch_place place;    // of its batch
     producer_guard guard;        // of a transactional batch
     time_ms append_time;         // with LogAppendTime, else -1
     struct uuid topic;

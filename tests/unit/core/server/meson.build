@@ -42,6 +42,7 @@ groups = [
   'mirror_owners',
   'nodes',
   'reach',
+  'refused_batches',
   'scheduler',
   'scrubber',
   'share_client',
