@@ -47,7 +47,8 @@ class Application:
 
     def __init__(self, brokers, **settings):
         self.read = []
-        self.settings = {'bootstrap.servers': brokers.bootstrap, 'group.id': GROUP, 'log_level': 0, 'fetch.wait.max.ms': 20, **settings}
+        self.settings = {'bootstrap.servers': brokers.bootstrap, 'group.id': GROUP, 'log_level': 0, 'fetch.wait.max.ms': 20,
+                         'session.timeout.ms': 20000, **settings}  # a LeaveGroup that meets a failover is not repeated
 
     @contextlib.contextmanager
     def running(self, topics=(TOPIC,), reset='latest'):
