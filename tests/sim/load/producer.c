@@ -64,7 +64,7 @@ struct lane {
     int16_t epoch;              // producer epoch of this lane
     bool must_raise;            // the lane's sequences begin anew as soon as nothing is under way
     bool has_acked;             // a batch of `epoch` was answered with success, by `acked_disk`
-    bool careful;               // one under way at a time: the broker may not know the producer
+    bool careful;               // all attempts go to one node: the leader may not know the producer
     bool has_older;             // epochs before `epoch` were used here
     unsigned acked_node;        // which node answered so
     unsigned acked_disk;        // and its disk_number then
@@ -459,6 +459,14 @@ static void give_up_id(struct producer *p)
     p->id = -1;
 }
 
+static bool is_under_way_elsewhere(const struct lane *l, unsigned node)
+{
+    for (const struct batch *b = l->first; b; b = b->next)
+        if (b->sent && b->node->index != node)
+            return true;
+    return false;
+}
+
 // Sends what the lane may send.
 static void pump(struct lane *l)
 {
@@ -491,10 +499,11 @@ static void pump(struct lane *l)
             topics_refresh_soon(&c->topics);
         return;
     }
-    // A broker takes any first sequence of a producer that it does not know: none may overtake the head then.
-    unsigned most = l->careful ? 1 : LANE_IN_FLIGHT_MAX;
+    // A broker that does not know the producer can keep the order only among the batches that it is sent.
+    if (l->careful && is_under_way_elsewhere(l, (unsigned)leader))
+        return;
     // A broker remembers only that many batches, and the head may still wait at a former leader.
-    for (struct batch *b = l->first; b && l->sent_count < most; b = b->next)
+    for (struct batch *b = l->first; b && l->sent_count < LANE_IN_FLIGHT_MAX; b = b->next)
         if (!b->sent && b->ordinal - l->first->ordinal < LANE_IN_FLIGHT_MAX)
             send_batch(b, (unsigned)leader);
 }
