@@ -10,6 +10,17 @@ log_offset compaction_clean_offset(const struct partition_log *log)
     return plog__load(&log->clean_offset);
 }
 
+// A pass raises the gap limit before it changes a segment, and leaves out the active one.
+log_offset compaction_reach(const struct partition_log *log)
+{
+    const struct segment *active = plog__active(log);
+    log_offset done = compaction_clean_offset(log);
+    if (!active)
+        return done;
+    log_offset begun = log->loaded->gap_limit < active->base ? log->loaded->gap_limit : active->base;
+    return begun > done ? begun : done;
+}
+
 const char *compaction_failure(const struct partition_log *log)
 {
     const struct compaction_failure *f = log->loaded ? log->loaded->compaction_failure : NULL;

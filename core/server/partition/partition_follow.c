@@ -12,6 +12,7 @@
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
+#include "storage/compaction/compaction.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_prepare.h"
@@ -251,6 +252,35 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
     return err;
 }
 
+// Whether compaction may have dropped records in favour of those that a truncation has removed. `reach` is
+// from before the truncation.
+static bool lacks_replaced_records(const struct follow_step *f, const struct partition_cut *cut,
+                                   log_offset reach)
+{
+    const struct partition_state *s = &f->p->state;
+    return f->action->step == FOLLOWER_TRUNCATE && f->p->rules->log->cleanup_compact &&
+           s->log_start < s->log_end && s->log_end < reach && !partition_state_in_isr(s, s->self) &&
+           !is_compacted_away(f->p, f->action, cut->old_high_watermark);
+}
+
+// Truncates or restarts the log. A remainder that may lack records of the leader goes too.
+static int cut_back(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
+{
+    struct partition *p = f->p;
+    log_offset reach = compaction_reach(p->log);
+    int err = truncate_log(f, cut, why);
+    if (err != 0 || !lacks_replaced_records(f, cut, reach))
+        return err;
+    struct follower_action resync = follower_full_resync(
+        p->state.log_start, "its compaction has used records that the leader does not have");
+    resync.step = FOLLOWER_RESTART;
+    f->at->log_end = p->state.log_end;
+    struct follow_step second = *f;
+    second.action = &resync;
+    struct partition_cut remainder;
+    return truncate_log(&second, &remainder, why);
+}
+
 // Whether the action was decided for another state of the log. A diverged replica does nothing but a full
 // resync.
 static bool is_outdated(const struct partition *p, const struct follower_position *at,
@@ -306,7 +336,7 @@ static enum follow_result carry_out(struct follow_step *f, struct partition_cut 
 {
     struct partition *p = f->p;
     const struct follower_action *a = f->action;
-    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(f, cut, why);
+    int err = a->step == FOLLOWER_APPEND ? 0 : cut_back(f, cut, why);
     if (a->step == FOLLOWER_APPEND && a->records.len > 0)
         err = partition_append_in_steps_locked(p, a->records, f->now, append_step, f, why);
     else if (err == 0 && a->step != FOLLOWER_TRUNCATE)

@@ -152,3 +152,28 @@ def test_max_decompressed_message_bytes_limits_each_record(cluster):
         assert c.produce('t', packed([b'x' * 1000] * 100)) == (0, 0)
         assert c.produce('t', packed([b'x', b'x' * 20001]))[0] == wire.INVALID_RECORD
         assert c.end_offset('t') == 100
+
+
+@pytest.mark.parametrize('compacted_beyond', [True, False])
+def test_a_follower_gets_back_what_lost_records_had_replaced(cluster, compacted_beyond):
+    brokers = replicated.start(cluster, 2, extra=CLEANER)
+    brokers.create_topic('t', [[11, 12]], {'cleanup.policy': 'compact', 'max.compaction.lag.ms': 100})
+    brokers.wait_leader('t')
+    brokers.wait_isr('t', [11, 12])
+    table = write(brokers[11], 't', {}, count=100, keys=20)
+    wait_compacted(brokers[11], 't', table)
+    if not compacted_beyond:
+        alter(brokers[11], TOPIC, 't', 'max.compaction.lag.ms', '86400000')
+    brokers[12].stop()
+    lost = write(brokers[11], 't', dict(table), count=5, keys=20)
+    if compacted_beyond:
+        wait_compacted(brokers[11], 't', lost)
+    brokers[11].stop()
+    brokers[12].start()
+    kraft.admin(brokers[12].address, 'topics', 'elect', '--topic', 't', '--unclean')
+    brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    brokers[12].stop()
+    brokers.wait_leader('t')
+    assert dict(read(brokers[11], 't')) == table
+    assert ('copying the log again' in brokers[11].log_tail(1000)) == compacted_beyond
