@@ -260,7 +260,7 @@ static int read_batch(struct kept_seed *s, size_t *bytes, struct errmsg *msg)
         log_offset to = s->reader.hole.to < 0 || s->reader.hole.to > end ? end : s->reader.hole.to;
         if (to > s->next)
             meet_gap(s, to);
-    } else if (found != 0 || s->reader.next > end) {
+    } else if (found != 0 || batch_base_offset(b.data) >= end) {
         skip_to(s, end);
     } else if (s->reader.next > s->next) {
         skip_to(s, batch_base_offset(b.data));

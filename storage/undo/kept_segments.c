@@ -347,9 +347,10 @@ static int copy_batches(struct copying *c, struct segment_reader *r, const struc
         int found = segment_reader_next(r, &b);
         if (found == ERR_CORRUPT && r->hole.to >= 0 && r->hole.to <= c->part.end)
             continue;
-        if (s->is_sparse && (found == ERR_NOTFOUND || (found == 0 && r->next > s->end)))
+        bool is_beyond = found == 0 && batch_base_offset(b.data) >= s->end;
+        if (s->is_sparse && (found == ERR_NOTFOUND || is_beyond))
             c->part.end = s->end;
-        if (found != 0 || r->next > s->end)
+        if (found != 0 || is_beyond)
             break;
         if (r->next <= c->part.end)
             continue;

@@ -29,6 +29,8 @@ struct segment_files {
 void segment_files_fini(struct segment_files *list);
 
 // These append to the list, in order. The first takes a partition's directory, and the last needs no disk.
+// `committed` may lie inside a batch, which then counts: after a crash the high watermark can be the log
+// start.
 int segment_files_of_log(struct vfs *fs, const char *folder, log_offset committed, bool is_sparse,
                          struct segment_files *list);
 int segment_files_kept(struct log_dir *d, const struct kept_log_name *name, struct segment_files *list);

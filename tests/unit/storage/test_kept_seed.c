@@ -194,6 +194,31 @@ static int copy_and_build(struct scene *s, struct removed_ranges ranges)
     return rc;
 }
 
+// After a crash, a replica's high watermark can be a log start that lies inside a batch.
+static void a_batch_with_the_high_watermark_inside_counts_live_and_copied(void **state)
+{
+    static const struct batch_spec specs[] = {{.count = 3}};
+    const struct removed_ranges ranges = {1, {{0, 2}}};
+    for (int is_copied = 0; is_copied <= 1; is_copied++) {
+        struct scene s;
+        scene_init(&s, specs, 1);
+        struct segment_files files = live_files(&s);
+        files.items[0].end = 2;
+        if (is_copied) {
+            struct vfs *fs = log_dir_fs(s.store.dir);
+            struct vfs_file *file = NULL;
+            assert_int_equal(fs->ops->open(fs, files.items[0].path, VFS_READ, &file, NULL), 0);
+            assert_int_equal(kept_segment_copy(s.store.dir, &s.name, &files.items[0], file, &ranges, false),
+                             0);
+            vfs_file_unref(file);
+            segment_files_fini(&files);
+            assert_int_equal(segment_files_kept(s.store.dir, &s.name, &files), 0);
+        }
+        assert_int_equal(build(&s, files, ranges).reach, 2);
+        expect_records(&s, "0 1", 0);
+    }
+}
+
 // Whichever write or sync finds no space, the live log goes on, and a seed that is offered is whole.
 static void a_failed_copy_leaves_the_directory_working(void **state)
 {
@@ -237,6 +262,7 @@ TEST_GROUP("kept_seed")
         cmocka_unit_test(a_seed_has_every_run_that_its_files_have),
         cmocka_unit_test(a_damaged_segment_costs_only_its_own_records),
         cmocka_unit_test(linked_and_copied_seeds_have_the_same_batches),
+        cmocka_unit_test(a_batch_with_the_high_watermark_inside_counts_live_and_copied),
         cmocka_unit_test(a_failed_copy_leaves_the_directory_working),
         cmocka_unit_test(beyond_the_limit_the_shortest_range_is_forgotten),
     };
