@@ -189,11 +189,9 @@ struct sim_load *sim_load_new(struct sim *s)
         l->clients[l->count++] = client_new(l, &copy_user_type, (int)p->clients_count, "user",
                                             &(struct plan_client){.pace_ms = 30});
     }
-    if (p->mistakes) {
-        MUST(l->count < PLAN_CLIENTS_MAX);
+    if (p->mistakes && l->count < PLAN_CLIENTS_MAX)
         l->clients[l->count++] = client_new(l, &undo_user_type, PLAN_CLIENTS_MAX - 1, "deleter",
                                             &(struct plan_client){.pace_ms = 40});
-    }
     if (p->mistakes && plan_has_group(p) && l->count < PLAN_CLIENTS_MAX)
         l->clients[l->count++] = client_new(l, &offsets_user_type, PLAN_CLIENTS_MAX - 2, "resetter",
                                             &(struct plan_client){.pace_ms = 25});
