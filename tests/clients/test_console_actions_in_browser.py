@@ -206,12 +206,32 @@ def test_groups_clients_and_brokers(cluster, background):
         assert page.errors() == []
 
 
-def test_logins_and_acls(cluster, background):
+def start_with_logins(cluster):
     node = sasl.add_listeners(monitoring.enable(cluster.add(1), viewing.ACTIONS_ON), {
         **guarded.AUTHORIZER, 'super.users': 'User:ANONYMOUS;User:root', 'sasl.enabled.mechanisms': 'PLAIN',
         'listener.name.users.plain.sasl.jaas.config': guarded.jaas(['root', 'bob'])}, USERS='SASL_PLAINTEXT')
     node.format(cluster.cluster_id, '--standalone')
     replicated.Brokers([node.start()]).create_topic('orders', [[1]])
+    return node
+
+
+def test_a_late_refusal_does_not_end_a_newer_login(cluster, background):
+    with Console(background, start_with_logins(cluster)) as page:
+        page.visit('topics')
+        page.evaluate('(window.held = [], window.direct = fetch, window.fetch = (...request) => direct(...request).then('
+                      'answer => answer.ok ? answer : new Promise(release => held.push(() => release(answer)))), true)')
+        page.visit('acls')
+        until('a refusal', lambda: page.evaluate('held.length'))
+        page.open('Log in', 'header')
+        page.type(f'root\tpassword{ENTER}')
+        until('the login', lambda: page.texts('#viewer .name') == ['root'])
+        page.evaluate('held.forEach(release => release())')
+        page.open('Add an ACL')
+        assert page.texts('#viewer .name') == ['root'] and page.texts('dialog h2') != ['Log in']
+
+
+def test_logins_and_acls(cluster, background):
+    node = start_with_logins(cluster)
 
     def acls():
         return [(acl['principal'], acl['operation']) for acl in guarded.acls(node, 'list')]

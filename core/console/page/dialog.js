@@ -129,7 +129,7 @@ class ActionDialog {
     Object.assign(this.problem, {hidden: false, textContent: text});
     if (this.busy) this.problem.scrollIntoView({block: 'nearest'}); // but not while the viewer types
     if (error.code !== 'login_required') return;
-    viewer.remember(null);
+    viewer.expire(error);
     viewer.withLogin(() => this.update());
   }
 

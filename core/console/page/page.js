@@ -37,11 +37,12 @@ function button(label, action, attributes = {}) {
 
 // ---- requests
 
-// The node has answered, but not with what was asked for. `code` is the API's, or empty.
+// The node has answered, but not with what was asked for. `code` is the API's, or empty. `identity` is the request's.
 class Refusal extends Error {
-  constructor(code, message) {
+  constructor(code, message, identity) {
     super(message);
     this.code = code;
+    this.identity = identity;
   }
 }
 
@@ -51,7 +52,7 @@ async function request(path, query, identity = viewer.identity(), options = {}) 
   if (response.ok) return response;
   if (response.headers.get('Content-Type') !== 'application/json') throw new Refusal('', await response.text());
   const {error, message} = await response.json();
-  throw new Refusal(error, message);
+  throw new Refusal(error, message, identity);
 }
 const get = async (...args) => (await request(...args)).json();
 const explain = error => error instanceof Refusal ? error.message : 'This node does not answer.';

@@ -96,10 +96,17 @@ const viewer = {
 
   isObstacle: error => ['login_required', 'login_impossible', 'denied', 'records_off', 'no_authorizer'].includes(error.code),
 
+  // Forgets the login if the node has refused it. The answer to a request from before the login says nothing about it.
+  expire(error) {
+    const expired = error.code === 'login_required' && Boolean(this.login) && error.identity === this.identity();
+    if (expired) this.remember(null);
+    return expired;
+  },
+
   // One line, for a card among others.
   briefObstacle(error) {
     if (error.code !== 'login_required') return el('p', {class: 'empty'}, error.message);
-    if (this.login) this.remember(null);
+    this.expire(error);
     return el('p', {class: 'empty'}, 'This needs a login.\u2003', this.logInButton());
   },
 
@@ -107,10 +114,9 @@ const viewer = {
   obstacle(error, subject) {
     const titles = {login_required: `Log in to see ${subject}`, denied: `You may not see ${subject}`, records_off: 'Records are turned off',
       no_authorizer: 'Everybody may do everything'};
-    const expired = error.code === 'login_required' && this.login;
+    const expired = this.expire(error);
     const node = el('div', {class: 'blank'}, el('h3', {}, titles[error.code] ?? `This node cannot show ${subject}`),
       el('p', {}, expired ? 'Your session has ended.' : error.message));
-    if (expired) this.remember(null);
     if (error.code === 'login_required') {
       get('viewer', {}).then(ways => {
         node.append(this.form(ways));
