@@ -261,6 +261,18 @@ static void mark_acked(struct partition *p, struct append_entry *first, const st
     }
 }
 
+// What has refused a batch of this run may be over when the rest is appended.
+static void mark_followers_of_refused(const struct append_entry *first, struct append_entry *rest)
+{
+    bool has_refused = false;
+    for (const struct append_entry *e = first; e != rest; e = e->next) {
+        has_refused |= e->error != KE_NONE;
+    }
+    for (struct append_entry *e = rest; has_refused && e != NULL; e = e->next) {
+        e->follows_refused = e->marker == NULL;
+    }
+}
+
 // Moves *rest to the first batch that is not ready. `prepared`: the first one is written in any case.
 static int append_locked(struct partition *p, struct append_entry **rest, bool prepared, time_ms now,
                          struct wake_list *wl)
@@ -318,6 +330,9 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             partition_led_locked(p, s.written, s.has_marker ? 0 : s.written, now, wl);
         }
         mark_acked(p, first, *rest, now);
+    }
+    if (*rest != NULL) {
+        mark_followers_of_refused(first, *rest);
     }
     // A later batch of a producer must not be written after an earlier one has failed.
     for (; s.failed != KE_NONE && *rest != NULL; *rest = (*rest)->next) {
