@@ -137,8 +137,10 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
             return pause_with(FOLLOWER_REJECT, why, "the diverging epoch has no end offset");
         if (r->diverging_epoch >= at->last_epoch && r->diverging_end >= at->log_end)
             return pause_with(FOLLOWER_RETRY, why, "the diverging epoch leaves nothing to truncate");
-        return (struct follower_action){
-            .step = FOLLOWER_TRUNCATE, .epoch = r->diverging_epoch, .offset = r->diverging_end};
+        return (struct follower_action){.step = FOLLOWER_TRUNCATE,
+                                        .epoch = r->diverging_epoch,
+                                        .offset = r->diverging_end,
+                                        .log_start = r->log_start};
     }
     if (r->log_start > at->log_start && r->log_start > r->high_watermark)
         return pause_with(FOLLOWER_REJECT, why, "the leader's log start is above its high watermark");

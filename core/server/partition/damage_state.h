@@ -38,8 +38,9 @@ struct damage_state {
     struct given_up_range *given_up; // as the metadata has them; owned
     int32_t given_up_count;
 
-    const char *full_resync;        // why the follower waits for a full resync; NULL if it does not
-    log_offset leader_start;        // from where
+    const char *full_resync; // why the follower waits for a full resync; NULL if it does not
+    log_offset leader_start; // from where
+    log_offset diverges_at;  // where a truncation would have cut, if the resync is in its place; else 0
     leader_epoch full_resync_epoch; // of that request
 };
 

@@ -243,16 +243,24 @@ const char *partition_full_resync_reason_locked(const struct partition *p)
                                                                                        : NULL;
 }
 
-void partition_request_full_resync(struct partition *p, leader_epoch epoch, const struct follower_action *a)
+void partition_request_full_resync_locked(struct partition *p, leader_epoch epoch,
+                                          const struct follower_action *a, log_offset diverges_at)
 {
-    mutex_lock(&p->lock);
+    MUST_HOLD(&p->lock);
     if (p->state.epoch == epoch && partition_full_resync_reason_locked(p) == NULL) {
-        partition_report_loss_locked(p, p->state.log_end);
+        partition_report_loss_locked(p, diverges_at > 0 ? diverges_at : p->state.log_end);
         partition_wake_repairer_locked(p);
     }
     p->damage.full_resync = a->full_resync;
     p->damage.leader_start = a->offset;
+    p->damage.diverges_at = diverges_at;
     p->damage.full_resync_epoch = epoch;
+}
+
+void partition_request_full_resync(struct partition *p, leader_epoch epoch, const struct follower_action *a)
+{
+    mutex_lock(&p->lock);
+    partition_request_full_resync_locked(p, epoch, a, 0);
     mutex_unlock(&p->lock);
 }
 

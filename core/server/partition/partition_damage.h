@@ -40,6 +40,9 @@ void partition_wake_repairer_locked(struct partition *p);
 // Requests a full resync in `epoch`: the replica leaves the ISR, and the repairer takes over. Repeat it with
 // each response. An append withdraws it.
 void partition_request_full_resync(struct partition *p, leader_epoch epoch, const struct follower_action *a);
+// The same in place of a truncation at `diverges_at`.
+void partition_request_full_resync_locked(struct partition *p, leader_epoch epoch,
+                                          const struct follower_action *a, log_offset diverges_at);
 const char *partition_full_resync_reason_locked(const struct partition *p); // NULL: none is requested
 
 // Whether damage can be expected to go away: there are other replicas, and no attempt has failed yet.

@@ -6,6 +6,7 @@
 #include "core/base/prefetch.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_cut.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/mirror/partition_mirror.h"
@@ -171,10 +172,11 @@ static void report_truncation(struct partition *p, const struct follower_action 
 
 // The loss is reported after the cut, so that a report that is still unsent ends when the log has been
 // copied. A start may then report it too, so the checkpoints can wait: a restore resyncs thousands of logs at
-// once.
-static void report_resync(struct partition *p, const struct follower_action *a, struct partition_cut *cut)
+// once. The log lacks nothing when it reaches `end` again.
+static void report_resync(struct partition *p, const struct follower_action *a, struct partition_cut *cut,
+                          log_offset end)
 {
-    partition_report_loss_locked(p, cut->old_end);
+    partition_report_loss_locked(p, end);
     cut->checkpoint = CUT_CHECKPOINT_NONE;
     if (p->env != NULL)
         log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
@@ -220,6 +222,32 @@ static void store_removal(struct partition *p, const struct follower_action *a, 
         partition_store_removal_locked(p, REPORT_TRUNCATED, keep->offset, end);
 }
 
+// Whether compaction may have dropped records below `offset` in favour of later ones that the leader lacks.
+static bool would_lack_records(const struct partition *p, const struct follower_action *a, log_offset offset)
+{
+    const struct partition_state *s = &p->state;
+    bool leaves_records =
+        s->log_start < offset && a->epoch >= 0 && a->log_start >= 0 && a->log_start < offset;
+    return leaves_records && offset < compaction_reach(p->log, s->high_watermark) &&
+           !is_compacted_away(p, a, s->high_watermark);
+}
+
+// The log stays as it is until the resync, so every later fetch and start finds the divergence again.
+static int request_resync(const struct follow_step *f, log_offset diverges_at, struct errmsg *why)
+{
+    struct follower_action resync = follower_full_resync(
+        f->action->log_start, "its compaction has used records that the leader does not have");
+    partition_request_full_resync_locked(f->p, f->at->epoch, &resync, diverges_at);
+    return err_set(why, ERR_AGAIN, "%s", FOLLOW_AWAITS_RESYNC);
+}
+
+// Where the truncation would have cut that this action replaces; 0 if it replaces none.
+static log_offset replaced_truncation(const struct partition *p, const struct follower_action *a)
+{
+    bool is_requested = a->full_resync != NULL && partition_full_resync_reason_locked(p) != NULL;
+    return is_requested && !partition_has_diverged_locked(p) ? p->damage.diverges_at : 0;
+}
+
 static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
 {
     struct partition *p = f->p;
@@ -237,48 +265,29 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
         log_offset own_end;
         (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
         keep->offset = follower_truncation_offset(f->at, a, own_end);
+        if (would_lack_records(p, a, keep->offset))
+            return request_resync(f, keep->offset, why);
     }
     cut->keeps = keep->whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, keep)) ||
                  must_keep(p, a, keep->offset, &keep->reason);
     store_removal(p, a, keep);
+    log_offset diverges_at = replaced_truncation(p, a);
+    bool loses_committed = diverges_at > 0 && diverges_at < p->state.high_watermark;
+    if (loses_committed) {
+        keep->reason = ASIDE_COMMITTED;
+        partition_store_removal_locked(p, REPORT_TRUNCATED, diverges_at, p->state.high_watermark);
+    }
     int err = partition_cut_locked(p, cut, f->wl, why);
     if (cut->was_tried && a->full_resync != NULL)
-        report_resync(p, a, cut);
+        report_resync(p, a, cut, diverges_at > 0 ? diverges_at : cut->old_end);
     else if (cut->was_tried)
         report_truncation(p, a, cut);
+    if (loses_committed && p->state.log_end < cut->old_high_watermark)
+        partition_report_removal_locked(p, REPORT_TRUNCATED, diverges_at, cut->old_high_watermark);
     partition_drop_removal_locked(p, REPORT_TRUNCATED); // if the cut was given up
     if (err == 0 && keep->whole)
         partition_emptied_locked(p, cut->old_start, cut->old_high_watermark);
     return err;
-}
-
-// Whether compaction may have dropped records in favour of those that a truncation has removed. `reach` is
-// from before the truncation.
-static bool lacks_replaced_records(const struct follow_step *f, const struct partition_cut *cut,
-                                   log_offset reach)
-{
-    const struct partition_state *s = &f->p->state;
-    return f->action->step == FOLLOWER_TRUNCATE && f->p->rules->log->cleanup_compact &&
-           s->log_start < s->log_end && s->log_end < reach && !partition_state_in_isr(s, s->self) &&
-           !is_compacted_away(f->p, f->action, cut->old_high_watermark);
-}
-
-// Truncates or restarts the log. A remainder that may lack records of the leader goes too.
-static int cut_back(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
-{
-    struct partition *p = f->p;
-    log_offset reach = compaction_reach(p->log);
-    int err = truncate_log(f, cut, why);
-    if (err != 0 || !lacks_replaced_records(f, cut, reach))
-        return err;
-    struct follower_action resync = follower_full_resync(
-        p->state.log_start, "its compaction has used records that the leader does not have");
-    resync.step = FOLLOWER_RESTART;
-    f->at->log_end = p->state.log_end;
-    struct follow_step second = *f;
-    second.action = &resync;
-    struct partition_cut remainder;
-    return truncate_log(&second, &remainder, why);
 }
 
 // Whether the action was decided for another state of the log. A diverged replica does nothing but a full
@@ -336,7 +345,7 @@ static enum follow_result carry_out(struct follow_step *f, struct partition_cut 
 {
     struct partition *p = f->p;
     const struct follower_action *a = f->action;
-    int err = a->step == FOLLOWER_APPEND ? 0 : cut_back(f, cut, why);
+    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(f, cut, why);
     if (a->step == FOLLOWER_APPEND && a->records.len > 0)
         err = partition_append_in_steps_locked(p, a->records, f->now, append_step, f, why);
     else if (err == 0 && a->step != FOLLOWER_TRUNCATE)

@@ -10,9 +10,11 @@ enum follow_result {
     FOLLOW_READY,       // fetch at the position
     FOLLOW_UNFLUSHED,   // flush first, for flush.messages or a move: a fetch acknowledges the records
     FOLLOW_WOULD_BLOCK, // nothing was done: call partition_follow_blocking on a pool
-    FOLLOW_FAILED,      // the disk is full or offline; `why` is set
+    FOLLOW_FAILED,      // the disk is full or offline, or a full resync is due; `why` is set
     FOLLOW_STALE,       // the partition is deleted, or no longer follows in at->epoch
 };
+
+#define FOLLOW_AWAITS_RESYNC "the log must be copied again, once the leader's has been read and found intact"
 
 // Reads where to fetch in at->epoch.
 enum follow_result partition_follow_position(struct partition *p, struct follower_position *at,

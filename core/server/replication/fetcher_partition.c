@@ -335,7 +335,7 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
         break;
     case FOLLOWER_FULL_RESYNC:
         partition_request_full_resync(e->partition, e->at.epoch, a);
-        followed__retry(e, "the log must be copied again, once the leader's has been read and found intact");
+        followed__retry(e, FOLLOW_AWAITS_RESYNC);
         break;
     case FOLLOWER_TIER_RESYNC:
         resync_from_tier(e);

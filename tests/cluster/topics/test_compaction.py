@@ -177,3 +177,5 @@ def test_a_follower_gets_back_what_lost_records_had_replaced(cluster, compacted_
     brokers.wait_leader('t')
     assert dict(read(brokers[11], 't')) == table
     assert ('copying the log again' in brokers[11].log_tail(1000)) == compacted_beyond
+    kraft.wait_for('the loss', lambda: 'cause=truncated broker=11 from=100 to=105' in brokers.controllers[0].log_tail(1000))
+    assert files(brokers[11], 't', '*committed*')
