@@ -19,6 +19,7 @@
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
+#include "core/server/request/refused_batches.h"
 #include "tests/unit/core/model/model.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
@@ -52,6 +53,10 @@ struct sent {
     unsigned topic, part; // where to
     struct stored batch;  // what; `base` is not known yet
 };
+struct refused {
+    struct sent sent;
+    mono_us when;
+};
 struct trial {
     struct fixture f;            // the broker
     struct client *c;            // connection to it
@@ -61,6 +66,9 @@ struct trial {
     uint32_t changed;            // topics of the change under way, as bits
     struct sent sent[PIPELINE_MAX * REQUEST_BATCHES];
     unsigned sent_count;
+    struct refused refused[STEPS * PIPELINE_MAX * REQUEST_BATCHES]; // on this connection, oldest first
+    unsigned refused_count;
+    unsigned refused_before; // of them, those from before the requests under way
 };
 
 static struct lm_run *run;                                // the seed of this process
@@ -163,6 +171,35 @@ static struct verdict judge(const struct part *p, const struct stored *b)
     if (b->first == (b->epoch > last->epoch ? 0 : last->last + 1))
         return append;
     return (struct verdict){KE_OUT_OF_ORDER_SEQUENCE_NUMBER, false, false, -1};
+}
+
+static bool knows(const struct part *p, int64_t producer)
+{
+    for (unsigned i = 0; i < p->count; i++)
+        if (p->log[i].producer == producer)
+            return true;
+    return false;
+}
+
+// Whether the first batch of a producer has to wait for one that was refused. Among requests that are sent at
+// once, that depends on how they are split into turns.
+enum wait { WAITS_NEVER, WAITS_PERHAPS, WAITS };
+
+static enum wait judge_first(const struct sent *s)
+{
+    for (unsigned i = trial->refused_count; i-- > 0;) {
+        const struct refused *r = &trial->refused[i];
+        if (r->sent.topic != s->topic || r->sent.part != s->part)
+            continue;
+        if (i >= trial->refused_before)
+            return WAITS_PERHAPS;
+        if (r->sent.batch.producer != s->batch.producer || r->sent.batch.epoch != s->batch.epoch)
+            continue;
+        if (r->sent.batch.first >= s->batch.first)
+            return WAITS_NEVER;
+        return world_now(trial->f.world) - r->when < REFUSED_BATCHES_US - 1000000 ? WAITS : WAITS_PERHAPS;
+    }
+    return WAITS_NEVER;
 }
 
 static const struct stored *newest_of(const struct part *p, unsigned topic, unsigned part, int64_t producer)
@@ -272,6 +309,12 @@ static void take_answer(const struct sent *s, int16_t error, log_offset base)
     struct verdict v = {KE_UNKNOWN_TOPIC_OR_PARTITION, false, false, -1};
     if (t->exists)
         v = judge(p, &s->batch);
+    bool is_first = v.append && s->batch.producer >= 0 && !knows(p, s->batch.producer);
+    enum wait wait = is_first ? judge_first(s) : WAITS_NEVER;
+    if (wait == WAITS || (wait == WAITS_PERHAPS && error == KE_NOT_ENOUGH_REPLICAS))
+        v = (struct verdict){KE_NOT_ENOUGH_REPLICAS, false, false, -1};
+    if (error != KE_NONE)
+        trial->refused[trial->refused_count++] = (struct refused){*s, world_now(trial->f.world)};
     bool forgotten = v.either && error == KE_OUT_OF_ORDER_SEQUENCE_NUMBER;
     LM_CHECK(
         run, "sequences-follow", forgotten || (error == v.error && base == v.base),
@@ -291,6 +334,7 @@ static void produce(void)
 {
     unsigned counts[PIPELINE_MAX], requests = 1 + (unsigned)pick(PIPELINE_MAX), at = 0;
     trial->sent_count = 0;
+    trial->refused_before = trial->refused_count;
     for (unsigned i = 0; i < requests; i++)
         counts[i] = send_request((unsigned)pick(TOPICS));
     for (unsigned i = 0; i < requests; i++) {
@@ -347,6 +391,7 @@ static void start_again(void)
     remove_or_make(NULL); // while it is down
     fixture_restart(&trial->f, clean);
     trial->c = fixture_connect(&trial->f, 0);
+    trial->refused_count = 0;
     for (unsigned i = 0; i < TOPICS; i++)
         for (unsigned k = 0; k < PARTITIONS; k++)
             trial->topics[i].part[k].before_start = trial->topics[i].part[k].count;
