@@ -47,8 +47,7 @@ class Application:
 
     def __init__(self, brokers, **settings):
         self.read = []
-        self.settings = {'bootstrap.servers': brokers.bootstrap, 'group.id': GROUP, 'log_level': 0, 'fetch.wait.max.ms': 20,
-                         'session.timeout.ms': 20000, **settings}  # a LeaveGroup that meets a failover is not repeated
+        self.settings = {'bootstrap.servers': brokers.bootstrap, 'group.id': GROUP, 'log_level': 0, 'fetch.wait.max.ms': 20, **settings}
 
     @contextlib.contextmanager
     def running(self, topics=(TOPIC,), reset='latest'):
@@ -62,7 +61,7 @@ class Application:
         def has_all():
             self.read += [m.value() for m in consumer.consume(1000, 0.05) if not m.error()]
             return wanted <= set(self.read)
-        kraft.wait_for('every acknowledged record', has_all, 40)
+        kraft.wait_for('every acknowledged record', has_all, 70)  # a member whose leave met a failover stays for 45 s
 
     def work(self, load, **options):
         load.wait_for_more()
