@@ -265,11 +265,12 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
         log_offset own_end;
         (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
         keep->offset = follower_truncation_offset(f->at, a, own_end);
-        if (would_lack_records(p, a, keep->offset))
-            return request_resync(f, keep->offset, why);
     }
-    cut->keeps = keep->whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, keep)) ||
-                 must_keep(p, a, keep->offset, &keep->reason);
+    // In a mirror's cut, the leader has decided whether the log is copied anew.
+    bool is_mirror_cut = !keep->whole && p->mirror != NULL && partition_mirror_keeps_locked(p, keep);
+    if (!keep->restart && !is_mirror_cut && would_lack_records(p, a, keep->offset))
+        return request_resync(f, keep->offset, why);
+    cut->keeps = keep->whole || is_mirror_cut || must_keep(p, a, keep->offset, &keep->reason);
     store_removal(p, a, keep);
     log_offset diverges_at = replaced_truncation(p, a);
     bool loses_committed = diverges_at > 0 && diverges_at < p->state.high_watermark;

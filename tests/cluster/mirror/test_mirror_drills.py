@@ -6,9 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import monitoring
 import pytest
+import replicated
 import txn_wire
 from confluent_kafka import Consumer, KafkaException, TopicPartition
-from sites import SINGLE, Site, until, wait_equal
+from sites import SINGLE, Site, keyed, until, wait_equal
 from test_mirror_owners import config, principals, wait_listed, wait_whole_round
 
 pytestmark = pytest.mark.slow
@@ -338,3 +339,22 @@ def test_a_planned_switch_during_a_drill_takes_the_newest_offsets_along(east, we
     west.admin('mirror', 'reverse', 'moved', '--topics', 'moved-in')
     assert (west.committed('moved', 'moved-in'), west.committed('moved-new', 'moved-in')) == (5, 4)
     west.admin('mirror', 'discard', 'moved')
+
+
+def test_a_follower_only_truncates_the_drill_of_a_copy_that_came_compacted(east, cluster):
+    east.create_topic('sparse', [[1]], {'cleanup.policy': 'compact', 'max.compaction.lag.ms': 50})
+    for key in b'first', b'twice', b'twice':
+        east.produce('sparse', keyed(key, b'real'))
+    until('the compaction', lambda: len(east.values('sparse')) == 2)
+    east.admin('topics', 'alter', 'sparse', '-c', 'max.compaction.lag.ms=86400000')
+    standby = Site(replicated.start(cluster, 2, extra=SINGLE).nodes)
+    standby.mirror('sparse', east, '--replication-factor', '2')
+    wait_equal(east, standby, 'sparse')
+    standby.admin('mirror', 'drill', 'sparse')
+    for _ in range(2):
+        standby.produce('sparse', keyed(b'first', b'test'))
+    standby.admin('mirror', 'discard', 'sparse')
+    east.produce('sparse', keyed(b'later', b'real'))
+    wait_equal(east, standby, 'sparse')
+    standby.wait_equal('sparse', [11, 12])
+    assert not any('copying the log again' in node.log_tail(1000) for node in standby.nodes)
