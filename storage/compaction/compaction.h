@@ -44,6 +44,9 @@ struct compaction_options {
     size_t buffer_bytes;              // size of reads and writes
     uint64_t seed;                    // of the key hashes
     int64_t retry_ms;                 // wait after a failure; doubles with each further one
+    // Sees a step's `replaced` under both locks, so before the log can be taken away. May be NULL.
+    void (*swapped)(void *data, const struct plog_doomed *replaced);
+    void *data;
 };
 // Starts the pass that compaction_is_due has planned, without giving up the owner's lock in between.
 struct compaction *compaction_begin(const struct compaction_plan *plan, const struct compaction_options *o);

@@ -270,6 +270,8 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     mutex_lock(c->options.lock);
     fresh->pin = NULL;
     segment_index_drop(fresh);
+    if (rc == 0 && c->options.swapped)
+        c->options.swapped(c->options.data, replaced);
     mutex_unlock(c->options.lock);
     struct plog_owner owner = {c->options.io_lock, c->options.lock, c->options.log};
     if (rc == 0 && had_holes) // an outdated file only makes each load read the segment

@@ -35,14 +35,15 @@ struct doomed {
     mono_us due;         // when
     bool has_failed;     // so `due` holds on a full disk too
 
-    struct plog_doomed files;    // segments; count 0: a partition's directory instead
-    struct segments_owner owner; // of those segments
-    int64_t rest_ms;             // of their delay, once REMOVED_GRACE_MS are over
-    struct log_dir *dir;         // where that is; NULL for segments
-    char *topic;                 // whose; own copy
-    partition_id partition;      // "
-    int64_t bytes;               // of that directory
-    char uuid_text[33];          // as plog_delete was given it
+    struct plog_doomed files;        // segments; count 0: a partition's directory instead
+    struct doomed_segments segments; // the same, for an undo
+    int64_t grace_ms;                // after which an undo looks at them again; 0 never
+    int64_t rest_ms;                 // of their delay, once that is over
+    struct log_dir *dir;             // where that is; NULL for segments
+    char *topic;                     // whose; own copy
+    partition_id partition;          // "
+    int64_t bytes;                   // of that directory
+    char uuid_text[33];              // as plog_delete was given it
 };
 
 // A partition of a stalled directory that is no longer in the table.
@@ -121,8 +122,10 @@ bool flusher_flush_together(struct flusher *f, struct partition *const *partitio
 bool replica_removal_due(struct replica_manager *m);
 void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks
 void replica_doomed_free(struct doomed *d);          // not its segments
-// With no lock held. Blocks.
-void replica_doom_segments(struct replica_manager *m, struct partition *p, struct plog_doomed *files);
+// The first takes over the lists of `files`. It needs p->lock, and the io_lock under which they left the log.
+// The second must follow, with no lock held, and blocks.
+struct doomed *replica_doom_begin_locked(struct partition *p, const struct plog_doomed *files);
+void replica_doom_finish(struct replica_manager *m, struct doomed *d);
 // What plog_delete has left of a partition.
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
                             partition_id partition, const char uuid_text[33], int64_t delay_ms,

@@ -283,6 +283,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     while (m->doomed != NULL) { // what is left is removed at the next start
         struct doomed *d = m->doomed;
         m->doomed = d->next;
+        replica_removed_unwatch(m->env, &d->segments);
         plog_doomed_fini(&d->files);
         replica_doomed_free(d);
     }

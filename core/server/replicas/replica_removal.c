@@ -17,19 +17,26 @@ static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)
     mutex_unlock(&m->lock);
 }
 
-void replica_doom_segments(struct replica_manager *m, struct partition *p, struct plog_doomed *files)
+struct doomed *replica_doom_begin_locked(struct partition *p, const struct plog_doomed *files)
 {
+    MUST_HOLD(&p->io_lock);
+    MUST_HOLD(&p->lock);
     struct doomed *d = mem_zalloc(sizeof *d);
     d->files = *files;
-    *files = (struct plog_doomed){0};
-    mutex_lock(&p->lock);
-    d->owner = (struct segments_owner){p->topic_id, p->index, p->dir, p->state.log_start, 0};
-    bool is_tiered = p->rules->tier.enabled;
-    mutex_unlock(&p->lock);
-    (void)replica_removed_keep(m->env, &d->owner, &d->files);
-    bool has_grace = !is_tiered && replica_removed_undo_ms(m->env) > 0;
-    d->rest_ms = has_grace ? d->files.delay_ms - REMOVED_GRACE_MS : 0;
-    doom(m, d, has_grace ? REMOVED_GRACE_MS : d->files.delay_ms);
+    d->segments = (struct doomed_segments){.owner = {p->topic_id, p->index, p->dir, p->state.log_start},
+                                           .files = &d->files};
+    if (!p->rules->tier.enabled && replica_removed_undo_ms(p->env) > 0) {
+        d->grace_ms = REMOVED_GRACE_MS;
+        d->rest_ms = files->delay_ms - REMOVED_GRACE_MS;
+    }
+    replica_removed_watch(p->env, &d->segments);
+    return d;
+}
+
+void replica_doom_finish(struct replica_manager *m, struct doomed *d)
+{
+    (void)replica_removed_keep(m->env, &d->segments);
+    doom(m, d, d->grace_ms > 0 ? d->grace_ms : d->files.delay_ms);
 }
 
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
@@ -46,9 +53,10 @@ void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, cons
 }
 
 // False: it has to be tried again.
-static bool remove_doomed(struct doomed *d)
+static bool remove_doomed(struct replica_manager *m, struct doomed *d)
 {
     if (d->dir == NULL) {
+        replica_removed_unwatch(m->env, &d->segments);
         plog_doomed_remove(&d->files);
         return true;
     }
@@ -71,13 +79,14 @@ struct removal {
 // segments have yet to wait.
 static bool review_segments(struct replica_manager *m, struct doomed *d)
 {
-    struct partition *p = replica_manager_find(m, &d->owner.topic, d->owner.index);
-    if (p != NULL && p->dir == d->owner.dir) {
-        bool is_done = replica_removed_keep(m->env, &d->owner, &d->files);
+    const struct segments_owner *owner = &d->segments.owner;
+    struct partition *p = replica_manager_find(m, &owner->topic, owner->index);
+    if (p != NULL && p->dir == owner->dir) {
+        bool is_done = replica_removed_keep(m->env, &d->segments);
         d->rest_ms = is_done || d->rest_ms > 0 ? d->rest_ms : REMOVED_GRACE_MS;
     }
     partition_unref(p);
-    return d->rest_ms > 0 && d->owner.dir != NULL && !log_dir_is_full(d->owner.dir);
+    return d->rest_ms > 0 && owner->dir != NULL && !log_dir_is_full(owner->dir);
 }
 
 static void remove_cb(void *data, unsigned thread)
@@ -95,7 +104,7 @@ static void remove_cb(void *data, unsigned thread)
             int64_t rest_ms = d->rest_ms;
             d->rest_ms = 0;
             doom(r->manager, d, rest_ms);
-        } else if (remove_doomed(d)) {
+        } else if (remove_doomed(r->manager, d)) {
             if (d->dir != NULL) {
                 replica_dir_of(r->manager->env, d->dir)->releasing -= d->bytes;
             }

@@ -42,6 +42,7 @@ struct worker {
     struct partition *partition; // one reference
     struct compaction_options options;
     struct compaction *pass; // NULL before the first step and after the last
+    struct doomed *replaced; // by the step that runs
     char *topic;             // for log lines; owned
     mono_us started;         // when the pass began
     uint64_t step_bytes;     // of the next step
@@ -109,6 +110,12 @@ static bool is_due_locked(struct partition *p, time_ms now, struct compaction_pl
 
 // ---- a pass, on the pool --------------------------------------------------------------------------------
 
+static void swapped_cb(void *data, const struct plog_doomed *replaced)
+{
+    struct worker *w = data;
+    w->replaced = replica_doom_begin_locked(w->partition, replaced);
+}
+
 static bool begin_pass(struct worker *w, struct node *node)
 {
     struct partition *p = w->partition;
@@ -116,6 +123,8 @@ static bool begin_pass(struct worker *w, struct node *node)
     w->options.io_lock = &p->io_lock;
     w->options.lock = &p->lock;
     w->options.log = &p->log;
+    w->options.swapped = swapped_cb;
+    w->options.data = w;
     w->options.seed = node_random_u64(node);
     w->started = node_clock(node);
     mutex_lock(&p->io_lock);
@@ -161,7 +170,7 @@ static struct task_next pass_step(struct task *t)
     bool begun = w->pass != NULL || begin_pass(w, m->env->node);
     w->result = begun ? compaction_step(w->pass, w->step_bytes, &step, &why) : ERR_CANCELED;
     if (step.replaced.count > 0) {
-        replica_doom_segments(m, w->partition, &step.replaced);
+        replica_doom_finish(m, w->replaced);
     }
     if (begun && w->result != ERR_AGAIN) {
         end_pass(w, m->env->broker, why.text);

@@ -57,11 +57,12 @@ void replica_retain(struct replica_manager *m, struct partition *p)
             (void)plog_note_start(p->log, &p->lock);
         }
     }
+    struct doomed *doomed = files.count > 0 ? replica_doom_begin_locked(p, &files) : NULL;
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     wake_list_send(&wl);
-    if (files.count > 0) {
-        replica_doom_segments(m, p, &files);
+    if (doomed != NULL) {
+        replica_doom_finish(m, doomed);
     }
 }
 

@@ -47,10 +47,11 @@ struct replica_removed {
     const struct image *image;   // that is being applied, or was last; NULL before the first
     bool is_applying;            // the former
     bool was_asked;              // meanwhile, for the applied one
-    uint64_t version;            // rises when a removal changes
+    uint64_t version;            // rises from 1 when a removal changes
     struct known_removal *known; // oldest first
     size_t known_count;
     struct hmap range_ends; // key_of() -> struct range_end
+    struct list watched;    // of struct doomed_segments, newest first
     struct list copies;
     unsigned copies_count;
 };
@@ -332,28 +333,98 @@ static bool keep_segment(const struct broker_env *env, const struct removals *al
     return err != ERR_BUSY;
 }
 
-bool replica_removed_keep(const struct broker_env *env, struct segments_owner *owner,
-                          const struct plog_doomed *doomed)
+// False: try again.
+static bool keep_segments(const struct broker_env *env, const struct removals *all,
+                          const struct segments_owner *owner, const struct segment_files *files)
+{
+    bool is_done = true;
+    replica_kept_hold_expiry(env->removed_records->manager, true);
+    for (size_t i = 0; i < files->count; i++)
+        is_done &= keep_segment(env, all, owner, &files->items[i]);
+    replica_kept_hold_expiry(env->removed_records->manager, false);
+    return is_done;
+}
+
+void replica_removed_watch(const struct broker_env *env, struct doomed_segments *doomed)
 {
     struct replica_removed *r = env->removed_records;
     mutex_lock(&r->lock);
-    bool is_news = owner->seen != r->version;
-    owner->seen = r->version;
+    list_add_head(&r->watched, &doomed->link);
     mutex_unlock(&r->lock);
-    if (!is_news || owner->dir == NULL || log_dir_is_offline(owner->dir) || log_dir_is_full(owner->dir))
+}
+
+void replica_removed_unwatch(const struct broker_env *env, struct doomed_segments *doomed)
+{
+    struct replica_removed *r = env->removed_records;
+    mutex_lock(&r->lock);
+    list_remove(&doomed->link);
+    mutex_unlock(&r->lock);
+}
+
+static bool keep_doomed(const struct broker_env *env, const struct doomed_segments *doomed)
+{
+    const struct segments_owner *owner = &doomed->owner;
+    if (owner->dir == NULL || log_dir_is_offline(owner->dir) || log_dir_is_full(owner->dir))
         return true;
     struct removals all = replica_removals_of(env, owner->topic);
     struct segment_files files = {0};
     if (all.count > 0)
-        segment_files_doomed(doomed, &files);
-    replica_kept_hold_expiry(r->manager, true);
-    for (size_t i = 0; i < files.count; i++)
-        if (!keep_segment(env, &all, owner, &files.items[i]))
-            owner->seen = 0;
-    replica_kept_hold_expiry(r->manager, false);
+        segment_files_doomed(doomed->files, &files);
+    bool is_done = keep_segments(env, &all, owner, &files);
     segment_files_fini(&files);
     replica_removals_fini(&all);
-    return owner->seen != 0;
+    return is_done;
+}
+
+bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *doomed)
+{
+    struct replica_removed *r = env->removed_records;
+    mutex_lock(&r->lock);
+    uint64_t version = r->version;
+    bool is_news = doomed->seen != version;
+    doomed->seen = is_news ? 0 : version;
+    mutex_unlock(&r->lock);
+    if (is_news && !keep_doomed(env, doomed))
+        return false;
+    mutex_lock(&r->lock);
+    doomed->seen = version;
+    mutex_unlock(&r->lock);
+    return true;
+}
+
+static bool is_of_partition(const struct doomed_segments *doomed, struct uuid topic, partition_id index)
+{
+    return doomed->owner.index == index && uuid_equal(doomed->owner.topic, topic);
+}
+
+bool replica_removed_is_keeping(const struct broker_env *env, struct uuid topic, partition_id index)
+{
+    struct replica_removed *r = env->removed_records;
+    bool found = false;
+    mutex_lock(&r->lock);
+    LIST_FOR_EACH(it, &r->watched)
+    {
+        const struct doomed_segments *doomed = LIST_ENTRY(it, struct doomed_segments, link);
+        found |= doomed->seen == 0 && is_of_partition(doomed, topic, index);
+    }
+    mutex_unlock(&r->lock);
+    return found;
+}
+
+// Appends the doomed segments that an event may still need. Compaction reuses names, so the newest come
+// first. Another thread may be moving the same files: the slower one finds them gone.
+static void list_doomed(struct replica_removed *r, const struct segments_owner *owner,
+                        struct segment_files *out)
+{
+    mutex_lock(&r->lock);
+    LIST_FOR_EACH(it, &r->watched)
+    {
+        const struct doomed_segments *doomed = LIST_ENTRY(it, struct doomed_segments, link);
+        if (doomed->seen != r->version && doomed->owner.dir == owner->dir &&
+            is_of_partition(doomed, owner->topic, owner->index))
+            segment_files_doomed(doomed->files, out);
+    }
+    mutex_unlock(&r->lock);
 }
 
 // broker_env.keep_removed. A restored copy may be of another history.
@@ -363,16 +434,18 @@ static void keep_log_locked(struct partition *p, log_offset log_start)
     if (p->log == NULL || log_dir_is_offline(plog_dir(p->log)) || !partition_is_settled(p))
         return;
     struct removals all = replica_removals_of(p->env, p->topic_id);
-    struct segments_owner owner = {p->topic_id, p->index, plog_dir(p->log), log_start, 0};
-    struct segment_files files = {0};
-    char folder[LAYOUT_PATH_BYTES];
-    plog_path(p->log, folder, sizeof folder);
-    if (all.count > 0)
+    if (all.count > 0) {
+        struct segments_owner owner = {p->topic_id, p->index, plog_dir(p->log), log_start};
+        struct segment_files files = {0};
+        char folder[LAYOUT_PATH_BYTES];
+        plog_path(p->log, folder, sizeof folder);
+        if (!log_dir_is_full(owner.dir))
+            list_doomed(p->env->removed_records, &owner, &files);
         (void)segment_files_of_log(p->env->vfs, folder, p->state.high_watermark,
                                    plog_may_be_compacted(p->log), &files);
-    for (size_t i = 0; i < files.count; i++)
-        (void)keep_segment(p->env, &all, &owner, &files.items[i]);
-    segment_files_fini(&files);
+        (void)keep_segments(p->env, &all, &owner, &files);
+        segment_files_fini(&files);
+    }
     replica_removals_fini(&all);
 }
 
@@ -453,8 +526,10 @@ void replica_removed_open(struct replica_manager *m)
 {
     struct replica_removed *r = mem_zalloc(sizeof *r);
     r->manager = m;
+    r->version = 1;
     mutex_init(&r->lock, LOCK_LEAF);
     hmap_init(&r->range_ends, HMAP_U64);
+    list_init(&r->watched);
     list_init(&r->copies);
     m->env->removed_records = r;
     m->env->keep_removed = keep_log_locked;

@@ -8,6 +8,7 @@
 #ifndef KRAFT_SERVER_REPLICA_REMOVED_H
 #define KRAFT_SERVER_REPLICA_REMOVED_H
 
+#include "core/base/list.h"
 #include "core/controller/undo/removal.h"
 #include "core/metadata/delta.h"
 
@@ -55,12 +56,24 @@ struct segments_owner {
     partition_id index;
     struct log_dir *dir;
     log_offset log_start;
-    uint64_t seen; // the history as of the last call; 0 before the first
 };
+// Segments that have left their log, but still lie in its directory.
+struct doomed_segments {
+    struct segments_owner owner;
+    const struct plog_doomed *files;
+    // Private to replica_removed.c.
+    struct list_node link;
+    uint64_t seen; // the history for which all that is needed has been taken; 0 while that is under way
+};
+// Between these two calls, a log that leaves first hands over those of the segments that an event needs.
+// Make the first before releasing the io_lock under which they left the log.
+void replica_removed_watch(const struct broker_env *env, struct doomed_segments *doomed);
+void replica_removed_unwatch(const struct broker_env *env, struct doomed_segments *doomed);
 // Takes the segments that an event needs, unless the history is as it was. With no lock held. Blocks.
 // False: descriptors were short, so the segments must stay for another call.
-bool replica_removed_keep(const struct broker_env *env, struct segments_owner *owner,
-                          const struct plog_doomed *doomed);
+bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *doomed);
+// Whether segments of this partition may be on their way into a kept log.
+bool replica_removed_is_keeping(const struct broker_env *env, struct uuid topic, partition_id index);
 // Makes one of the copies that wait. False: there is none. One thread at a time. Blocks.
 bool replica_removed_copy(const struct broker_env *env);
 

@@ -236,10 +236,11 @@ static bool begin_seed(struct removal_work *w, const struct event *e, partition_
         return false;
     struct sources found = {0};
     find_live(w, &name, removed_ranges_end(ranges), &found);
+    bool is_keeping = replica_removed_is_keeping(w->manager->env, e->topic_id, index);
     find_kept(w, &name, &found);
     mono_us waited = node_clock(w->manager->env->node) - s->began;
     bool lacks = segment_files_first_lack(&found.files, ranges) != RANGE_OPEN;
-    bool waits = (lacks && found.is_replica && waited < SEGMENTS_WAIT_US) ||
+    bool waits = is_keeping || (lacks && found.is_replica && waited < SEGMENTS_WAIT_US) ||
                  (!lacks && found.has_open_transaction && waited < TRANSACTION_WAIT_US);
     s->reason = found.has_open_transaction ? OBSTACLE_TRANSACTION : OBSTACLE_NONE;
     s->reason = found.is_incomplete ? OBSTACLE_DISK : s->reason;
