@@ -499,7 +499,8 @@ static void pump(struct lane *l)
             topics_refresh_soon(&c->topics);
         return;
     }
-    // A broker that does not know the producer can keep the order only among the batches that it is sent.
+    // Like librdkafka, it waits for a former leader's answers: a broker that does not know the producer can
+    // keep the order only among the batches that it is sent.
     if (l->careful && is_under_way_elsewhere(l, (unsigned)leader))
         return;
     // A broker remembers only that many batches, and the head may still wait at a former leader.
