@@ -217,7 +217,14 @@ def test_rows_are_sorted_by_value(scene):
     assert 'one of TOPIC, PARTITIONS' in scene.run('topics list --sort colour', 2).stderr
 
 
-def test_json_is_sorted_by_columns_that_only_the_table_has(scene):
+@pytest.fixture
+def idle_client(scene):
+    with wire.Client(scene.nodes[0].port) as client:
+        client.end_offset('small')
+        yield client
+
+
+def test_json_is_sorted_by_columns_that_only_the_table_has(scene, idle_client):
     for name, size in ('a', 500), ('b', 5), ('c', 50):
         scene.run(f'produce {LONG} --client-id {name}', text='x' * size)
     for command, column, key in (('topics list', 'size', 'bytes'), ('brokers list', 'uptime', 'uptime_ms'), ('clients list', 'idle', 'idle_ms'),
