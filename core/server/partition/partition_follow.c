@@ -229,7 +229,8 @@ static bool would_lack_records(const struct partition *p, const struct follower_
     bool leaves_records =
         s->log_start < offset && a->epoch >= 0 && a->log_start >= 0 && a->log_start < offset;
     return leaves_records && offset < compaction_reach(p->log, s->high_watermark) &&
-           !is_compacted_away(p, a, s->high_watermark);
+           !is_compacted_away(p, a, s->high_watermark) &&
+           !(p->mirror != NULL && partition_mirror_discards_drill_locked(p, a->offset));
 }
 
 // The log stays as it is until the resync, so every later fetch and start finds the divergence again.
@@ -265,17 +266,16 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
         log_offset own_end;
         (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
         keep->offset = follower_truncation_offset(f->at, a, own_end);
+        if (would_lack_records(p, a, keep->offset))
+            return request_resync(f, keep->offset, why);
     }
-    // In a mirror's cut, the leader has decided whether the log is copied anew.
     bool is_mirror_cut = !keep->whole && p->mirror != NULL && partition_mirror_keeps_locked(p, keep);
-    if (!keep->restart && !is_mirror_cut && would_lack_records(p, a, keep->offset))
-        return request_resync(f, keep->offset, why);
     cut->keeps = keep->whole || is_mirror_cut || must_keep(p, a, keep->offset, &keep->reason);
     store_removal(p, a, keep);
     log_offset diverges_at = replaced_truncation(p, a);
     bool loses_committed = diverges_at > 0 && diverges_at < p->state.high_watermark;
     if (loses_committed) {
-        keep->reason = ASIDE_COMMITTED;
+        keep->reason = is_mirror_cut ? keep->reason : ASIDE_COMMITTED;
         partition_store_removal_locked(p, REPORT_TRUNCATED, diverges_at, p->state.high_watermark);
     }
     int err = partition_cut_locked(p, cut, f->wl, why);

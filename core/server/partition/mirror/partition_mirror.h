@@ -79,6 +79,8 @@ restriction_set partition_mirror_restrictions_locked(const struct partition *p);
 // Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.
 struct plog_keep;
 bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep);
+// Whether a truncation at `offset` removes only the writes of a drill, which no compaction has used.
+bool partition_mirror_discards_drill_locked(const struct partition *p, log_offset offset);
 void partition_mirror_resign_locked(struct partition *p); // another replica may change the log from now on
 
 #endif

@@ -45,6 +45,13 @@ bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
     return cuts;
 }
 
+bool partition_mirror_discards_drill_locked(const struct partition *p, log_offset offset)
+{
+    MUST_HOLD(&p->lock);
+    const struct mirrored_partition *role = &p->mirror->role;
+    return role->cut_kind == CUT_OF_DRILL && offset >= role->cut_offset && partition_mirror__is_cut_due(p);
+}
+
 // Finds a compacted log whose emptying a crash has interrupted, by the cutoff files of its tail. Such a log
 // can end at the cut and still lack what compaction removed for the sake of that tail.
 static int find_half_emptied(struct partition *p, struct errmsg *why)
