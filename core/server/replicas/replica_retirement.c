@@ -61,6 +61,7 @@ static struct log_dir *retire(struct replica_manager *m, const struct retirement
     struct partition *p = r->partition;
     struct wake_list wl = {.count = 0};
     mutex_lock(&p->io_lock);
+    replica_removed_hand_over(p);
     mutex_lock(&p->lock);
     m->env->keep_removed(p, p->state.log_start);
     struct partition_log *log = p->log;

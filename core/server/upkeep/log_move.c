@@ -236,6 +236,7 @@ static int try_switch(struct log_move *move, struct errmsg *why)
     if (err != 0)
         return err;
     mutex_lock(&p->io_lock);
+    replica_removed_hand_over(p);
     mutex_lock(&p->lock);
     err = switch_locked(move, &wl, why);
     mutex_unlock(&p->lock);

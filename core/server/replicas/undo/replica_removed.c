@@ -2,6 +2,7 @@
 // Follows the removals in the image, and chooses the segments that they need.
 #include "core/server/replicas/undo/replica_removed.h"
 
+#include "core/base/hash.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/controller/undo/kept_topic.h"
@@ -13,7 +14,8 @@
 #include "storage/undo/kept_segments.h"
 #include "storage/log/log_visit.h"
 
-#define COPIES_MAX 256 // each holds a descriptor
+#define COPIES_MAX 256      // each holds a descriptor
+#define WATCHED_BUCKETS 256 // by partition: thousands may be trimmed and deleted at once
 
 struct known_removal {
     log_offset id;
@@ -50,8 +52,8 @@ struct replica_removed {
     uint64_t version;            // rises from 1 when a removal changes
     struct known_removal *known; // oldest first
     size_t known_count;
-    struct hmap range_ends; // key_of() -> struct range_end
-    struct list watched;    // of struct doomed_segments, newest first
+    struct hmap range_ends;               // key_of() -> struct range_end
+    struct list watched[WATCHED_BUCKETS]; // of struct doomed_segments, newest first
     struct list copies;
     unsigned copies_count;
 };
@@ -333,23 +335,37 @@ static bool keep_segment(const struct broker_env *env, const struct removals *al
     return err != ERR_BUSY;
 }
 
-// False: try again.
-static bool keep_segments(const struct broker_env *env, const struct removals *all,
-                          const struct segments_owner *owner, const struct segment_files *files)
+// broker_env.keep_removed. A restored copy may be of another history.
+static void keep_log_locked(struct partition *p, log_offset log_start)
 {
-    bool is_done = true;
-    replica_kept_hold_expiry(env->removed_records->manager, true);
-    for (size_t i = 0; i < files->count; i++)
-        is_done &= keep_segment(env, all, owner, &files->items[i]);
-    replica_kept_hold_expiry(env->removed_records->manager, false);
-    return is_done;
+    MUST_HOLD(&p->lock);
+    if (p->log == NULL || log_dir_is_offline(plog_dir(p->log)) || !partition_is_settled(p))
+        return;
+    struct removals all = replica_removals_of(p->env, p->topic_id);
+    struct segments_owner owner = {p->topic_id, p->index, plog_dir(p->log), log_start};
+    struct segment_files files = {0};
+    char folder[LAYOUT_PATH_BYTES];
+    plog_path(p->log, folder, sizeof folder);
+    if (all.count > 0)
+        (void)segment_files_of_log(p->env->vfs, folder, p->state.high_watermark,
+                                   plog_may_be_compacted(p->log), &files);
+    for (size_t i = 0; i < files.count; i++)
+        (void)keep_segment(p->env, &all, &owner, &files.items[i]);
+    segment_files_fini(&files);
+    replica_removals_fini(&all);
+}
+
+// ---- doomed segments --------------------------------------------------------------------------------------
+static struct list *bucket_of(struct replica_removed *r, struct uuid topic, partition_id index)
+{
+    return &r->watched[hash_pair(&topic, sizeof topic, (uint64_t)index) % WATCHED_BUCKETS];
 }
 
 void replica_removed_watch(const struct broker_env *env, struct doomed_segments *doomed)
 {
     struct replica_removed *r = env->removed_records;
     mutex_lock(&r->lock);
-    list_add_head(&r->watched, &doomed->link);
+    list_add_head(bucket_of(r, doomed->owner.topic, doomed->owner.index), &doomed->link);
     mutex_unlock(&r->lock);
 }
 
@@ -361,16 +377,22 @@ void replica_removed_unwatch(const struct broker_env *env, struct doomed_segment
     mutex_unlock(&r->lock);
 }
 
+static bool can_keep(const struct log_dir *dir)
+{
+    return dir != NULL && !log_dir_is_offline(dir) && !log_dir_is_full(dir);
+}
+
 static bool keep_doomed(const struct broker_env *env, const struct doomed_segments *doomed)
 {
-    const struct segments_owner *owner = &doomed->owner;
-    if (owner->dir == NULL || log_dir_is_offline(owner->dir) || log_dir_is_full(owner->dir))
-        return true;
-    struct removals all = replica_removals_of(env, owner->topic);
+    struct removals all = replica_removals_of(env, doomed->owner.topic);
     struct segment_files files = {0};
+    bool is_done = true;
     if (all.count > 0)
         segment_files_doomed(doomed->files, &files);
-    bool is_done = keep_segments(env, &all, owner, &files);
+    replica_kept_hold_expiry(env->removed_records->manager, true);
+    for (size_t i = 0; i < files.count; i++)
+        is_done &= keep_segment(env, &all, &doomed->owner, &files.items[i]);
+    replica_kept_hold_expiry(env->removed_records->manager, false);
     segment_files_fini(&files);
     replica_removals_fini(&all);
     return is_done;
@@ -384,7 +406,7 @@ bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *
     bool is_news = doomed->seen != version;
     doomed->seen = is_news ? 0 : version;
     mutex_unlock(&r->lock);
-    if (is_news && !keep_doomed(env, doomed))
+    if (is_news && can_keep(doomed->owner.dir) && !keep_doomed(env, doomed))
         return false;
     mutex_lock(&r->lock);
     doomed->seen = version;
@@ -392,63 +414,60 @@ bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *
     return true;
 }
 
-static bool is_of_partition(const struct doomed_segments *doomed, struct uuid topic, partition_id index)
+static bool is_of_replica(const struct doomed_segments *doomed, const struct partition *p)
 {
-    return doomed->owner.index == index && uuid_equal(doomed->owner.topic, topic);
+    const struct segments_owner *owner = &doomed->owner;
+    return owner->index == p->index && owner->dir == p->dir && uuid_equal(owner->topic, p->topic_id);
 }
 
-bool replica_removed_is_keeping(const struct broker_env *env, struct uuid topic, partition_id index)
+bool replica_removed_is_keeping(const struct partition *p)
 {
-    struct replica_removed *r = env->removed_records;
+    struct replica_removed *r = p->env->removed_records;
+    struct list *bucket = bucket_of(r, p->topic_id, p->index);
     bool found = false;
     mutex_lock(&r->lock);
-    LIST_FOR_EACH(it, &r->watched)
+    LIST_FOR_EACH(it, bucket)
     {
         const struct doomed_segments *doomed = LIST_ENTRY(it, struct doomed_segments, link);
-        found |= doomed->seen == 0 && is_of_partition(doomed, topic, index);
+        found |= doomed->seen == 0 && is_of_replica(doomed, p);
     }
     mutex_unlock(&r->lock);
     return found;
 }
 
-// Appends the doomed segments that an event may still need. Compaction reuses names, so the newest come
-// first. Another thread may be moving the same files: the slower one finds them gone.
-static void list_doomed(struct replica_removed *r, const struct segments_owner *owner,
-                        struct segment_files *out)
+// Those that an event may still need. Compaction reuses names, so the newest come first.
+static void list_doomed(const struct partition *p, struct segment_files *out)
 {
+    struct replica_removed *r = p->env->removed_records;
+    struct list *bucket = bucket_of(r, p->topic_id, p->index);
     mutex_lock(&r->lock);
-    LIST_FOR_EACH(it, &r->watched)
+    LIST_FOR_EACH(it, bucket)
     {
         const struct doomed_segments *doomed = LIST_ENTRY(it, struct doomed_segments, link);
-        if (doomed->seen != r->version && doomed->owner.dir == owner->dir &&
-            is_of_partition(doomed, owner->topic, owner->index))
+        if (doomed->seen != r->version && is_of_replica(doomed, p))
             segment_files_doomed(doomed->files, out);
     }
     mutex_unlock(&r->lock);
 }
 
-// broker_env.keep_removed. A restored copy may be of another history.
-static void keep_log_locked(struct partition *p, log_offset log_start)
+// Another thread may be moving the same files. The slower one finds them gone.
+void replica_removed_hand_over(struct partition *p)
 {
-    MUST_HOLD(&p->lock);
-    if (p->log == NULL || log_dir_is_offline(plog_dir(p->log)) || !partition_is_settled(p))
-        return;
+    MUST_HOLD(&p->io_lock);
+    mutex_lock(&p->lock);
+    struct segments_owner owner = {p->topic_id, p->index, p->dir, p->state.log_start};
+    mutex_unlock(&p->lock);
     struct removals all = replica_removals_of(p->env, p->topic_id);
-    if (all.count > 0) {
-        struct segments_owner owner = {p->topic_id, p->index, plog_dir(p->log), log_start};
-        struct segment_files files = {0};
-        char folder[LAYOUT_PATH_BYTES];
-        plog_path(p->log, folder, sizeof folder);
-        if (!log_dir_is_full(owner.dir))
-            list_doomed(p->env->removed_records, &owner, &files);
-        (void)segment_files_of_log(p->env->vfs, folder, p->state.high_watermark,
-                                   plog_may_be_compacted(p->log), &files);
-        (void)keep_segments(p->env, &all, &owner, &files);
-        segment_files_fini(&files);
-    }
+    struct segment_files files = {0};
+    if (all.count > 0 && can_keep(owner.dir))
+        list_doomed(p, &files);
+    for (size_t i = 0; i < files.count; i++)
+        (void)keep_segment(p->env, &all, &owner, &files.items[i]);
+    segment_files_fini(&files);
     replica_removals_fini(&all);
 }
 
+// ---- links and copies -------------------------------------------------------------------------------------
 static void share_with(const struct broker_env *env, struct log_dir *dir, const struct segment_files *offered,
                        const struct kept_log_name *name, const struct removed_ranges *ranges)
 {
@@ -529,7 +548,8 @@ void replica_removed_open(struct replica_manager *m)
     r->version = 1;
     mutex_init(&r->lock, LOCK_LEAF);
     hmap_init(&r->range_ends, HMAP_U64);
-    list_init(&r->watched);
+    for (size_t i = 0; i < WATCHED_BUCKETS; i++)
+        list_init(&r->watched[i]);
     list_init(&r->copies);
     m->env->removed_records = r;
     m->env->keep_removed = keep_log_locked;

@@ -65,15 +65,16 @@ struct doomed_segments {
     struct list_node link;
     uint64_t seen; // the history for which all that is needed has been taken; 0 while that is under way
 };
-// Between these two calls, a log that leaves first hands over those of the segments that an event needs.
-// Make the first before releasing the io_lock under which they left the log.
+// Watch them before releasing the io_lock under which they left the log, and until their files are removed.
 void replica_removed_watch(const struct broker_env *env, struct doomed_segments *doomed);
 void replica_removed_unwatch(const struct broker_env *env, struct doomed_segments *doomed);
 // Takes the segments that an event needs, unless the history is as it was. With no lock held. Blocks.
 // False: descriptors were short, so the segments must stay for another call.
 bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *doomed);
-// Whether segments of this partition may be on their way into a kept log.
-bool replica_removed_is_keeping(const struct broker_env *env, struct uuid topic, partition_id index);
+// The same for all watched segments of a log whose directory is about to be renamed. Under io_lock alone.
+void replica_removed_hand_over(struct partition *p);
+// Whether watched segments of this replica may be on their way into a kept log.
+bool replica_removed_is_keeping(const struct partition *p);
 // Makes one of the copies that wait. False: there is none. One thread at a time. Blocks.
 bool replica_removed_copy(const struct broker_env *env);
 

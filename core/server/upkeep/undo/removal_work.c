@@ -167,6 +167,7 @@ struct sources {
     struct segment_files files;
     struct log_dir *dir; // for the seed; NULL none
     bool is_replica;
+    bool is_keeping;           // segments are on their way from the log into a kept one
     bool has_open_transaction; // that may have begun in the ranges
     bool is_incomplete;        // a directory cannot be read
 };
@@ -198,6 +199,7 @@ static void find_live(const struct removal_work *w, const struct kept_log_name *
     if (is_usable)
         out->is_incomplete |=
             segment_files_of_log(w->manager->env->vfs, folder, committed, is_sparse, &out->files) != 0;
+    out->is_keeping = replica_removed_is_keeping(p);
     mutex_unlock(&p->io_lock);
     partition_unref(p);
 }
@@ -236,11 +238,10 @@ static bool begin_seed(struct removal_work *w, const struct event *e, partition_
         return false;
     struct sources found = {0};
     find_live(w, &name, removed_ranges_end(ranges), &found);
-    bool is_keeping = replica_removed_is_keeping(w->manager->env, e->topic_id, index);
     find_kept(w, &name, &found);
     mono_us waited = node_clock(w->manager->env->node) - s->began;
     bool lacks = segment_files_first_lack(&found.files, ranges) != RANGE_OPEN;
-    bool waits = is_keeping || (lacks && found.is_replica && waited < SEGMENTS_WAIT_US) ||
+    bool waits = found.is_keeping || (lacks && found.is_replica && waited < SEGMENTS_WAIT_US) ||
                  (!lacks && found.has_open_transaction && waited < TRANSACTION_WAIT_US);
     s->reason = found.has_open_transaction ? OBSTACLE_TRANSACTION : OBSTACLE_NONE;
     s->reason = found.is_incomplete ? OBSTACLE_DISK : s->reason;
