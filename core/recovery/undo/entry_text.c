@@ -242,7 +242,7 @@ static const char *advise(const struct entry *e, struct arena *arena)
                       e->type == ENTRY_TAIL ? "writable cluster lacks," : "logs lack,");
     else if (entry_holds_cleanup(e) && first_loss(e))
         strbuf_add_str(&text, "The directories that you moved away may have the lost records; see "
-                              "docs/reference/recovery-reference.md. ");
+                              "docs/reference/directory-restore.md. ");
     else if (is_loss)
         strbuf_add_str(&text, "If no replica and no disk has the records, ");
     else if (e->type != ENTRY_NEW_DISK)

@@ -369,7 +369,7 @@ static bool print_restores(const json_t *losses)
     if (shorter > 0)
         (void)printf(
             "If you have restored a backup, these are the records that it lacks. If the directory that you\n"
-            "moved away has them, put them back with 'kraft-admin replay', as recovery-reference.md\n"
+            "moved away has them, put them back with 'kraft-admin replay', as directory-restore.md\n"
             "shows. First move back the groups that 'kraft-admin health' lists, or they can skip records.\n");
     return explained == json_array_size(losses);
 }
