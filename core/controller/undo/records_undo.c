@@ -260,8 +260,9 @@ static void note_missing(struct survey *s, partition_id index, const struct remo
 {
     const struct image *image = s->c->image;
     const struct image_partition *p = image_partition(image, s->e->topic_id, index);
+    // Kept segments do not move with a replica, so any broker may have them. A replica is the likeliest.
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));)
-        if (!image_broker_active(b) && (!p || partition_has_replica(p, b->id)))
+        if (!image_broker_active(b) && (s->absent == LEADER_NONE || (p && partition_has_replica(p, b->id))))
             s->absent = b->id;
     if (s->missing.len > MISSING_BYTES_MAX) {
         s->unnamed++;
