@@ -169,6 +169,7 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
     const struct event *joined = removals_to_join(&all, in->principal, c->wall, undo_ms);
     const struct removed_range *ranges = ranges_in(c, in, REMOVAL_TRIM, topic_partition_count(t));
     log_offset id = joined ? joined->id : -1;
+    uint32_t before = records->count;
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         if (ranges[i].to == 0 || ranges[i].to == RANGE_OPEN)
             continue;
@@ -176,6 +177,9 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
             id = begin_event(c, t, "trim", in->principal, records).id;
         claim(c, &all, in_force, id, i, ranges[i], records);
     }
+    if (joined && records->count > before)
+        event_set_detail(records, id, REMOVAL_JOINED_KEY,
+                         slice_str(arena_printf(c->arena, "%lld", (long long)c->wall)));
 }
 
 // Only the retention in force opens ranges, and a late report cannot close those.

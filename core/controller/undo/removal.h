@@ -7,6 +7,7 @@
 //   before KEY, after KEY = VALUE                     the topic's own value of a retention key, if it had one
 //   former = MS BYTES COMPACTED                       struct former_retention
 //   range PARTITION = TRIMS [FROM TO]...              TO is `open` for RANGE_OPEN
+//   joined = TIME                                     of the last later trim that has changed a range
 //   undo = ATTEMPT NAME                               the undo that is under way
 //   clock = BEGAN [SEEDED]                            when that attempt began, and when its seeds were whole
 //   expired = yes                                     an undo has taken expired offsets off the ranges
@@ -51,6 +52,7 @@ struct removals {
 bool removal_is_possible(const struct image *image, const struct image_topic *t);
 bool removal_is_trim(const struct image *image, const struct event *e);
 bool removal_is_routine(const struct image *image, const struct event *e); // in any partition
+#define REMOVAL_JOINED_KEY SLICE_LIT("joined")
 
 // What the topic would keep without this removal and the lowered retentions before it. It goes on applying
 // to the kept segments. INT64_MAX: no limit.

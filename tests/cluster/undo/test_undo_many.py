@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Undoing several entries at once, replacing an empty namesake, and the rights of what comes back."""
 import json
+import time
 from pathlib import Path
 
 import guarded
@@ -9,7 +10,7 @@ import pytest
 import replicated
 import wire
 from test_undo_offsets import TOPIC, admin, entry_of, history
-from test_undo_removal import EACH_BATCH, offsets_in, start, start_of, trim, write
+from test_undo_removal import EACH_BATCH, kept, offsets_in, refusal, start, start_of, trim, undo, write
 
 
 def undo_all(brokers, *options, status=0):
@@ -57,6 +58,18 @@ def test_two_retentions_and_the_deletion_of_their_topic_are_undone_in_their_orde
     assert 'retention.ms' not in admin(brokers, 'topics', 'describe', TOPIC).stdout
 
 
+def test_a_trim_that_joined_an_older_entry_is_found_by_its_own_time(cluster):
+    brokers = start(cluster, configs=EACH_BATCH)
+    write(brokers, 4)
+    trim(brokers, 1)
+    entry = entry_of(brokers, TOPIC)['id']
+    since = f'@{int(time.time() * 1000) + 1}'
+    assert 'no entry of that time' in admin(brokers, 'undo', '--since', since, check=False).stderr
+    trim(brokers, 3)
+    assert undo_all(brokers, '--since', since) == ['undone']
+    assert offsets_in(brokers, f'{TOPIC}-undone-{entry}') == [0, 1, 2]
+
+
 def test_a_name_is_used_again_at_once_and_each_of_its_topics_is_kept(cluster):
     brokers = start(cluster)
     with wire.Client(brokers[11].port) as client:
@@ -85,6 +98,22 @@ def test_the_parts_that_two_brokers_have_come_back_one_after_the_other(cluster):
     assert 'undo it again' in admin(brokers, 'undo', entry, '--as', 'first', check=False).stderr
     admin(brokers, 'undo', entry, '--as', 'second')
     assert (offsets_in(brokers, 'first'), offsets_in(brokers, 'second')) == ([0, 1, 2], [3, 4])
+
+
+@pytest.mark.slow
+def test_the_entry_stays_while_a_former_replica_with_its_records_is_down(cluster):
+    brokers = start(cluster, 2, configs=EACH_BATCH)
+    admin(brokers, 'topics', 'alter', TOPIC, '--replication-factor', '1', '--yes', '--wait')
+    write(brokers, 6)
+    trim(brokers, 3)
+    old = brokers.wait_leader(TOPIC)
+    admin(brokers, 'partitions', 'move', TOPIC, '0', '--from', str(old.id), '--to', str(23 - old.id), '--wait')
+    kraft.wait_for('the kept segments', lambda: len(kept(old)) == 3)
+    old.stop()
+    assert f'broker {old.id} is down and may have them' in refusal(brokers)
+    old.start()
+    admin(brokers, 'health', '--wait')
+    assert offsets_in(brokers, undo(brokers)) == [0, 1, 2]
 
 
 @pytest.mark.parametrize('acls, opened', [

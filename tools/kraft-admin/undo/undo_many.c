@@ -45,7 +45,8 @@ static int choose_by_time(struct admin *a, const struct history *h, bool *chosen
         return admin_usage(a, "--since and --until take " TIME_TEXT_EXAMPLES);
     for (int32_t i = 0; i < h->count; i++) {
         const struct entry *e = &h->entries[i];
-        chosen[i] = e->time >= since_ms && e->time < until_ms && (e->event || entry_can_be_undone(e));
+        time_ms last = e->event && e->event->joined_ms > e->time ? e->event->joined_ms : e->time;
+        chosen[i] = last >= since_ms && e->time < until_ms && (e->event || entry_can_be_undone(e));
     }
     return ADMIN_OK;
 }
