@@ -205,6 +205,9 @@ static void collect(struct log_dir *d, struct texts *t)
                                     .first_base = plog__load(&log->first_base)};
         log_offset ceiling = plog__load(&log->start_ceiling); // read last, because it is stored first
         now.start = log_journal__cap_start(log, now.start < ceiling ? now.start : ceiling);
+        // A power cut can bring truncated batches back, and they must not pass for committed.
+        log_offset cut = plog__load(&log->unsynced_cut);
+        now.watermark = now.watermark < cut ? now.watermark : cut;
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
     }

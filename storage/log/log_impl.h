@@ -118,6 +118,7 @@ struct partition_log {
     struct log_config *config;        // counted
     _Atomic int64_t start;            // log start offset
     _Atomic int64_t start_ceiling;    // the checkpoint gets no higher start (log_prefix.h); else INT64_MAX
+    _Atomic int64_t unsynced_cut;     // the lowest end of a truncation that is not synced; else INT64_MAX
     _Atomic int64_t end;              // log end offset
     _Atomic int64_t recovery;         // recovery point
     _Atomic int64_t watermark;        // high watermark, for the checkpoint

@@ -93,6 +93,7 @@ struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args
     log->epoch_due = -1;
     plog__store(&log->first_base, -1);
     plog__store(&log->start_ceiling, INT64_MAX);
+    plog__store(&log->unsynced_cut, INT64_MAX);
     log->no_producers = strcmp(args->topic, "__cluster_metadata") == 0;
     return log;
 }
