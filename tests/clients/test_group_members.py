@@ -80,7 +80,11 @@ def test_every_record_is_processed_and_committed(cluster, background, client, pr
         kraft.wait_for('commits', lambda: all(consumers.committed(brokers.bootstrap, GROUP)), 90, 0.2)
         before = consumers.committed(brokers.bootstrap, GROUP)
         brokers[group['coordinator']].kill()
-        assert all(new >= old for new, old in zip(consumers.committed(brokers.bootstrap, GROUP), before, strict=True))
+        after = consumers.committed(brokers.bootstrap, GROUP)
+        assert all(new >= old for new, old in zip(after, before, strict=True))
+        # aiokafka never ends if it is stopped before it has found the new coordinator.
+        kraft.wait_for('commits to the new coordinator',
+                       lambda: all(new > old for new, old in zip(consumers.committed(brokers.bootstrap, GROUP), after, strict=True)), 90, 0.2)
         settle(3)
         brokers[group['coordinator']].start()
         # kcat commits, but does not print, a record that arrives together with the signal.
