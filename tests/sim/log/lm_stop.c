@@ -275,6 +275,7 @@ static void take_over(struct lm_life *f, int k, enum lm_stop how, const struct p
     plog_set_high_watermark(log, b->hw);
     b->hw_tried = b->hw > b->hw_tried ? b->hw : b->hw_tried;
     b->hw_saved = hw < b->hw_saved ? hw : b->hw_saved;
+    b->unflushed_cut = INT64_MAX;
     b->floor = first_base;
     log_offset last = b->in_count > gone ? b->in[b->in_count - 1]->last + 1 : 0;
     b->durable = machine ? last : b->durable < end ? b->durable : end;
