@@ -31,7 +31,7 @@ FROM scratch
 COPY --from=build /image /
 # deploy/release.sh adds org.opencontainers.image.revision and .created.
 LABEL org.opencontainers.image.title="Kraft" \
-      org.opencontainers.image.version="0.6.0" \
+      org.opencontainers.image.version="0.7.0" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.description="A replicated log cluster that speaks Apache Kafka's protocol. Debian's packages in it have their licences in /usr/share/doc, and their sources in Debian's snapshot archive."
 ENV PATH=/usr/bin:/opt/kafka/bin \

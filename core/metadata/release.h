@@ -36,7 +36,8 @@ enum release_level {
     RELEASE_0_4 = 5,       // version 0.4.0
     RELEASE_0_5 = 6,       // version 0.5.0
     RELEASE_0_6 = 7,       // version 0.6.0
-    RELEASE_CURRENT = RELEASE_0_6,
+    RELEASE_0_7 = 8,       // version 0.7.0
+    RELEASE_CURRENT = RELEASE_0_7,
     RELEASE_STOCK = INT16_MAX, // not Kraft
 };
 
