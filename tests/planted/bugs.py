@@ -34,6 +34,7 @@ ANSWERS = 'tests/unit/core/model/core_model --model answers --seeds 50'
 STOPS = 'tests/unit/core/model/core_model --model stops --seeds 30'
 OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
+SEARCH = 'tests/unit/core/search/core_search {}'
 PARTITIONS = 'tests/unit/core/controller/test_controller partitions'
 BEST_LOG = 'tests/unit/core/controller/test_controller best_log'
 SILENT_BROKERS = 'tests/unit/core/controller/test_controller silent_brokers'
@@ -142,7 +143,7 @@ BUGS = [
     Bug('session-epoch-unchecked', 'core/server/broker/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
 
     # Replication
-    Bug('diverging-epoch-not-compared', 'core/server/partition/partition_read.c', 'found < args->last_epoch ||', '', REPLICAS),
+    Bug('diverging-epoch-not-compared', 'core/replica/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),
     Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', REPLICA_STATE),
     Bug('joining-replica-not-awaited', STATE, '|| (s->isr_change == ISR_EXPANDING && s->pending_member == id)', '', REPLICA_STATE),
     Bug('isr-entry-below-high-watermark', STATE, 'o->log_end >= s->high_watermark &&', '', REPLICA_STATE),
@@ -165,6 +166,15 @@ BUGS = [
     Bug('recovery-cutoff-evicted', 'storage/aside/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage aside'),
     Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_session.c', '= e->saved_start;', '= e->at.log_start;',
         'tests/unit/core/server/test_server follower_start'),
+
+    # The exhaustive search
+    Bug('restarted-follower-joins', 'core/controller/controller_alter_partition.c', '(epoch == -1 || epoch == b->epoch)', 'true',
+        SEARCH.format('power-cut')),
+    Bug('follower-joins-below-epoch-start', STATE, 'o->log_end >= s->epoch_start &&', '', SEARCH.format('one-record')),
+    Bug('leader-commits-alone', STATE, '|| partition_state_under_min_isr(s)', '', SEARCH.format('one-record')),
+    Bug('crashed-replica-stays-eligible', 'core/controller/partition_change.c', 'b->unclean_count = unclean ? 1 : 0;', '',
+        SEARCH.format('power-cut')),
+    Bug('new-leader-tells-an-old-end', STATE, 's->high_watermark >= s->epoch_start', 'true', SEARCH.format('one-record')),
 
     # Damage
     Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',

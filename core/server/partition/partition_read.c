@@ -3,6 +3,7 @@
 #include "core/base/mem.h"
 #include "core/base/prefetch.h"
 #include "core/record/batch.h"
+#include "core/replica/divergence.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
@@ -65,7 +66,8 @@ static bool diverges(struct partition *p, const struct partition_read_args *args
         refuse(out, KE_KAFKA_STORAGE_ERROR);
         return true;
     }
-    if (found < args->last_epoch || end < args->offset) {
+    if (divergence_exists((struct epoch_end){args->last_epoch, args->offset},
+                          (struct epoch_end){found, end})) {
         out->diverging_epoch = found;
         out->diverging_end = end;
         return true;

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// The limits within which the search visits every state.
+//
+// Restarts that lose nothing, fencings, elections and delays are never limited.
+#ifndef KRAFT_TEST_SEARCH_BOUND_H
+#define KRAFT_TEST_SEARCH_BOUND_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define UNLIMITED 255
+
+struct bound {
+    const char *name;
+    const char *description;
+    int brokers;         // the partition begins on the first three
+    int records;         // that leaders append
+    int deposed_leaders; // at a time: brokers that still lead in an epoch that has ended
+    int min_isr_changes; // from 2 at the start, to any value from 1 to 3
+    int moves;           // reassignments and their cancellations
+    int power_cuts;      // each of one broker
+    int lost_logs;       // restarts with an empty log
+    int steps;           // the longest way that is searched; 0: until no new state is left
+    bool synced;         // the topic syncs each append
+    bool without_elr;    // the cluster lacks the feature
+    bool late_flushes;   // a power cut can undo a truncation
+    bool stale_answers;  // the controller keeps what an earlier process has said about its log
+};
+
+extern const struct bound bounds[];
+extern const size_t bounds_count;
+extern struct bound bound; // of this process
+
+#endif

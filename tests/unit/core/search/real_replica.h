@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs the real deciders of core/replica on one replica of a state, in the order in which the server does.
+#ifndef KRAFT_TEST_SEARCH_REAL_REPLICA_H
+#define KRAFT_TEST_SEARCH_REAL_REPLICA_H
+
+#include "tests/unit/core/search/state.h"
+
+// The broker applies the newest image, in which it leads.
+void leader_apply_metadata(struct state *s, broker_id id);
+// Also below min.insync.replicas, as for a producer with acks=1.
+void leader_append(struct state *s, broker_id id);
+void leader_sync(struct state *s, broker_id id);
+void leader_propose_shrink(struct state *s, broker_id id, broker_set isr);
+// The controller has answered the proposal with `error`.
+void leader_take_verdict(struct state *s, broker_id id, int16_t error);
+// Whether the leader tells readers where the log ends.
+bool leader_tells_end(const struct state *s, broker_id id);
+
+enum fetch_result {
+    FETCH_COUNTED,   // the leader has noted the follower's position, and may have proposed it for the ISR
+    FETCH_TRUNCATED, // the logs diverge, and the follower has cut its own
+};
+
+enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader);
+// The response to a counted fetch brings the leader's high watermark, and its records below `end`.
+void follower_take_response(struct state *s, broker_id id, broker_id leader, int end);
+
+#endif
