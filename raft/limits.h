@@ -25,6 +25,7 @@
 #define RAFT_SNAPSHOT_CHUNK_BYTES_MIN 4096       // smallest chunk that is worth a round trip
 #define RAFT_CATCH_UP_ROUND_MS (10u * 60 * 1000) // a new voter may need this long for one snapshot
 #define RAFT_PROMOTEE_AWAY_MS 10000    // without a connection, until a new voter is not waited for any longer
+#define RAFT_REMOVAL_WAIT_MS 3000      // for the voters that a removal leaves to store one entry
 #define RAFT_TRAILING_BYTES (2u << 20) // entries before a snapshot kept in memory for peers that lag a little
 #define RAFT_TRAILING_ENTRIES_MAX 4096 // the same, in entries
 #define RAFT_GROUP_PIECES_MAX 512      // pieces of one write of the log thread

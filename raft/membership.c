@@ -5,8 +5,9 @@
 //                                                   | did not catch up: UNDO (taken out again) -> ERR_TIMEOUT
 //           before it CLEAR, where an attempt that was cut off has left the node in with an older directory
 //           or another address
-//   remove: REMOVE -> done; the active controller hands leadership over instead, its successor removes it
-//           when asked again
+//   remove: CONFIRM (a majority of the other voters stores a new entry) -> REMOVE -> done
+//              | too few did so in time: ERR_STATE
+//           the active controller hands leadership over instead, its successor removes it when asked again
 //   endpoints: a KRAFT_VOTERS batch that is no configuration entry
 //   upgrade: the same with KRAFT_VERSION and the directory ids (quorum_kind.c)
 //
@@ -101,6 +102,33 @@ static bool has_lost_state(struct quorum *q, raft_id id)
     return p && p->report.lost;
 }
 
+// A removal takes effect when it is appended, and from then on every commit and every election needs a
+// majority of the voters that are left. If one of them has just died or lost its disk, the quorum may have
+// none, and could not even take the removal back. An answer from before the request cannot rule that out. So
+// only a voter counts that has stored an entry which was appended for this request.
+static void remove_if_confirmed(struct quorum *q)
+{
+    struct change *c = &q->change;
+    const struct voter_set *set = quorum__voters(q);
+    unsigned left = 0, reached = 0;
+    for (const struct quorum_server *s = set->servers; s < set->servers + set->count; s++) {
+        raft_index match = 0;
+        if (s->role != RAFT_VOTER || s->id == c->server.id)
+            continue;
+        left++;
+        reached += s->id == q->self || (raft_match_index(&q->raft, s->id, &match) == 0 && match >= c->index);
+    }
+    if (reached > left / 2) {
+        (void)step(q, CHANGE_REMOVE);
+    } else if (node_clock(q->opts.node) > c->until) {
+        c->step = CHANGE_NONE;
+        answer(q, c->cb, c->data, ERR_STATE,
+               "without node %d only %u of %u voters can be reached, which is not a majority: start the "
+               "others or remove them first",
+               (int)c->server.voter.id, reached, left);
+    }
+}
+
 static void step_is_over(struct quorum *q)
 {
     struct change *c = &q->change;
@@ -125,12 +153,15 @@ static void step_is_over(struct quorum *q)
                                     "removed again. Its own log says what to do"
                                   : "the new voter did not catch up with the log; it was removed again");
         return;
+    case CHANGE_CONFIRM:
+        remove_if_confirmed(q);
+        return;
     case CHANGE_REMOVE:
         quorum__change_answer(q, now ? ERR_STATE : 0, now ? "it is still a member" : "removed");
         return;
     case CHANGE_UPGRADE:
-        if (q->raft.last_applied >= c->upgrade_index &&
-            (!quorum__snapshot_lacks_upgrade(q) || node_clock(q->opts.node) > c->upgrade_until))
+        if (q->raft.last_applied >= c->index &&
+            (!quorum__snapshot_lacks_upgrade(q) || node_clock(q->opts.node) > c->until))
             quorum__change_answer(q, 0, "upgraded");
         return;
     case CHANGE_ENDPOINTS:
@@ -160,13 +191,13 @@ void quorum__change_settle(struct quorum *q)
     struct change *c = &q->change;
     if (c->step == CHANGE_NONE || c->step == CHANGE_ENDPOINTS || q->depth)
         return;
-    if (q->raft.state != RAFT_LEADER) {
+    if (q->raft.state != RAFT_LEADER && c->step == CHANGE_CONFIRM)
+        quorum__change_answer(q, ERR_NOTLEADER, "this node is no longer the active controller");
+    else if (q->raft.state != RAFT_LEADER)
         quorum__change_answer(
             q, ERR_CANCELED,
             "leadership was lost and the outcome is unknown; run kraft-admin quorum describe");
-        return;
-    }
-    if (!library_is_changing(q))
+    else if (!library_is_changing(q))
         step_is_over(q);
 }
 
@@ -238,25 +269,15 @@ void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum
         (void)step(q, same->id == id && same_address(&same->voter, voter) ? CHANGE_PROMOTE : CHANGE_CLEAR);
 }
 
-// Has it answered within an election timeout?
-static bool answers(const struct quorum *q, const struct peer *p)
+static void confirm_removal(struct quorum *q)
 {
-    return p && transport_connected(p) && p->heard_at != 0 &&
-           node_clock(q->opts.node) - p->heard_at <= q->raft.election_timeout * 1000ull;
-}
-
-// Voters other than `but` and how many of them this leader reaches, itself counted.
-static void count_voters(struct quorum *q, raft_id but, unsigned *voters, unsigned *reached)
-{
-    const struct voter_set *set = quorum__voters(q);
-    *voters = *reached = 0;
-    for (uint32_t i = 0; i < set->count; i++) {
-        const struct quorum_server *s = &set->servers[i];
-        if (s->role != RAFT_VOTER || s->id == but)
-            continue;
-        (*voters)++;
-        *reached += s->id == q->self || answers(q, transport_peer(q, s->id));
-    }
+    struct change *c = &q->change;
+    c->step = CHANGE_CONFIRM;
+    c->index = mlog_last_index(q->log_store) + 1;
+    c->until = node_clock(q->opts.node) + RAFT_REMOVAL_WAIT_MS * 1000ull;
+    int err = quorum__append_barrier(q);
+    if (err && c->step == CHANGE_CONFIRM)
+        quorum__change_answer(q, err, err_text(err));
 }
 
 void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id, quorum_change_cb cb,
@@ -266,9 +287,6 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
         return;
     const struct voter_set *set = quorum__voters(q);
     const struct quorum_server *s = voter_set_find_voter(set, id, directory_id);
-    unsigned left = 0, reached = 0;
-    if (s)
-        count_voters(q, s->id, &left, &reached);
     if (!s) {
         answer(q, cb, data, ERR_NOTFOUND, "node %d with that directory id is not a voter", (int)id);
     } else if (s->role == RAFT_VOTER && voter_set_voters(set) == 1) {
@@ -279,15 +297,12 @@ void quorum_remove_voter(struct quorum *q, node_id id, struct uuid directory_id,
             q, cb, data, ERR_NOTLEADER,
             "node %d is the active controller: it is transferring leadership first; retry with the new one",
             (int)id);
-    } else if (s->role == RAFT_VOTER && reached < left / 2 + 1) {
-        // The removal itself would wait for a majority of those who are left, and with it everything else.
-        answer(q, cb, data, ERR_STATE,
-               "without node %d only %u of %u voters can be reached, which is not a majority: start the "
-               "others or remove them first",
-               (int)id, reached, left);
     } else {
         begin(q, s->id, &s->voter, cb, data);
-        (void)step(q, CHANGE_REMOVE);
+        if (s->role == RAFT_VOTER)
+            confirm_removal(q);
+        else
+            (void)step(q, CHANGE_REMOVE);
     }
 }
 
@@ -344,6 +359,13 @@ void quorum_update_voter(struct quorum *q, const struct quorum_voter *voter, quo
 }
 
 // ---- from static to dynamic ----
+// Has it answered within an election timeout?
+static bool answers(const struct quorum *q, const struct peer *p)
+{
+    return p && transport_connected(p) && p->heard_at != 0 &&
+           node_clock(q->opts.node) - p->heard_at <= q->raft.election_timeout * 1000ull;
+}
+
 int quorum_check_upgrade(struct quorum *q, struct errmsg *msg)
 {
     const struct voter_set *set = quorum__voters(q);
@@ -374,8 +396,8 @@ void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data)
     uint8_t *batch = entry_make_upgrade(&o, &size);
     voter_set_unref(next);
     q->change = (struct change){.step = CHANGE_UPGRADE,
-                                .upgrade_index = mlog_last_index(q->log_store) + 1,
-                                .upgrade_until = node_clock(q->opts.node) + RAFT_UPGRADE_WAIT_MS * 1000ull,
+                                .index = mlog_last_index(q->log_store) + 1,
+                                .until = node_clock(q->opts.node) + RAFT_UPGRADE_WAIT_MS * 1000ull,
                                 .cb = cb,
                                 .data = data};
     err = quorum__submit_batch(q, batch, size, NULL, NULL);

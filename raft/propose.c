@@ -128,6 +128,11 @@ static int propose_barrier(struct quorum *q, quorum_propose_cb cb, void *data)
     return rv == 0 ? 0 : rv == RAFT_NOSPACE ? ERR_NOSPACE : ERR_NOTLEADER;
 }
 
+int quorum__append_barrier(struct quorum *q)
+{
+    return propose_barrier(q, NULL, NULL);
+}
+
 void quorum__barrier(struct quorum *q)
 {
     q->barrier_term = q->raft.current_term;

@@ -111,6 +111,7 @@ enum change_step {
     CHANGE_ADD,
     CHANGE_PROMOTE,
     CHANGE_UNDO,
+    CHANGE_CONFIRM,
     CHANGE_REMOVE,
     CHANGE_ENDPOINTS,
     CHANGE_UPGRADE
@@ -121,8 +122,8 @@ struct change {
     struct raft_change request;  // its memory; lives as long as the quorum
     struct quorum_server server; // who
     mono_us away_since;          // a server that shall be a voter has had no connection since; 0: it has one
-    raft_index upgrade_index;    // entry of CHANGE_UPGRADE
-    mono_us upgrade_until;       // its answer waits for a snapshot no longer than this
+    raft_index index;            // entry of CHANGE_CONFIRM or CHANGE_UPGRADE
+    mono_us until;               // end of the wait for the voters, or for the upgrade's snapshot
     quorum_change_cb cb;         // answer
     void *data;                  // its argument
 };
@@ -369,7 +370,8 @@ void quorum__proposals_settle(struct quorum *q); // after each bracket
 // Submits a batch of ours (raft_malloc, taken). 0: `cb` comes later; ERR_NOTLEADER, ERR_NOSPACE: it does not.
 int quorum__submit_batch(struct quorum *q, uint8_t *batch, size_t size, quorum_propose_cb cb, void *data);
 bool quorum__peer_is_full(const struct quorum *q, const struct peer *p);
-void quorum__barrier(struct quorum *q); // own barrier of a new term (rule 23)
+void quorum__barrier(struct quorum *q);       // own barrier of a new term (rule 23)
+int quorum__append_barrier(struct quorum *q); // also where the disks are down to their reserve
 void quorum__change_settle(struct quorum *q);
 bool quorum__promotee_is_away(
     struct quorum *q); // asked at every tick: a promotion that waits for nobody ends

@@ -235,6 +235,23 @@ static void a_voter_is_not_removed_where_the_others_are_no_majority(void **state
     cluster_free(c);
 }
 
+// The voter that has just gone silent still has its connection, and was heard a moment ago.
+static void only_voters_that_answer_after_the_request_count_for_a_removal(void **state)
+{
+    (void)state;
+    struct cluster *c = cluster_new(13, &(struct cluster_opts){.voters = 3, .dynamic = true});
+    cluster_start_all(c);
+    assert_true(cluster_wait_active(c, 10000));
+    assert_true(cluster_commit(c, 5, 2000));
+    unsigned leader = (unsigned)cluster_active(c), dead = (leader + 1) % 3, alive = (leader + 2) % 3;
+    cluster_crash(c, dead, true);
+    cluster_remove(c, alive);
+    assert_true(cluster_wait_change(c, 1, 5000));
+    assert_int_equal(c->change_err, ERR_STATE);
+    assert_true(cluster_commit(c, 5, 2000));
+    cluster_free(c);
+}
+
 static void a_new_voter_that_is_away_is_not_waited_for(void **state)
 {
     (void)state;
@@ -503,6 +520,7 @@ TEST_GROUP("quorum")
         cmocka_unit_test(the_active_controller_is_not_removed_but_hands_over),
         cmocka_unit_test(the_last_voter_is_not_removed),
         cmocka_unit_test(a_voter_is_not_removed_where_the_others_are_no_majority),
+        cmocka_unit_test(only_voters_that_answer_after_the_request_count_for_a_removal),
         cmocka_unit_test(a_new_voter_that_is_away_is_not_waited_for),
         cmocka_unit_test(a_new_voter_may_come_back_with_another_directory),
         cmocka_unit_test(a_voter_left_over_at_a_wrong_address_can_be_added),
