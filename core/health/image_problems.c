@@ -37,7 +37,7 @@ static bool lacks_an_original_replica(const struct image_partition *p)
 }
 
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
-                          int32_t min_isr, int32_t brokers_up, struct rack_risk *racks)
+                          int32_t min_isr, int32_t brokers_up, bool lacks_elr, struct rack_risk *racks)
 {
     if (backup_restore_is_unfinished(backup_restore_of(image, topic_id(t))))
         problems_add(list, PROBLEM_RESTORE_UNFINISHED,
@@ -55,6 +55,9 @@ static void examine_topic(struct problems *list, const struct image *image, cons
                          SLICE_FMT "-%d", SLICE_ARG(topic_name(t)), i);
         if (p->replicas_count > 1 && p->replicas_count <= min_isr && !partition_reassigning(p))
             problems_add_partition(list, PROBLEM_NO_SPARE_REPLICA, -1, topic_name(t), i);
+        // Under a minimum of 1, no replica that leaves the ISR of a leader becomes eligible.
+        if (lacks_elr && min_isr_effective_of(image, p, min_isr) > 1)
+            problems_add_partition(list, PROBLEM_ELR_OFF, -1, topic_name(t), i);
         rack_risks_count(racks, image, t, i, min_isr_effective_of(image, p, min_isr));
         if (p->leader == LEADER_NONE) {
             problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
@@ -147,6 +150,18 @@ static void examine_releases(struct problems *list, const struct image *image)
             problems_add(list, PROBLEM_MIXED_RELEASES, OF_CLUSTER, "controller %d", c->id);
 }
 
+// A feature is raised only once the upgrade is through, so until then nobody is asked to.
+static bool could_have_elr(const struct image *image)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));)
+        if (release_order(b->features, b->features_count) < RELEASE_CURRENT)
+            return false;
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c));)
+        if (release_order(c->features, c->features_count) < RELEASE_CURRENT)
+            return false;
+    return true;
+}
+
 void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr,
                        struct broker_list voters)
 {
@@ -161,11 +176,12 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
             problems_add(list, PROBLEM_TINY_THROTTLE, OF_NODE(b->id), NULL);
     }
     int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
+    bool lacks_elr = image_feature_level(image, SLICE_LIT(FEATURE_ELR)) < 1 && could_have_elr(image);
     struct rack_risk *racks = rack_risks_create(image, list->arena);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
         examine_topic(list, image, t,
                       min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr), brokers_up,
-                      racks);
+                      lacks_elr, racks);
     problems_of_racks(list, image, racks, voters);
     problems_of_registrations(list, image, voters);
     problems_of_configs(list, image);

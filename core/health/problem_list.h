@@ -394,6 +394,12 @@ PROBLEM(NO_SPARE_REPLICA, "no_spare_replica", WARNING, "partitions",
     "{count} partitions refuse acks=all as soon as one replica is down",
     "give the topic more replicas than its min.insync.replicas, or lower that; 'kraft-admin topics describe {topic}' "
     "shows the replicas")
+PROBLEM(ELR_OFF, "elr_off", WARNING, "partitions",
+    "eligible leader replicas are off, so after an outage 1 partition can wait for a broker that it does not need",
+    "eligible leader replicas are off, so after an outage {count} partitions can wait for a broker that they do not need",
+    "turn them on with kraft-admin features set --feature eligible.leader.replicas.version=1. If "
+    "'kraft-admin features describe' shows a metadata.version below 23 (4.0-IV1), add --feature "
+    "metadata.version=23, which cannot be undone")
 PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
     "1 node runs an older release than others", "{count} nodes run an older release than others",
     "finish the upgrade; 'kraft-admin cluster' lists the brokers, and 'kraft-admin quorum describe' the "

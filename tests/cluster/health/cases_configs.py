@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems of the brokers' files and of topics' configs."""
+import re
+
 import kraft
 import replicated
-from cases_nodes import pair
+from cases_nodes import add_broker, pair
 from problem_cases import case
 
 
@@ -46,3 +48,20 @@ def as_many_replicas_as_the_minimum(cluster, operator):
     assert operator.sees(brokers[1]).endswith(': strict-0')
     operator.follows()
     operator.admin('configs', 'alter', '--topic', 'strict', '--set', 'min.insync.replicas=1')
+
+
+@case('elr_off', slow=False)
+def a_cluster_from_before_eligible_leader_replicas(cluster, operator):
+    first = cluster.add(1, extra=dict(replicated.SETTINGS))
+    first.format(cluster.cluster_id, '--standalone', '--release-version', '3.9')
+    first.start()
+    second = add_broker(cluster, first, 2)
+    second.start()
+    brokers = replicated.Brokers([first, second])
+    brokers.create_topic('single', [[1]], {'min.insync.replicas': 2})
+    brokers.create_topic('loose', [[1, 2]])
+    brokers.create_topic('strict', [[1, 2]], {'min.insync.replicas': 2})
+    assert operator.sees(first).endswith('does not need: strict-0')
+    assert re.search(r'metadata.version +21\b', operator.follows())
+    features = re.findall(r'--feature [\w.]+=\d+', operator.seen['elr_off']['next'])
+    assert operator.admin('features', 'set', *' '.join(features).split()).returncode == 0

@@ -604,6 +604,8 @@ static bool must_go(struct run *r, const struct finding *f)
         return !strstr(f->detail, "transactions") || !holds_untagged_ids(r);
     case PROBLEM_NO_SPARE_REPLICA:
         return r->sim.plan->min_isr < 2 && !has_own_min_isr(r, f->subject.topic);
+    case PROBLEM_ELR_OFF:
+        return r->sim.plan->elr || (r->sim.plan->min_isr < 2 && !has_own_min_isr(r, f->subject.topic));
     case PROBLEM_RACK_LOSS:
         return r->sim.plan->lone_broker == 0;
     case PROBLEM_TWO_VOTERS:
