@@ -389,7 +389,7 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
     if (no.code != KE_NONE)
         return;
-    controller__remove_from_isrs(c, b->id, controller__elr_enabled(c->image), records);
+    controller__remove_from_isrs(c, b->id, true, records);
     if (records->count + FORMER_DIRS_RECORDS_MAX + 1 < CONTROLLER_RECORDS_MAX)
         former_dirs_update(c->image, b->id, NULL, 0, false, records);
     if (records->count + 2 < CONTROLLER_RECORDS_MAX) {

@@ -7,6 +7,7 @@
 #include "core/controller/mirror/controller_copies.h"
 #include "core/controller/mirror/controller_drills.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/elr.h"
 #include "core/controller/undo/records_removed.h"
 #include "core/controller/security/lockout.h"
 #include "core/controller/protected_topics.h"
@@ -297,11 +298,9 @@ static struct refusal check_changed(struct controller *c, int8_t type, struct sl
     return judged.count == next->count ? no : validate(c, type, name, judged.items, judged.count);
 }
 
-// With ELR on, the minimum ISR is the cluster's or the topic's; a change of it makes the eligible replicas
-// void.
+// With ELR on, the minimum ISR is the cluster's or the topic's.
 static struct refusal check_min_isr(struct controller *c, int8_t type, struct slice name,
-                                    const struct image_config *now, const struct entries *next,
-                                    struct record_list *records)
+                                    const struct image_config *now, const struct entries *next)
 {
     if (!controller__elr_enabled(c->image))
         return NO_REFUSAL;
@@ -319,8 +318,6 @@ static struct refusal check_min_isr(struct controller *c, int8_t type, struct sl
         return controller__refuse(c, KE_INVALID_CONFIG,
                                   "With eligible.leader.replicas.version 1, the cluster's " MIN_ISR
                                   " can be changed but not deleted.");
-    if (type == CONFIG_RESOURCE_BROKER || type == CONFIG_RESOURCE_TOPIC)
-        return controller__clear_elr(c, type == CONFIG_RESOURCE_TOPIC ? name : SLICE_LIT(""), records);
     return NO_REFUSAL;
 }
 
@@ -386,11 +383,11 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
         no = check_changed(c, type, name, now, &next);
     if (no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC)
         no = check_topic(c, name, next.items, next.count);
-    uint32_t before = records->count;
     if (no.code == KE_NONE)
-        no = check_min_isr(c, type, name, now, &next, records);
+        no = check_min_isr(c, type, name, now, &next);
     if (no.code != KE_NONE)
         return no;
+    uint32_t before = records->count;
     write_difference(records, type, name, now, &next);
     if (records->count > CONTROLLER_RECORDS_MAX)
         no = too_many(c);
@@ -452,6 +449,8 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
     protected_topics__end(&protection);
     struct refusal all =
         kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_configs(c, records);
+    if (all.code == KE_NONE)
+        all = elr_follow_configs(c, first, records);
     if (all.code == KE_NONE)
         all = drills__note_changes(c, first, records);
     for (int32_t i = 0; all.code != KE_NONE && i < count; i++) {

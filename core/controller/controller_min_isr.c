@@ -6,6 +6,7 @@
 // follows the highest of them until an operator sets another. The controller recognizes its own value by a
 // copy in its private state; no copy means 1.
 #include "core/controller/controller_priv.h"
+#include "core/controller/elr.h"
 #include "core/metadata/private_state.h"
 
 #define MIN_ISR SLICE_LIT("min.insync.replicas")
@@ -64,6 +65,7 @@ void controller__establish_min_isr(struct controller *c, struct record_list *rec
     else // an operator's value, which must not pass for a derived one
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
     (void)image_config_each(c->image, drop_broker_value, records);
+    elr_drop_leftovers(c, records);
 }
 
 // The controller that led last cannot have registered anew since.
@@ -87,46 +89,7 @@ void controller_follow_min_isr(struct controller *c, struct record_list *records
     int32_t now = controller__parse_count(cluster_value(c->image), 0), wanted = highest_in_files(c);
     if (now == wanted || (now != 0 && now != derived_value(c->image)))
         return;
-    if (wanted > now || controller__clear_elr(c, ALL, records).code == KE_NONE)
-        write_derived(c, wanted, records);
-}
-
-// Nothing is committed without a leader, so an eligible replica stays complete whatever the minimum becomes.
-// Only one is kept: under a minimum of 1 the others would fall behind as soon as it leads.
-static void keep_candidates(struct controller *c, const struct image_walk *w, struct record_list *records)
-{
-    const struct image_partition *p = w->partition;
-    struct kp_partition_change_record *r =
-        &record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change)
-             ->body.partition_change;
-    r->topic_id = topic_id(w->topic);
-    r->partition_id = w->index;
-    if (p->elr_count > 0) {
-        r->eligible_leader_replicas =
-            arena_dup(c->arena, partition_elr(p) + p->elr_count - 1, sizeof(broker_id));
-        r->eligible_leader_replicas_count = 1;
-    }
-    if (p->last_elr_count > 0) {
-        r->last_known_elr = arena_dup(c->arena, partition_last_elr(p), p->last_elr_count * sizeof(broker_id));
-        r->last_known_elr_count = p->last_elr_count;
-    }
-}
-
-struct refusal controller__clear_elr(struct controller *c, struct slice topic, struct record_list *records)
-{
-    uint32_t before = records->count;
-    record_list_add(records, METADATA_CLEAR_ELR, 0)->body.clear_elr.topic_name = topic;
-    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_LEADER, LEADER_NONE, &w);) {
-        if ((topic.len > 0 && !slice_equal(topic, topic_name(w.topic))) ||
-            w.partition->elr_count + w.partition->last_elr_count == 0)
-            continue;
-        if (records->count >= CONTROLLER_RECORDS_MAX / 2) {
-            record_list_cut(records, before);
-            return controller__refuse(c, KE_POLICY_VIOLATION,
-                                      "Too many partitions have no leader: start their brokers before "
-                                      "changing min.insync.replicas.");
-        }
-        keep_candidates(c, &w, records);
-    }
-    return NO_REFUSAL;
+    uint32_t first = records->count;
+    write_derived(c, wanted, records);
+    (void)elr_follow_configs(c, first, records); // if that refuses, a later tick tries again
 }

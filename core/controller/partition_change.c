@@ -5,8 +5,8 @@
 // Order of a leader election: the current leader while it is valid; else the first in replica order that is
 // in the ISR (in the ELR where the ISR is empty), acceptable and has the least handicap (leader_fitness.h);
 // else the last known leader where ELR is on; else, unclean only, the first acceptable one, which then is the
-// whole ISR and has to recover. Without ELR the last member never leaves the ISR: the partition goes without
-// a leader and waits for exactly that broker. A replica that lost its log (lost_logs.h) comes last, and only
+// whole ISR and has to recover. Without ELR the last member never leaves the ISR, and no whole replica does
+// while the partition has no leader. A replica that lost its log (lost_logs.h) comes last, and only
 // in an unclean election. Where no replica is known to hold every record, a comparison of the logs
 // (best_log.h) may overrule or delay all this, and the election is stored as a loss (losses.h). After a power
 // cut, that comparison may also put a longer log in the place of an eligible one.
@@ -18,8 +18,10 @@
 #include "core/controller/loss/controller_adoptions.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/elr.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/controller/predecessor.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 #include "core/metadata/unclean_epoch.h"
@@ -146,15 +148,11 @@ static void add_once(broker_id *ids, int32_t *count, broker_id id)
         ids[(*count)++] = id;
 }
 
-// Those that leave an ISR below the minimum become eligible; an ISR that is large enough needs no others.
+// Those that leave the ISR become eligible, until end_elr finds that the partition goes on without them.
 static void populate_elr(struct partition_change *b)
 {
     if (!controller__elr_enabled(b->c->image))
         return;
-    if (b->isr_count >= effective_min_isr(b)) {
-        b->elr_count = 0;
-        return;
-    }
     const broker_id *old_isr = partition_isr(b->p);
     int32_t all = b->elr_count + b->p->isr_count, count = 0;
     broker_id *elr = list_copy(b, NULL, all);
@@ -166,6 +164,24 @@ static void populate_elr(struct partition_change *b)
     }
     b->elr = elr;
     b->elr_count = count;
+}
+
+// A leader commits with an ISR that reaches the minimum, so all other replicas fall behind.
+static void end_elr(struct partition_change *b)
+{
+    if (b->elr_count > 0 && b->isr_count >= effective_min_isr(b))
+        b->elr_count = 0;
+}
+
+// Kafka ends the ELR by the size of the ISR alone. Here a partition can keep an ISR and wait without a
+// leader, for a broker to start (predecessor.h) or for a comparison of the logs. Nothing is committed
+// meanwhile, and the members may all go again, so the other whole replicas must not be forgotten.
+static bool elr_outlasts_wait(const struct partition_change *b)
+{
+    for (int32_t i = 0; i < b->replicas_count; i++)
+        if (contains(b->isr, b->isr_count, b->replicas[i]) && image_broker(b->c->image, b->replicas[i]))
+            return elr_ends_at_election(b->c->image);
+    return false;
 }
 
 // The list of last known eligible replicas holds the leader that a partition without one had last, and
@@ -282,6 +298,7 @@ static void apply_comparison(struct partition_change *b, broker_id leader, struc
     }
     if (b->isr_count < in_sync)
         populate_elr(b);
+    end_elr(b);
     for (int32_t i = b->elr_count - 1; i >= 0; i--) {
         broker_id id = b->elr[i];
         enum log_standing standing = best_log_standing(b, leader, id);
@@ -328,9 +345,36 @@ static broker_id try_election(struct partition_change *b, struct record_list *re
     b->elr_count = is_whole ? list_without(b->elr, b->elr_count, leader) : 0;
     if (is_whole && replaces_isr)
         populate_elr(b);
-    else if (b->isr_count >= effective_min_isr(b)) // it commits alone, so the others fall behind
-        b->elr_count = 0;
     return leader;
+}
+
+// ---- without the ELR ------------------------------------------------------------------------------------
+// The ISR is then all that says which replicas are whole. If brokers restart while a partition has no leader,
+// it would shrink to the one that stays away, and the partition would wait for that one. Nothing is committed
+// without a leader, so a replica that has lost nothing keeps its place until the next election.
+static void keep_in_isr(struct partition_change *b)
+{
+    if (b->unclean_count > 0 || !contains(b->replicas, b->replicas_count, b->removed))
+        return;
+    broker_id *isr = list_copy(b, NULL, b->p->isr_count);
+    int32_t count = 0;
+    for (int32_t i = 0; i < b->p->isr_count; i++) {
+        broker_id id = partition_isr(b->p)[i];
+        if (id == b->removed || contains(b->isr, b->isr_count, id))
+            isr[count++] = id;
+    }
+    if (count == b->isr_count + 1)
+        partition_change__set_isr(b, isr, count);
+}
+
+// The new leader's writes would wait for the members that are away. One that is just starting follows soon.
+static void drop_absent_from_isr(struct partition_change *b)
+{
+    for (int32_t i = b->isr_count - 1; i >= 0; i--) {
+        const struct image_broker *broker = image_broker(b->c->image, b->isr[i]);
+        if (broker && !broker_was_never_unfenced(broker) && !partition_change__acceptable(b, b->isr[i]))
+            partition_change__remove_from_isr(b, b->isr[i]);
+    }
 }
 
 // ---- reassignment ---------------------------------------------------------------------------------------
@@ -498,14 +542,30 @@ void partition_change__set_leader(struct controller *c, struct kp_partition_chan
         kp_tag_add_flag(&r->unknown_tags, KP_TAG_VOUCHED, c->arena);
 }
 
+// Brings the ISR and the ELR in line with the outcome of the election.
+static void settle_lists(struct partition_change *b, broker_id leader, struct record_list *records)
+{
+    bool elr = controller__elr_enabled(b->c->image), was_led = b->p->leader != LEADER_NONE;
+    if (leader >= 0) {
+        if (!elr && !was_led)
+            drop_absent_from_isr(b);
+        apply_comparison(b, leader, records);
+    } else if (leader == LEADER_NO_CHANGE && was_led) {
+        end_elr(b);
+    } else if (!elr) {
+        keep_in_isr(b);
+    } else if (!elr_outlasts_wait(b)) {
+        end_elr(b);
+    }
+}
+
 bool partition_change__finish(struct partition_change *b, struct record_list *records)
 {
     uint32_t before = records->count;
     complete_reassignment(b);
     populate_elr(b);
     broker_id leader = try_election(b, records);
-    if (leader >= 0)
-        apply_comparison(b, leader, records);
+    settle_lists(b, leader, records);
     unmark_those_that_leave_elr(b, records);
     struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);

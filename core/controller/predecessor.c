@@ -42,7 +42,7 @@ static bool is_in_doubt(struct slice marks, struct uuid dir, broker_epoch previo
     return online;
 }
 
-static bool was_never_unfenced(const struct image_broker *b)
+bool broker_was_never_unfenced(const struct image_broker *b)
 {
     return b->fenced && (b->fence_reason == FENCE_NONE || b->fence_reason == FENCE_RESTARTED);
 }
@@ -51,7 +51,7 @@ static bool was_never_unfenced(const struct image_broker *b)
 // nothing, but what the one before it had not flushed may have gone with it.
 static broker_epoch last_writer_of(const struct image_broker *old)
 {
-    return old && !was_never_unfenced(old) ? old->epoch : 0;
+    return old && !broker_was_never_unfenced(old) ? old->epoch : 0;
 }
 
 bool predecessor_shares_dirs(const struct kp_broker_registration_request *in, const struct image_broker *old)
@@ -71,7 +71,8 @@ bool predecessor_left_all_records(const struct kp_broker_registration_request *i
         return true;
     struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
     return in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
-           was_never_unfenced(old) && !slice_is_null(marks) && !is_old_copy(marks, UUID_ZERO, old->epoch);
+           broker_was_never_unfenced(old) && !slice_is_null(marks) &&
+           !is_old_copy(marks, UUID_ZERO, old->epoch);
 }
 
 static bool has_other_dirs(const struct kp_broker_registration_request *in, const struct image_broker *old)
@@ -153,7 +154,7 @@ static void retire_replica(const struct crash *x, const struct image_walk *w, st
     struct partition_change b;
     partition_change__init(&b, x->c, w->topic, w->index, w->partition);
     if (!has_valid_flag(x, w)) {
-        partition_change__retire(&b, x->broker, controller__elr_enabled(x->c->image));
+        partition_change__retire(&b, x->broker, true);
     } else if (leader != x->broker && is_heard(x->c, leader)) {
         partition_change__retire(&b, x->broker, false);
     } else {

@@ -36,6 +36,7 @@ OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
 SEARCH = 'tests/unit/core/search/core_search {}'
 PARTITIONS = 'tests/unit/core/controller/test_controller partitions'
+MIN_ISR = 'tests/unit/core/controller/test_controller min_isr'
 BEST_LOG = 'tests/unit/core/controller/test_controller best_log'
 SILENT_BROKERS = 'tests/unit/core/controller/test_controller silent_brokers'
 REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
@@ -296,6 +297,12 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-before-the-first-fetch-ends.plan'),
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
     Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', SYNCED),
+    Bug('new-minimum-forgets-eligible-replicas', 'core/controller/elr.c', 'minimum > 1 || elr_ends_at_election(c->image)', 'minimum > 1', MIN_ISR),
+    Bug('new-minimum-leaves-a-replica-eligible', 'core/controller/elr.c', 'p->isr_count < minimum', 'p->isr_count <= minimum', MIN_ISR),
+    Bug('isr-shrinks-without-a-leader', 'core/controller/partition_change.c', 'if (count == b->isr_count + 1)', 'if (false)',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/isr-shrinks-without-a-leader.plan'),
+    Bug('dead-voter-counts-for-a-removal', 'raft/membership.c', 'match >= c->index', 'match > 0',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/voter-is-removed-after-a-wipe.plan'),
     Bug('snapshot-passes-for-a-promise', 'core/controller/best_log.c', 'log_mark_uncompared(records, b->topic, b->index, survey_epoch(b));', '',
         'tests/unit/core/controller/test_controller promises'),
     Bug('snapshot-wins-the-next-election', 'core/controller/partition_change.c', 'standing == LOG_UNCONFIRMED && !log_is', 'false && !log_is',

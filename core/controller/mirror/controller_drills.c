@@ -5,6 +5,7 @@
 #include "core/controller/mirror/controller_drills.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/elr.h"
 #include "core/metadata/acl_index.h"
 #include "core/metadata/acl_text.h"
 #include "core/metadata/mirror/copied.h"
@@ -190,9 +191,9 @@ static void take_back_acl(struct controller *c, struct slice id, struct slice be
 static void take_back_config(struct controller *c, struct slice topic, struct slice name, struct slice before,
                              struct record_list *records)
 {
-    if (slice_equal_str(name, "min.insync.replicas") && controller__elr_enabled(c->image))
-        (void)controller__clear_elr(c, topic, records); // refused only if thousands of leaders are missing
+    uint32_t first = records->count;
     config_record_add(records, CONFIG_RESOURCE_TOPIC, topic, name, before);
+    (void)elr_follow_configs(c, first, records); // a minimum that cannot be lowered safely stays
 }
 
 bool drills__take_back(struct controller *c, const struct mirror *m, const struct mirror_switch *s,

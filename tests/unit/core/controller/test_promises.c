@@ -55,6 +55,36 @@ static void two_of_three_lead_without_the_last_leader(void **state)
     assert_int_equal(losses(), 0);
 }
 
+// Both brokers that have returned are killed again while the election waits for their logs.
+static void a_partition_without_a_leader_forgets_no_whole_replica(void **state)
+{
+    cut_all_power();
+    return_synced(2);
+    return_synced(3);
+    for (broker_id id = 2; id <= 3; id++) {
+        cluster_gone(k, id);
+        join(new_process(id, image_broker(k->img, id)->epoch));
+    }
+    wait_with(2, 3, SESSION_MS);
+    answer(2, (struct log){.end = 90});
+    answer(3, (struct log){.end = 90});
+    assert_int_equal(leader(), 2);
+    assert_false(partition_in_isr(partition(), 1));
+    assert_int_equal(partition()->elr_count, 0);
+    assert_int_equal(partition()->recovery, RECOVERY_RECOVERED);
+    assert_int_equal(losses(), 0);
+}
+
+static void but_one_that_returns_without_proof(void **state)
+{
+    cut_all_power();
+    return_synced(2);
+    restart(3, 3);
+    assert_int_equal(leader(), LEADER_NONE);
+    assert_false(partition_in_isr(partition(), 3));
+    assert_int_equal(partition()->elr_count, 0);
+}
+
 static void a_snapshot_of_a_disk_loses_to_a_longer_log(void **state)
 {
     cut_all_power();
@@ -305,6 +335,8 @@ TEST_GROUP("promises")
 #define BOTH(name) ONCE(name), ((struct CMUnitTest){#name ", without ELR", name, without_elr, stop, NULL})
     const struct CMUnitTest tests[] = {
         BOTH(two_of_three_lead_without_the_last_leader),
+        BOTH(a_partition_without_a_leader_forgets_no_whole_replica),
+        BOTH(but_one_that_returns_without_proof),
         BOTH(a_snapshot_of_a_disk_loses_to_a_longer_log),
         BOTH(also_under_the_next_controller),
         BOTH(also_to_one_that_is_not_eligible),
