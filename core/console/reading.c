@@ -110,6 +110,9 @@ const char *reading_explain(struct reading *r, broker_id leader, int err, int16_
                             leader, CONSOLE_RESPONSE_BYTES_MAX >> 20);
     if (err != 0)
         return arena_printf(a, "Broker %d does not answer (%s).", leader, err_text(err));
+    if (code == KE_OFFSET_NOT_AVAILABLE)
+        return arena_printf(a, "Broker %d holds back its last records until enough replicas are in sync.",
+                            leader);
     if (code == KE_TOPIC_AUTHORIZATION_FAILED)
         return arena_printf(
             a, "Broker %d does not let this node read the topic. Grant the nodes' principal Read on it.",

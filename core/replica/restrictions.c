@@ -50,6 +50,8 @@ const struct restriction restrictions[RESTRICTION_COUNT] = {
     [RESTRICTION_UNSETTLED] =
         {"its log was restored or gives way to a restored one, and no hold covers it yet", WORK_CLEAN, RETRY,
          false},
+    // Its log may end long before the acknowledged records, and it would tell a reader so.
+    [RESTRICTION_OUT_OF_SYNC] = {"it is not in the ISR", READ, RETRY, false},
     [RESTRICTION_DIVERGED] = {"it follows a restored leader, and has yet to copy that log whole", READ, RETRY,
                               false},
     [RESTRICTION_FOREIGN] = {"it has diverged, and its log is no earlier state of the leader's", WORK_REPAIR,

@@ -145,6 +145,7 @@ BUGS = [
 
     # Replication
     Bug('diverging-epoch-not-compared', 'core/replica/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),
+    Bug('new-leader-tells-an-early-end', 'core/server/partition/partition_read.c', 'if (end <= out->high_watermark)', 'if (end >= 0)', SIM),
     Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', REPLICA_STATE),
     Bug('joining-replica-not-awaited', STATE, '|| (s->isr_change == ISR_EXPANDING && s->pending_member == id)', '', REPLICA_STATE),
     Bug('isr-entry-below-high-watermark', STATE, 'o->log_end >= s->high_watermark &&', '', REPLICA_STATE),

@@ -113,6 +113,7 @@ enum sim_note_kind {
     NOTE_PRODUCE_SENT,   // client, topic, partition, first/count of its record numbers
     NOTE_PRODUCE_ANSWER, // the same, `error` (kafka error; -1: unknown outcome), `offset` base when 0
     NOTE_READ,        // client, topic, partition, `bytes` = one batch as fetched, at offset; `high_watermark`
+    NOTE_READ_END,    // client, topic, partition: a Fetch says that the log ends at `high_watermark`
     NOTE_READ_ERROR,  // client, topic, partition, error
     NOTE_COMMIT_SENT, // client, partition, group: OffsetCommit of `offset`, which counts all commits from 1
     NOTE_COMMIT_ANSWER,  // the same, `error`; there is none for an unknown outcome

@@ -11,6 +11,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/tier/remote_read.h"
+#include "storage/format/producer_state.h"
 #include "storage/repair/log_patch.h"
 
 #define STUCK_MS 750
@@ -276,6 +277,24 @@ static unsigned work_of(const struct partition_read_args *args)
     return leads | (args->reader == READER_MIRROR ? WORK_MIRROR : WORK_CONSUME);
 }
 
+// Tells a consumer where the log ends. A new leader's high watermark can lie below acknowledged records: it
+// was learned one fetch late, and cannot rise while the ISR is below its minimum. A follower's always trails.
+// A consumer that reads to the end would stop there, and take the rest for missing. So such a replica names
+// the offset up to which records may have been committed. It still serves only those below `bound`, and the
+// consumer waits for the others. An error would do that too, but some libraries pass it to the application.
+static void tell_end(struct partition *p, struct partition_read *out)
+{
+    log_offset end = p->state.role == REPLICA_LEADER ? p->state.epoch_start : p->state.log_end;
+    if (end <= out->high_watermark)
+        return;
+    const struct producer_states *producers = plog_producers(p->log);
+    log_offset open = producers != NULL ? producer_states_first_open(producers) : -1;
+    log_offset stable = open >= 0 && open < end ? open : end;
+    out->high_watermark = end;
+    if (stable > out->last_stable)
+        out->last_stable = stable;
+}
+
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl)
 {
@@ -342,6 +361,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         } else {
             read_bytes(p, args, now, out);
         }
+    }
+    if (!reader_is_replica(args->reader) && out->error == KE_NONE) {
+        tell_end(p, out);
     }
     if (args->reader != READER_CONSUMER && out->range.len > 0) {
         out->delete_retention_ms = p->rules->log->delete_retention_ms;

@@ -43,7 +43,22 @@ def test_a_follower_learns_a_high_watermark_that_moves_while_it_saves_the_log_st
             admin.send(wire.DELETE_RECORDS, 1, wire.array([wire.string('t') + wire.array([struct.pack('>iq', 0, end - 1)])]) + struct.pack('>i', 10000))
             producer.produce('t', wire.batch())
             admin.receive()
-            kraft.wait_for('high watermark on the follower', lambda end=end: reader.fetch('t', end - 1)[2][0][2] == end)
+            kraft.wait_for('high watermark on the follower', lambda end=end: reader.fetch('t', end - 1)[2][0][-1])
+
+
+def test_no_tool_takes_a_part_of_the_log_for_the_whole_below_the_minimum(cluster, tmp_path):
+    """An idle follower learns of the second commit only with its next response, and is then left alone in the ISR."""
+    brokers = replicated.start(cluster, brokers=2, extra={'min.insync.replicas': 2, 'replica.fetch.wait.max.ms': 20000})
+    brokers.create_topic('t', [[11, 12]])
+    for value in b'a', b'b':
+        brokers.produce('t', wire.batch([value]))
+    brokers[11].kill()
+    kraft.wait_for('the election', lambda: replicated.partitions(brokers[12], 't')[0].leader == 12)
+    for command in ['consume', 't', '--from-beginning', '-e'], ['backup', 'create', str(tmp_path), 't']:
+        done = kraft.admin(brokers[12].address, *command, '--timeout', '2', check=False)
+        assert done.returncode != 0 and 'until enough replicas are in sync' in done.stderr, command
+    brokers[11].start()
+    assert kraft.admin(brokers[12].address, 'consume', 't', '--from-beginning', '-e').stdout.split() == ['a', 'b']
 
 
 def test_a_consumer_reads_from_the_follower_in_its_rack(cluster):

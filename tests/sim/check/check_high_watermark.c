@@ -202,8 +202,7 @@ static void note(void *state, const struct sim_note *n)
     const struct ledger_partition *p =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), n->topic_id, n->partition);
     uint64_t since = r->at_ms > LEDGER_DOUBT_MS ? r->at_ms - LEDGER_DOUBT_MS : 0;
-    // As in Kafka, a new leader reports the high watermark that it learned as a follower until it has its
-    // own.
+    // A new leader may name an end that its successor lacks. readers-reach-the-end judges across leaders.
     bool same_leader = !plan_is_replicated(m->sim->plan) || n->asked_epoch == r->epoch;
     r->epoch = n->asked_epoch;
     const struct ledger_loss *loss = sim_ledger_loss_since(p, n->high_watermark, since);

@@ -21,6 +21,7 @@ extern const struct sim_checker check_committed_is_durable;
 extern const struct sim_checker check_logs;
 extern const struct sim_checker check_idle_loads;
 extern const struct sim_checker check_committed_prefix;
+extern const struct sim_checker check_told_end;
 extern const struct sim_checker check_produced_bytes;
 extern const struct sim_checker check_offsets_dense;
 extern const struct sim_checker check_no_duplicate;

@@ -25,6 +25,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_produced_bytes,
     &check_acked_is_durable,
     &check_committed_prefix,
+    &check_told_end,
     &check_offsets_dense,
     &check_no_duplicate,
     // replication

@@ -227,10 +227,24 @@ static void read_records(struct position *p, const struct kp_fetch_response_part
     }
 }
 
+static void note_end(struct position *p)
+{
+    struct sim_note n = {.kind = NOTE_READ_END,
+                         .topic = p->topic,
+                         .topic_id = p->topic_id,
+                         .partition = p->partition,
+                         .producer_id = -1,
+                         .asked_epoch = p->sent_epoch,
+                         .asked_us = p->reading->sessions[p->sent_node].asked_us,
+                         .high_watermark = p->high_watermark};
+    client_note(p->reading->client, &n);
+}
+
 static void fetched(struct position *p, const struct kp_fetch_response_partition_data *d)
 {
     if (d->error_code == KE_NONE) {
         p->high_watermark = d->high_watermark;
+        note_end(p);
         if (d->records.bytes.data)
             read_records(p, d);
         return;

@@ -53,21 +53,13 @@ static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_pa
     x->position[d->partition_index] = batch_next_offset(batch);
 }
 
-// A new leader's high watermark may be behind. In a copy that has stopped, a transaction may stay open.
+// In a copy that has stopped, a transaction may stay open.
 static bool is_at_end(const struct txn_consumer *x, const struct kp_fetch_response_partition_data *d)
 {
-    struct client *c = x->link.client;
-    const struct sim *s = c->load->sim;
+    const struct sim *s = x->link.client->load->sim;
     int32_t p = d->partition_index;
-    if (s->mirror && s->mirror->stopped[s->site][p])
-        return x->position[p] >= d->last_stable_offset;
-    struct uuid id = txn_client_topic(&x->link)->id;
-    int node = topics_leader(&c->topics, id, p, NULL);
-    const struct partition *leader =
-        node < 0 ? NULL : sim_node_replica(sim_cluster_node(s->cluster, (unsigned)node), id, p);
-    if (leader && leader->state.role != REPLICA_LEADER)
-        topics_refresh_soon(&c->topics);
-    return leader && leader->state.role == REPLICA_LEADER && x->position[p] >= leader->state.log_end;
+    bool has_stopped = s->mirror && s->mirror->stopped[s->site][p];
+    return x->position[p] >= (has_stopped ? d->last_stable_offset : d->high_watermark);
 }
 
 static void on_fetched(void *state, const void *answer)

@@ -97,6 +97,7 @@ static const char *const note_words[] = {
     [NOTE_PRODUCE_SENT] = "produce",
     [NOTE_PRODUCE_ANSWER] = "produce answer",
     [NOTE_READ] = "read",
+    [NOTE_READ_END] = "end",
     [NOTE_READ_ERROR] = "read error",
     [NOTE_COMMIT_SENT] = "commit",
     [NOTE_COMMIT_ANSWER] = "commit answer",
@@ -245,6 +246,10 @@ void run_trace_note(struct run *r, const struct sim_note *n)
         add_partition(&b, n);
         add(&b, " at %" PRId64 " of %" PRId64 "..%" PRId64 ", %zu bytes", n->offset, n->log_start,
             n->high_watermark, n->bytes.len);
+        break;
+    case NOTE_READ_END:
+        add_partition(&b, n);
+        add(&b, " at %" PRId64, n->high_watermark);
         break;
     case NOTE_READ_ERROR:
         add_partition(&b, n);

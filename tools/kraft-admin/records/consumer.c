@@ -186,7 +186,7 @@ static int take_partition(struct consumer *c, struct source_partition *s,
                           const struct kp_fetch_response_partition_data *p)
 {
     s->revised = false;
-    s->unreadable = p->error_code == KE_KAFKA_STORAGE_ERROR;
+    s->error = p->error_code;
     if (p->error_code == KE_POLICY_VIOLATION && c->asks_purges) { // a topic in a drill serves no mirror
         c->asks_purges = false;
         c->purged_below = INT64_MAX;
@@ -332,13 +332,17 @@ bool consumer_only_follows(const struct consumer *c)
 
 static int explain_wait(struct consumer *c)
 {
-    for (const struct source_partition *s = c->sources; s < c->sources + c->sources_count; s++)
-        if (s->unreadable)
+    for (const struct source_partition *s = c->sources; s < c->sources + c->sources_count; s++) {
+        if (s->error == KE_OFFSET_NOT_AVAILABLE)
+            return err_set(&c->a->err, ERR_AGAIN, "%s-%d at offset %lld: %s", s->topic->name, s->index,
+                           (long long)s->next, END_NOT_AVAILABLE);
+        if (s->error == KE_KAFKA_STORAGE_ERROR)
             return err_set(
                 &c->a->err, ERR_AGAIN,
                 "%s-%d at offset %lld: KAFKA_STORAGE_ERROR: the leader cannot read its disk or the "
                 "object store; its log has the reason",
                 s->topic->name, s->index, (long long)s->next);
+    }
     const struct source_partition *lost = c->sources;
     while (lost + 1 < c->sources + c->sources_count && lost->leader >= 0)
         lost++;

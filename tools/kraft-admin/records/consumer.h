@@ -30,7 +30,7 @@ struct source_partition {
     bool at_end;                // the last answer ended at the log's end
     bool revised;               // the last answer only corrected `next` or `epoch`
     bool out_of_range;          // the leader said so of `next`
-    bool unreadable;            // its last answer was KAFKA_STORAGE_ERROR
+    int16_t error;              // of its last answer
     int64_t *aborted;           // producer ids whose open transaction is aborted; owned
     int aborted_count;          // of them
 };

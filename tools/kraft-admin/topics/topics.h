@@ -29,6 +29,10 @@ int topics_delete_one(struct admin *a, const char *name);
 #define OFFSET_LATEST (-1)
 #define OFFSET_MAX_TIMESTAMP (-3)
 
+#define END_NOT_AVAILABLE                                                                                    \
+    "OFFSET_NOT_AVAILABLE: the new leader holds back its last records until enough replicas are in sync; "   \
+    "see 'kraft-admin health'"
+
 struct partition_offset {
     int32_t partition; // index
     int32_t leader;    // broker that was asked; -1: none

@@ -154,6 +154,16 @@ static void count_read(struct fetch_tally *t, const struct partition_read *r, in
     t->counted += r->range.limited && given < limit ? limit : given; // whole batches may fall short of it
 }
 
+// A new leader holds back what it cannot vouch for yet (tell_end in partition_read.c). A reader that does
+// not wait would get empty responses in a tight loop, and could not say why, so it gets an error.
+static bool would_spin(const struct fetch_op *op, const struct fetch_slot *s)
+{
+    const struct partition_read *r = &s->read;
+    log_offset end = op->committed ? r->last_stable : r->high_watermark;
+    return op->in->max_wait_ms <= 0 && !reader_is_replica(op->reader) && r->error == KE_NONE &&
+           r->leader == op->broker->settings.id && s->item->offset >= r->bound && s->item->offset < end;
+}
+
 static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_tally *t, struct wake_list *wl)
 {
     struct fetch_item *item = s->item;
@@ -176,6 +186,10 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .watch = &item->watch,
                                        .wakes_on = wakes_on(op, item)};
     partition_read(item->partition, &args, data_plane_wall(data_plane_of(&op->waiter)), &s->read, wl);
+    if (would_spin(op, s)) {
+        partition_read_release(&s->read);
+        refuse(s, op->any_replica ? KE_OFFSET_NOT_AVAILABLE : KE_NOT_LEADER_OR_FOLLOWER, NULL);
+    }
     s->current = true;
     if (t->cold == 0) {
         t->first_cold = (uint32_t)item->slot;

@@ -377,6 +377,44 @@ static void a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed(
     assert_int_equal(list_offsets(CONSUMER, LATEST, 1)->offset, 3);
 }
 
+// The predecessor may have acknowledged all five records.
+static void a_new_leader_tells_no_consumer_that_the_log_ends_at_its_high_watermark(void **state)
+{
+    produce(0, 2);
+    (void)fetch_from(&follower, 2);
+    produce(0, 3);
+    fixture_change(&f, lead_again);
+    const fetched *p = fetch_from(&consumer, 0);
+    assert_int_equal(batch_length(p->records.bytes.data) + BATCH_OVERHEAD_BYTES, p->records.bytes.len);
+    assert_int_equal(p->high_watermark, 5);
+    assert_int_equal(p->last_stable_offset, 5);
+    assert_int_equal(fetch_from(&consumer, 2)->error_code, KE_OFFSET_NOT_AVAILABLE);
+
+    send_fetch(&consumer, 1, LONG_WAIT_MS);
+    assert_false(client_has_reply(consumer.client));
+    (void)fetch_from(&follower, 5);
+    assert_int_equal(batch_base_offset(response(&consumer)->records.bytes.data), 2);
+}
+
+static void hand_over_and_leave_the_isr(struct record_list *l)
+{
+    static int32_t isr[] = {FOLLOWER};
+    struct kp_partition_change_record *p = elect(l, FOLLOWER);
+    p->isr = isr;
+    p->isr_count = 1;
+}
+
+static void a_follower_names_its_log_end_and_serves_nobody_once_it_is_out_of_sync(void **state)
+{
+    produce(0, 3);
+    fixture_change(&f, hand_over);
+    const fetched *p = fetch_from(&consumer, 0);
+    assert_int_equal(p->records.bytes.len, 0);
+    assert_int_equal(p->high_watermark, 3);
+    fixture_change(&f, hand_over_and_leave_the_isr);
+    assert_int_equal(fetch_from(&consumer, 0)->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+}
+
 static void list_offsets_refuses_a_partition_named_twice(void **state)
 {
     const listed *p = list_offsets(CONSUMER, LATEST, 3);
@@ -830,6 +868,8 @@ TEST_GROUP("broker_leader")
         LEADER_TEST(a_produce_goes_on_waiting_when_only_the_epoch_rises),
         LEADER_TEST(a_partition_that_moved_away_is_not_reported_as_unknown),
         LEADER_TEST(a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed),
+        LEADER_TEST(a_new_leader_tells_no_consumer_that_the_log_ends_at_its_high_watermark),
+        LEADER_TEST(a_follower_names_its_log_end_and_serves_nobody_once_it_is_out_of_sync),
         LEADER_TEST(list_offsets_refuses_a_partition_named_twice),
         LEADER_TEST(delete_records_waits_for_the_follower_and_survives_a_power_loss),
         LEADER_TEST(a_partition_that_is_new_in_a_session_learns_the_log_start_at_once),
