@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Stores a cluster of a release, 0.5.0 or later, and lists the names that its programs offer."""
+"""Stores a cluster of a release, 0.6.0 or later, and lists the names that its programs offer."""
 import json
 import os
 import re
@@ -110,15 +110,22 @@ def add_loss_and_restore(site: sites.Site) -> None:
 
 def add_history_and_backup(site: sites.Site) -> dict[str, list]:
     """Returns what the undos and the restore must bring back."""
-    for topic in 'deleted', 'trimmed':
+    for topic in 'deleted', 'trimmed', 'snapshot':
         site.create_topic(topic, EVERYWHERE)
         making.send(making.producer(site), topic, range(240))
-    before = {topic: stored.topic_summary(site, topic) for topic in ('deleted', 'trimmed', 'plain')}
+    before = {topic: stored.topic_summary(site, topic) for topic in ('deleted', 'trimmed', 'plain', 'snapshot')}
     site.admin('topics', 'delete', 'deleted')
     site.admin('topics', 'trim', 'trimmed', '--all-partitions', '--before', '-1')
     sites.until('entries in the history', lambda: {'deleted', 'trimmed'} <= {entry['subject'] for entry in ask(site, 'history')})
     site.admin('backup', 'create', Path(site[1].data).with_name('backup'), 'plain')
+    site.admin('backup', 'create', Path(site[1].data).with_name('backup-dated'))
+    making.send(making.producer(site), 'snapshot', range(240, 241))
     return before
+
+
+def add_timeline_and_maintenance(site: sites.Site) -> None:
+    site.admin('topics', 'alter', 'snapshot', '--config', 'max.message.bytes=777777')
+    site.admin('brokers', 'demote', '1')
 
 
 def expected_state(site: sites.Site) -> dict[str, object]:
@@ -145,6 +152,7 @@ def store_cluster(folder: Path) -> None:
         for add in add_topics, add_transactions, add_access_and_placement, add_mirror, add_loss_and_restore, add_groups:
             add(site)
         making.write_json(folder / 'brought-back.json', add_history_and_backup(site))
+        add_timeline_and_maintenance(site)
         site.create_topic('journaled', [[2, 3]], {'flush.messages': 1})  # last, so that the journals still have its records
         making.send(making.producer(site), 'journaled', range(300), 1)
         making.write_json(folder / 'state.json', expected_state(site))

@@ -91,7 +91,7 @@ def test_groups_that_do_not_fit_one_response_are_asked_in_parts(cluster):
     assert few < requests(brokers, 'groups list --lag', ['OffsetFetch']) < 10
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_the_time_lag_on_a_broker_that_takes_each_partition_once(cluster):
     node = cluster.add(1, extra={'log.retention.ms': -1})
     node.program = releases.release_tools('0.5.0') / 'kraft-server'

@@ -656,7 +656,7 @@ def test_two_series_with_one_number_are_not_merged(backup: Backup, site: Site) -
     assert site.values(backup.restore('rival', '--skip-snapshots')) == ['a', 'b']
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_a_snapshot_builds_on_a_backup_of_0_5_and_a_cluster_of_0_5_takes_it(cluster: kraft.Cluster, tmp_path: Path) -> None:
     tools = releases.release_tools('0.5.0')
     site = Site([cluster.single(extra=dict(SETTINGS))])

@@ -191,7 +191,7 @@ def test_a_viewer_learns_nothing_of_a_topic_that_it_may_not_describe(cluster):
     assert by_id(ask(node, 'clients list secret'))['denied']['role'] == 'unknown'
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_the_figures_of_an_old_broker_are_unknown(cluster):
     old = releases.release_tools('0.5.0')
     _, nodes = quorum.build(cluster, 3, 3, True, replicated.SETTINGS)

@@ -154,7 +154,7 @@ def test_it_outlives_the_active_controller_and_tells_of_its_end(cluster):
     wait_told(former, f'broker {other.id} was demoted for maintenance')
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_an_older_controller_keeps_it_and_the_tool_says_what_is_missing(cluster):
     old, new = releases.release_tools('0.5.0') / 'kraft-server', kraft.tool('kraft-server')
     (controller,), (broker,) = quorum.build(cluster, 1, 1, False, replicated.SETTINGS)

@@ -91,6 +91,16 @@ def ask(site, *command):
     return json.loads(site.admin(*command, '--output', 'json').stdout)
 
 
+def start_stored(cluster, release):
+    """Ends the stored maintenance of broker 1, which would keep it out of the ISRs."""
+    start_all(cluster.nodes)
+    site = sites.Site(cluster.nodes)
+    if release in since('0.6.0'):
+        sites.until('the active controller', lambda: site.admin('history', check=False).returncode == 0)
+        assert ask(site, 'brokers', 'demote', '1', '--end')['changed']
+    return site
+
+
 def assert_has_autopilot_and_mirror(site):
     autopilot, mirror = ask(site, 'autopilot'), ask(site, 'mirror', 'status', 'site')
     assert (autopilot['mode'], autopilot['pinned']) == ('advise', ['plain'])
@@ -111,8 +121,7 @@ def test_a_later_releases_directories_open_whole(cluster, release, attributes):
         pytest.skip(f'{cluster.root} does not keep extended attributes')
     if release in since('0.4.0'):  # the records of this topic exist only in journals
         assert {path.stat().st_size for path in Path(cluster.root).glob('state/*/data/journaled-*/*.log')} == {0}
-    start_all(cluster.nodes)
-    site = sites.Site(cluster.nodes)
+    site = start_stored(cluster, release)
     assert_serves_state(site, release.stored)
     if release in since('0.3.0'):
         assert_has_autopilot_and_mirror(site)
@@ -120,14 +129,15 @@ def test_a_later_releases_directories_open_whole(cluster, release, attributes):
         assert_has_unconfirmed_loss_and_restore(site)
     if release in since('0.5.0'):
         assert 'is protected' in site.admin('topics', 'delete', 'plain', check=False).stderr
+    if release in since('0.6.0'):
+        assert any('777777' in row['what'] for row in ask(site, 'history', '--since', '2000-01-01T00:00Z'))
 
 
 @pytest.mark.parametrize('release', since('0.5.0'), ids=str)
 def test_a_releases_history_undoes_and_its_backup_restores(cluster, release):
     expected = json.loads((release.stored / 'brought-back.json').read_text())
     stored.unpack(cluster, release.stored / 'state.tar.xz', '--xattrs')
-    start_all(cluster.nodes)
-    site = sites.Site(cluster.nodes)
+    site = start_stored(cluster, release)
     for index, partition in enumerate(replicated.partitions(site[1], 'trimmed')):
         site.wait_isr('trimmed', partition.replicas, index)
     assert stored.topic_summary(site, 'trimmed')[0] == 0
@@ -148,6 +158,10 @@ def test_a_releases_history_undoes_and_its_backup_restores(cluster, release):
     assert_has_records_of('plain', 'from-backup')
     for group, rows in offsets.items():
         assert committed_offsets(site.bootstrap, group) == [['from-backup', *row[1:]] for row in rows] + rows
+    if release in since('0.6.0'):  # the topic got one more record after the snapshot
+        site.admin('backup', 'restore', Path(cluster.root, 'state/node1/backup-dated'), 'snapshot', '--at', 'newest', '--as', 'from-snapshot')
+        assert_has_records_of('snapshot', 'from-snapshot')
+        assert stored.topic_summary(site, 'snapshot')[0] == expected['snapshot'][0] + 1
 
 
 def is_accepted(command, option):
