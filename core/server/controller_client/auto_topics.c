@@ -82,14 +82,21 @@ static bool not_controller(struct slice body)
 
 static const struct own_request own_creation = {KP_API_CREATE_TOPICS, CREATE_VERSION, not_controller};
 
-// Broker defaults, but for the internal topics, which have keys of their own (KIP-590).
+static bool is_set(const struct server_config *config, const char *key)
+{
+    return !slice_is_null(config_values_get(&config->values, key));
+}
+
+// The file of a broker that joins later often lacks the cluster's defaults, and the built-in ones would give
+// a topic a single replica. So the controller decides what the file leaves unset, as in Kafka. The internal
+// topics have keys of their own (KIP-590).
 static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const struct server_config *config,
                        const struct image *image, struct slice name, struct arena *arena)
 {
     kp_create_topics_request_creatable_topic_init(t);
     t->name = name;
-    t->num_partitions = config->num_partitions;
-    t->replication_factor = config->replication_factor;
+    t->num_partitions = is_set(config, "num.partitions") ? config->num_partitions : -1;
+    t->replication_factor = is_set(config, "default.replication.factor") ? config->replication_factor : -1;
     internal_topic_configure(t, &config->values, image, arena);
 }
 

@@ -162,3 +162,22 @@ def test_a_copied_disk_under_another_id_is_named(cluster):
     copy.write_config()
     copy.start(wait=False)
     kraft.wait_for('the reason', lambda: 'already registered by broker 11: was the disk copied?' in copy.log_tail())
+
+
+def test_the_controller_decides_what_a_brokers_file_leaves_unset_for_an_automatic_topic(cluster):
+    brokers = replicated.start(cluster, 1, extra={'default.replication.factor': 2, 'num.partitions': 3})
+    for node_id, settings, expected in (12, {}, [2, 2, 2]), (13, {'num.partitions': 1}, [2]):
+        join(cluster, brokers, node_id, settings)
+        topic = f'through-{node_id}'
+
+        def created(node=brokers[node_id], topic=topic):
+            with wire.Client(node.port) as client:
+                client.call(wire.METADATA, 4, wire.array([wire.string(topic)]) + b'\1')
+            return replicated.partitions(node, topic)
+        assert [len(partition.replicas) for partition in kraft.wait_for('the topic', created)] == expected
+
+
+@pytest.mark.parametrize('role', ['broker', 'controller'])
+def test_the_example_files_of_separate_nodes_give_three_replicas(role):
+    lines = Path(kraft.TOP, f'deploy/config/{role}.properties').read_text().splitlines()
+    assert {'default.replication.factor=3', 'min.insync.replicas=2'} <= set(lines)
