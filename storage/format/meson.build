@@ -5,6 +5,7 @@ storage_sources += files(
   'checksums.c',
   'clean_mark.c',
   'epoch_cache.c',
+  'first_batches.c',
   'foreign.c',
   'known_dirs.c',
   'manifest.c',

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The `producer-batches` file: the recent batches of each producer. Kafka's snapshot holds only the last.
+// The `producer-batches` file: the recent batches of each producer, and since when it is silent. Kafka's
+// snapshot holds only the last batch.
 //
 //   offset size field
 //        0    2 version            1
@@ -9,9 +10,17 @@
 //              8  2 producer epoch
 //             10  1 count          2 to 5
 //             11 24 each, oldest first: i32 last sequence, i32 offset delta, i64 last offset, i64 timestamp
+//               and for each producer that a sweep has found silent:
+//              0  8 producer id with all bits inverted, so that releases before 0.7.0 know no such producer
+//              8  2 producer epoch
+//             10  1 count          1
+//             11  8 zeros
+//             19  8 the offset behind its last batch; 0 if it has none in this epoch
+//             27  8 the time since which it is silent
 //
 // The file belongs to no particular snapshot. A producer's list is used up to the batch that the snapshot
-// names, and not at all without that batch, so an outdated file does no harm.
+// names, and not at all without that batch, so an outdated file does no harm. Its silence counts only if the
+// snapshot names the same last batch.
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
@@ -22,25 +31,56 @@
 #define PRODUCER_BYTES 11
 #define BATCH_BYTES 24
 
+static uint8_t *encode_producer(uint8_t *at, const struct producer_entry *e)
+{
+    bytes_store_be64(at, (uint64_t)e->producer_id);
+    bytes_store_be16(at + 8, (uint16_t)e->producer_epoch);
+    at[10] = e->batches_count;
+    at += PRODUCER_BYTES;
+    for (unsigned k = 0; k < e->batches_count; k++, at += BATCH_BYTES) {
+        bytes_store_be32(at, (uint32_t)e->batches[k].last_sequence);
+        bytes_store_be32(at + 4, (uint32_t)e->batches[k].offset_delta);
+        bytes_store_be64(at + 8, (uint64_t)e->batches[k].last_offset);
+        bytes_store_be64(at + 16, (uint64_t)e->batches[k].timestamp);
+    }
+    return at;
+}
+
+static log_offset end_of(const struct producer_entry *e)
+{
+    log_offset last = e->batches_count ? e->batches[e->batches_count - 1].last_offset : -1;
+    return last < INT64_MAX ? last + 1 : last;
+}
+
+static uint8_t *encode_silence(uint8_t *at, const struct producer_entry *e)
+{
+    struct producer_entry silence = {.producer_id = ~e->producer_id,
+                                     .producer_epoch = e->producer_epoch,
+                                     .batches_count = 1,
+                                     .batches = {{.last_offset = end_of(e), .timestamp = e->silent_since}}};
+    return encode_producer(at, &silence);
+}
+
+static void recall_silence(struct producer_states *p, const struct producer_entry *silence)
+{
+    const struct producer_entry *e = producer_states_find(p, ~silence->producer_id);
+    if (e && e->producer_epoch == silence->producer_epoch && silence->batches_count == 1 &&
+        end_of(e) == silence->batches[0].last_offset)
+        producer_states_note_silence(p, e->producer_id, silence->batches[0].timestamp);
+}
+
 void producer_batches_encode(const struct producer_states *p, uint8_t **out, size_t *len)
 {
     size_t count = producer_states_count(p);
-    uint8_t *buf = mem_alloc(HEADER_BYTES + count * (PRODUCER_BYTES + PRODUCER_BATCHES * BATCH_BYTES));
+    uint8_t *buf =
+        mem_alloc(HEADER_BYTES + count * (2 * PRODUCER_BYTES + (PRODUCER_BATCHES + 1) * BATCH_BYTES));
     uint8_t *at = buf + HEADER_BYTES;
     for (unsigned i = 0; i < count; i++) {
         const struct producer_entry *e = producer_states_at(p, i);
-        if (e->batches_count < 2)
-            continue;
-        bytes_store_be64(at, (uint64_t)e->producer_id);
-        bytes_store_be16(at + 8, (uint16_t)e->producer_epoch);
-        at[10] = e->batches_count;
-        at += PRODUCER_BYTES;
-        for (unsigned k = 0; k < e->batches_count; k++, at += BATCH_BYTES) {
-            bytes_store_be32(at, (uint32_t)e->batches[k].last_sequence);
-            bytes_store_be32(at + 4, (uint32_t)e->batches[k].offset_delta);
-            bytes_store_be64(at + 8, (uint64_t)e->batches[k].last_offset);
-            bytes_store_be64(at + 16, (uint64_t)e->batches[k].timestamp);
-        }
+        if (e->batches_count > 1)
+            at = encode_producer(at, e);
+        if (e->silent_since != PRODUCER_ACTIVE && e->txn_first_offset < 0) // a marker moves no offset here
+            at = encode_silence(at, e);
     }
     *len = (size_t)(at - buf);
     bytes_store_be16(buf, VERSION);
@@ -79,7 +119,11 @@ bool producer_batches_merge(struct producer_states *p, struct slice bytes)
     if (crc32c(rest.data, rest.len) != bytes_load_be32(bytes.data + 2))
         return false;
     struct producer_entry saved;
-    while (decode_producer(&rest, &saved))
-        producer_states_recall(p, &saved);
+    while (decode_producer(&rest, &saved)) {
+        if (saved.producer_id < 0)
+            recall_silence(p, &saved);
+        else
+            producer_states_recall(p, &saved);
+    }
     return rest.len == 0;
 }

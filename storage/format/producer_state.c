@@ -7,12 +7,12 @@
 #include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/format/first_batches.h"
 
 struct producer_slot {
     struct producer_entry e; // first: the public part
     unsigned index;          // in `list`
     struct list_node link;   // in `open`, in `spent` or in no list
-    time_ms silent_since;    // the first sweep after its last batch; ACTIVE until then
 };
 
 // A producer whose first batch of a transaction awaits the coordinator's confirmation.
@@ -31,7 +31,6 @@ struct verification {
 #define PRODUCERS_MANY 1024     // a partition with so many leaves the last quarter of the share to others
 #define PRODUCERS_MAX 250000    // of a partition, even if there is memory
 #define IDLE_MS 600000          // five times the default delivery.timeout.ms
-#define ACTIVE INT64_MAX        // see silent_since
 #define SWEEP_MS 10000          // between the sweeps that refusals cause
 #define SPENT_PER_NEW 2         // forgotten for a new producer, so that their number falls
 #define OLDEST_SAMPLES 32       // producers compared to find an old one
@@ -50,6 +49,7 @@ struct producer_states {
     struct list open;            // slots with an open transaction, by first offset
     struct list spent;           // slots whose only transaction here has ended, oldest first
     struct hmap verifications;   // producer id -> struct verification
+    struct first_batches first_batches;
     producer_guard last_guard;
     struct decided_txn *decided; // in order of their markers
     unsigned decided_count, decided_cap;
@@ -63,6 +63,7 @@ struct producer_states *producer_states_new(void)
     struct producer_states *p = mem_zalloc(sizeof(*p));
     hmap_init_for_peers(&p->by_id, HMAP_U64);
     hmap_init_for_peers(&p->verifications, HMAP_U64);
+    first_batches_init(&p->first_batches);
     list_init(&p->open);
     list_init(&p->spent);
     return p;
@@ -105,6 +106,7 @@ void producer_states_clear(struct producer_states *p)
     hmap_init_for_peers(&p->by_id, HMAP_U64);
     budget_add(p->budget, -(int64_t)p->count * PRODUCER_BYTES);
     drop_verifications(p, INT64_MAX, PRODUCER_GUARD_NONE);
+    first_batches_expire(&p->first_batches, p->budget, INT64_MAX);
     list_init(&p->open);
     list_init(&p->spent);
     p->count = p->decided_count = 0;
@@ -117,6 +119,7 @@ void producer_states_free(struct producer_states *p)
     producer_states_clear(p);
     hmap_fini(&p->by_id);
     hmap_fini(&p->verifications);
+    first_batches_fini(&p->first_batches);
     mem_free(p->list);
     mem_free(p->decided);
     mem_free(p);
@@ -146,7 +149,7 @@ static struct producer_entry *obtain(struct producer_states *p, int64_t producer
     s->e.coordinator_epoch = -1;
     s->e.txn_first_offset = -1;
     s->e.last_timestamp = -1;
-    s->silent_since = ACTIVE;
+    s->e.silent_since = PRODUCER_ACTIVE;
     p->list[p->count++] = s;
     (void)hmap_put_u64(&p->by_id, (uint64_t)producer_id, s);
     return &s->e;
@@ -239,21 +242,26 @@ const struct producer_entry *producer_states_at(const struct producer_states *p,
     return &p->list[i]->e;
 }
 
-// Records can carry any timestamp, so a shortage goes by how long the sweeps have seen a producer silent.
+void producer_states_note_silence(struct producer_states *p, int64_t producer_id, time_ms since)
+{
+    struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)producer_id);
+    if (s && since < s->e.silent_since)
+        s->e.silent_since = since;
+}
+
 unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms)
 {
     unsigned gone = 0;
     bool crowded = needs_room(p);
+    time_ms until = now - (crowded && expiration_ms > IDLE_MS ? IDLE_MS : expiration_ms);
     p->swept = now;
-    drop_verifications(p, now - (crowded && expiration_ms > IDLE_MS ? IDLE_MS : expiration_ms),
-                       PRODUCER_GUARD_NONE);
+    drop_verifications(p, until, PRODUCER_GUARD_NONE);
+    first_batches_expire(&p->first_batches, p->budget, now - IDLE_MS);
     for (unsigned i = 0; i < p->count;) {
         struct producer_slot *s = p->list[i];
-        if (s->silent_since > now)
-            s->silent_since = now;
-        bool expired =
-            (s->e.last_timestamp > now ? s->silent_since : s->e.last_timestamp) <= now - expiration_ms;
-        if (s->e.txn_first_offset < 0 && (expired || (crowded && s->silent_since <= now - IDLE_MS))) {
+        if (s->e.silent_since > now)
+            s->e.silent_since = now;
+        if (s->e.txn_first_offset < 0 && s->e.silent_since <= until) {
             forget(p, s);
             gone++;
         } else {
@@ -320,6 +328,11 @@ enum producer_verdict producer_states_check(const struct producer_states *p, con
     return follows(last, b->base_sequence) ? PRODUCER_OK : PRODUCER_OUT_OF_ORDER;
 }
 
+bool producer_states_offer_first(struct producer_states *p, const struct producer_batch *b, time_ms now)
+{
+    return b->base_sequence <= 0 || first_batches_offer(&p->first_batches, p->budget, b, now);
+}
+
 static void set_epoch(struct producer_entry *e, int16_t epoch)
 {
     if (e->producer_epoch != epoch) {
@@ -358,7 +371,8 @@ void producer_states_append(struct producer_states *p, const struct producer_bat
         .timestamp = b->max_timestamp,
     };
     e->last_timestamp = b->max_timestamp;
-    LIST_ENTRY(e, struct producer_slot, e)->silent_since = ACTIVE;
+    e->silent_since = PRODUCER_ACTIVE;
+    first_batches_forget(&p->first_batches, p->budget, b->producer_id);
     if (e->txn_first_offset < 0)
         list_remove(&LIST_ENTRY(e, struct producer_slot, e)->link); // it is not spent
     if (b->transactional && e->txn_first_offset < 0)
@@ -377,7 +391,6 @@ void producer_states_restore(struct producer_states *p, int64_t producer_id, int
         e->batches_count = 1;
     }
     e->last_timestamp = last->timestamp;
-    LIST_ENTRY(e, struct producer_slot, e)->silent_since = last->timestamp; // all that a snapshot knows
     e->coordinator_epoch = coordinator_epoch;
     if (txn_first_offset >= 0)
         open_transaction(p, e, txn_first_offset);
@@ -409,7 +422,6 @@ void producer_states_replace(struct producer_states *p, struct producer_states *
         const struct producer_entry *old = &from->list[i]->e;
         struct producer_entry *e = obtain(p, old->producer_id, old->producer_epoch);
         *e = *old;
-        LIST_ENTRY(e, struct producer_slot, e)->silent_since = from->list[i]->silent_since;
         if (old->txn_first_offset >= 0)
             open_transaction(p, e, old->txn_first_offset);
     }
@@ -461,7 +473,7 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
     bool is_first = e->coordinator_epoch < 0;
     e->coordinator_epoch = coordinator_epoch;
     e->last_timestamp = b->max_timestamp;
-    LIST_ENTRY(e, struct producer_slot, e)->silent_since = ACTIVE;
+    e->silent_since = PRODUCER_ACTIVE;
     // In version 2 the next transaction has the marker's epoch, and its verification may have begun.
     const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
     if (v && !(v->bumps_epoch && v->epoch == b->producer_epoch))

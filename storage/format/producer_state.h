@@ -4,6 +4,9 @@
 // Per producer id: epoch, the last five batches, an open transaction. Not thread-safe: lives under the
 // partition's mutex.
 //
+// A producer expires by how long it has been silent on this broker's clock. Its records' timestamps do not
+// count, because a busy producer can write old ones.
+//
 // Producer ids cost a client nothing, so they are charged to the memory budget. When half of their share is
 // used, those that have been silent for ten minutes are forgotten unless a transaction is open, and those
 // whose only transaction has ended give way to new ones. Above three quarters, the leader of a partition with
@@ -34,6 +37,13 @@ struct producer_batch {
 };
 struct producer_batch producer_batch_of(const uint8_t *batch);
 
+// Sequences wrap from INT32_MAX to 0.
+static inline bool sequence_is_later(int32_t sequence, int32_t than)
+{
+    uint32_t distance = ((uint32_t)sequence - (uint32_t)than) & INT32_MAX;
+    return distance > 0 && distance <= INT32_MAX / 2;
+}
+
 enum producer_verdict {
     PRODUCER_OK,           // append it
     PRODUCER_DUPLICATE,    // stored already: answer success with the stored offset
@@ -57,13 +67,15 @@ struct producer_batch_meta {
     log_offset last_offset;
     time_ms timestamp; // max timestamp of the batch
 };
+#define PRODUCER_ACTIVE INT64_MAX // as silent_since: no sweep has come since it was written or loaded
 struct producer_entry {
     int64_t producer_id;
     int16_t producer_epoch;
     uint8_t batches_count;                                // used entries of `batches`
     int32_t coordinator_epoch;                            // of the last marker; -1 none
     log_offset txn_first_offset;                          // of the open transaction; -1 none
-    time_ms last_timestamp;                               // of the last batch or marker: expiry
+    time_ms last_timestamp;                               // of the last batch or marker
+    time_ms silent_since;                                 // it has written nothing after this time
     struct producer_batch_meta batches[PRODUCER_BATCHES]; // oldest first
 };
 
@@ -77,6 +89,8 @@ void producer_states_clear(struct producer_states *p); // forgets all; map end o
 // May a client's batch be appended? `dup` is filled in for PRODUCER_DUPLICATE.
 enum producer_verdict producer_states_check(const struct producer_states *p, const struct producer_batch *b,
                                             struct producer_duplicate *dup);
+// Whether a new leader may store a batch whose predecessor it lacks (first_batches.h).
+bool producer_states_offer_first(struct producer_states *p, const struct producer_batch *b, time_ms now);
 
 // Verification (KIP-890). The leader asks the coordinator before it opens a transaction. A guard, taken
 // before asking, proves at the append that no marker has ended the transaction in between.
@@ -110,8 +124,10 @@ const struct producer_entry *producer_states_find(const struct producer_states *
 unsigned producer_states_count(const struct producer_states *p);
 const struct producer_entry *producer_states_at(const struct producer_states *p,
                                                 unsigned i); // in no order, i < count
-unsigned producer_states_expire(struct producer_states *p, time_ms now,
-                                int64_t expiration_ms); // not while a transaction is open
+// Notes that the producer, if it is known, has written nothing after `since`.
+void producer_states_note_silence(struct producer_states *p, int64_t producer_id, time_ms since);
+// The sweep: forgets silent producers without an open transaction, and returns how many.
+unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t expiration_ms);
 // After PRODUCER_NO_ROOM: whether it has forgotten idle producers. Most calls of a series do nothing.
 bool producer_states_make_room(struct producer_states *p, time_ms now);
 log_offset producer_states_first_open(
@@ -144,7 +160,7 @@ void producer_states_encode(const struct producer_states *p, uint8_t **out, size
 // Replaces the contents. ERR_CORRUPT: wrong version, length or checksum; contents are then empty.
 int producer_states_decode(struct producer_states *p, struct slice bytes, struct errmsg *msg);
 
-// The recent batches of all producers, which a snapshot has no room for. `*out` by mem_alloc.
+// The recent batches and silences of all producers, which a snapshot has no room for. `*out` by mem_alloc.
 void producer_batches_encode(const struct producer_states *p, uint8_t **out, size_t *len);
 // Adds them to state that was just decoded from a snapshot. False if the bytes are damaged.
 bool producer_batches_merge(struct producer_states *p, struct slice bytes);

@@ -23,10 +23,25 @@ struct producer_states *plog_producers(struct partition_log *log)
     return plog__need(log, &msg) ? NULL : plog__producers(log);
 }
 
+// A log that gets no appends stores no new silences. If they were counted from each load, its producers would
+// never expire on a broker that restarts often. So they begin no later than the last append, which after a
+// load is the time of the active segment's file.
+static void note_silences(struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    time_ms last_append = l->appended_at > 0 ? l->appended_at : plog_active_created(log);
+    for (unsigned i = 0; last_append > 0 && i < producer_states_count(l->producers); i++) {
+        const struct producer_entry *e = producer_states_at(l->producers, i);
+        if (e->silent_since == PRODUCER_ACTIVE)
+            producer_states_note_silence(l->producers, e->producer_id, last_append);
+    }
+}
+
 unsigned plog_expire_producers(struct partition_log *log, time_ms now)
 {
     if (!log->loaded || !log->loaded->producers)
         return 0;
+    note_silences(log);
     return producer_states_expire(log->loaded->producers, now, log->config->producer_expiration_ms);
 }
 

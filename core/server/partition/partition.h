@@ -66,8 +66,8 @@ struct append_entry {
     const struct txn_marker *marker; // what the batch says if it is a marker; else NULL
     producer_guard guard;            // of a transactional batch
     bool admitted;                   // the caller has checked the producer
-    bool follows_refused;   // it was sent behind a batch that is yet to come again (refused_batches.h)
-    int16_t acks;           // -1: the ISR must be large enough
+    bool follows_refused;            // in and out: an earlier batch may be yet to come (refused_batches.h)
+    int16_t acks;                    // -1: the ISR must be large enough
     bool only_in_epoch;     // refuse with NOT_LEADER_OR_FOLLOWER unless `epoch` is the current leader epoch
     bool duplicate;         // out: was stored already
     time_ms stored_time;    // out: largest timestamp of what was stored, for a duplicate

@@ -118,6 +118,15 @@ static bool goes_on_since_undo(const struct partition *p, const struct producer_
            (int64_t)e->batches[e->batches_count - 1].last_sequence + 1 == b->base_sequence;
 }
 
+// Whether a batch that follows none in the log may have a predecessor that is yet to come. That one was
+// refused on the same connection, or went to a former leader, of which there is none in the first epoch.
+static bool may_overtake(const struct stretch *s, struct producer_states *states,
+                         const struct append_entry *e, const struct producer_batch *b)
+{
+    bool is_oldest = s->p->state.epoch == 0 || producer_states_offer_first(states, b, s->now);
+    return !is_oldest || e->follows_refused;
+}
+
 // True: append it. False: the entry has its outcome.
 static bool check_producer(struct stretch *s, struct append_entry *e)
 {
@@ -163,8 +172,9 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
         b.control = true; // so it need not follow the stored sequences, while the rules of transactions hold
         verdict = producer_states_admit(states, &b, e->guard, &dup);
     }
-    if (verdict == PRODUCER_OK && e->follows_refused &&
-        (begins_anew || producer_states_find(states, b.producer_id) == NULL)) {
+    if (verdict == PRODUCER_OK && (begins_anew || producer_states_find(states, b.producer_id) == NULL) &&
+        may_overtake(s, states, e, &b)) {
+        e->follows_refused = true;
         fail(s->p, e, KE_NOT_ENOUGH_REPLICAS); // every client retries that, even for its oldest batch
         return false;
     }

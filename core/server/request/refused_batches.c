@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
+#include "storage/format/producer_state.h"
 
 struct refused_batches {
     struct hmap sequences; // key_of() -> the first sequence plus one
@@ -23,13 +24,6 @@ static uint64_t key_of(struct partition_name partition, struct batch_place batch
 static bool has_sequence(struct batch_place batch)
 {
     return batch.producer_id >= 0 && batch.sequence >= 0;
-}
-
-// Sequences wrap from INT32_MAX to 0.
-static bool is_later(uint32_t sequence, uint32_t than)
-{
-    uint32_t distance = (sequence - than) & INT32_MAX;
-    return distance > 0 && distance <= INT32_MAX / 2;
 }
 
 void refused_batches_add(struct refused_batches **r, struct partition_name partition,
@@ -56,7 +50,7 @@ bool refused_batches_precede(struct refused_batches **r, struct partition_name p
     if (!*r || !has_sequence(batch))
         return false;
     uintptr_t stored = (uintptr_t)hmap_get_u64(&(*r)->sequences, key_of(partition, batch));
-    return stored != 0 && is_later((uint32_t)batch.sequence, (uint32_t)(stored - 1));
+    return stored != 0 && sequence_is_later(batch.sequence, (int32_t)(stored - 1));
 }
 
 void refused_batches_forget(struct refused_batches **r)

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The last batch of each idempotent producer and partition that a connection has had refused.
 //
-// A partition takes any first sequence from a producer that it does not know. So a batch that was sent behind
-// a refused one could overtake it. The refused one would then be out of order for ever, and librdkafka would
-// even report it as delivered.
+// A producer that a partition does not know may begin at any sequence, and the partition does not see every
+// refusal. So a batch that was sent behind a refused one could overtake it. The refused one would then be out
+// of order for ever, and librdkafka would even report it as delivered.
 //
 // A client repeats its batches in order. So a higher sequence than the last refused one means that an earlier
 // batch is yet to come again. If that went to another broker instead, the mistake costs one retry.

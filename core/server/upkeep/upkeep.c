@@ -105,9 +105,10 @@ static void expire_producers(void *data, struct partition *p)
     mutex_unlock(&p->lock);
 }
 
+// By a clock that has jumped days ahead, every producer would look silent.
 static void work_producers(struct replica_manager *m)
 {
-    time_ms now = node_wall(m->env->node);
+    time_ms now = node_wall(m->env->node) - replica_retention_clock_lead_ms(m);
     replica_manager_each(m, expire_producers, &now);
 }
 

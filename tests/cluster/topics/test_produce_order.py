@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A batch that was sent behind a refused one does not overtake it, although the partition does not know its producer."""
+"""A batch does not overtake its predecessor, although the partition does not know its producer, and a forgotten producer goes on."""
+from confluent_kafka import Producer
+
 import replicated
 import wire
 
@@ -57,3 +59,34 @@ def test_a_refused_batch_that_never_returns_costs_its_producer_one_retry(cluster
         wait_until_writable(brokers)
         assert send(client, 40, producer=7002) == (wire.NONE, 1)
         assert [send(client, 40) for _ in range(2)] == [(NOT_ENOUGH_REPLICAS, -1), (wire.NONE, 2)]
+
+
+def test_a_new_leader_waits_for_the_batch_that_went_to_the_former_one(cluster):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic(TOPIC, [[11, 12]])
+    brokers[11].stop()
+    wait_until_writable(brokers)
+
+    def send_alone(sequence, producer):
+        with wire.Client(brokers[12].port) as client:
+            return send(client, sequence, producer=producer)
+    for producer, first, offset in (7001, 0, 1), (7002, 40, 4):  # the second is one that the log has forgotten
+        assert [send_alone(first + i, producer)[0] for i in (1, 2)] == [NOT_ENOUGH_REPLICAS] * 2
+        assert [send_alone(first + i, producer) for i in range(3)] == [(wire.NONE, offset + i) for i in range(3)]
+
+
+def test_librdkafka_goes_on_at_a_new_leader_that_has_forgotten_it(cluster):
+    forgetful = {'producer.id.expiration.ms': 1, 'producer.id.expiration.check.interval.ms': 20}
+    brokers = replicated.start(cluster, 2, extra=forgetful)
+    brokers.create_topic(TOPIC, [[11, 12]])
+    producer = Producer({'bootstrap.servers': brokers.bootstrap, 'enable.idempotence': True, 'batch.num.messages': 1, 'log_level': 0})
+    outcomes = []
+
+    def write(count):
+        for _ in range(count):
+            producer.produce(TOPIC, b'v', on_delivery=lambda error, record: outcomes.append(error or record.offset()))
+        assert producer.flush(30) == 0
+    write(1)
+    brokers[11].stop()
+    write(5)
+    assert outcomes == list(range(6))

@@ -277,6 +277,7 @@ def test_an_open_transaction_is_aborted_and_a_producer_goes_on_with_any_sequence
     assert writer.end(commit=False) == wire.NONE
     admin(brokers, 'undo', entry)
     assert send(7001, 1) == (wire.NONE, 1)  # a retry
+    assert send(7002, 40)[0] == 19  # NOT_ENOUGH_REPLICAS, since 39 might be at a former leader
     assert send(7002, 40) == (wire.NONE, 8) and send(7002, 50)[0] != wire.NONE
     assert [send(7003, sequence, b'anew') for sequence in (0, 1)] == [(wire.NONE, 9), (wire.NONE, 10)]
     assert 'aborted a transaction that was open before an undo' in brokers[11].log_tail(1000)

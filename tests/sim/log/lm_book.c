@@ -88,6 +88,7 @@ void lm_producer_apply(struct lm_producer *p, const struct lm_batch *x)
         p->count = 0;
     p->epoch = x->producer_epoch;
     p->last_time = x->max_time;
+    p->swept = 0;
     if (x->control) {
         p->coordinator_epoch = x->coordinator_epoch;
         p->txn_first = -1;

@@ -40,6 +40,7 @@ struct lm_producer {
     log_offset txn_first; // -1 none open
     int32_t coordinator_epoch;
     time_ms last_time;
+    time_ms swept; // the first sweep since it has written, or since the state was made anew; 0 none
 };
 
 struct lm_book {

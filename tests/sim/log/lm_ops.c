@@ -22,6 +22,8 @@ static void keep(struct lm_life *f, struct lm_batch *x)
     f->all[f->all_count++] = x;
 }
 
+#define TIME_SPREAD_MS 20 // how far the timestamp of a record can be ahead of the clock
+
 // A batch with the header fields of `like` and random records.
 struct lm_batch *lm_batch_make(struct lm_life *f, const struct lm_batch *like, bool large)
 {
@@ -56,7 +58,7 @@ struct lm_batch *lm_batch_make(struct lm_life *f, const struct lm_batch *like, b
         for (int i = 0; i < x->count; i++) {
             for (size_t at = 0; at < bytes; at++)
                 value[at] = (uint8_t)(fill + at * (size_t)(i + 1));
-            x->times[i] = time + (time_ms)lm_random(r, 40) - 20;
+            x->times[i] = time + (time_ms)lm_random(r, 2 * TIME_SPREAD_MS) - TIME_SPREAD_MS;
             x->max_time = x->times[i] > x->max_time ? x->times[i] : x->max_time;
             builder_append(&b, x->times[i], SLICE_LIT("k"), slice_of(value, bytes), NULL, 0);
         }
@@ -638,6 +640,7 @@ int lm_op_config(struct lm_life *f, int k, struct errmsg *msg)
     return 0;
 }
 
+// A producer's silence begins at its last write at the earliest, and at the next sweep at the latest.
 int lm_op_expire(struct lm_life *f, int k, struct errmsg *msg)
 {
     struct lm_book *b = &f->books[k];
@@ -647,7 +650,17 @@ int lm_op_expire(struct lm_life *f, int k, struct errmsg *msg)
     gone = plog_expire_producers(f->logs[k], f->now);
     for (int i = 0; i < LM_PRODUCERS; i++) {
         struct lm_producer *p = &b->producers[i];
-        if (!p->known || p->txn_first >= 0 || f->now - p->last_time < f->config.producer_expiration_ms)
+        if (!p->known || p->txn_first >= 0)
+            continue;
+        time_ms until = f->now - f->config.producer_expiration_ms;
+        bool is_kept = producer_states_find(plog_producers(f->logs[k]), lm_producer_id(i)) != NULL;
+        p->swept = p->swept ? p->swept : f->now;
+        LM_CHECK(f->run, "producer-state-equal",
+                 is_kept ? p->swept > until : p->last_time <= until + TIME_SPREAD_MS,
+                 "log %d: producer %lld wrote at %lld and was swept at %lld; at %lld it is kept: %d", k,
+                 (long long)lm_producer_id(i), (long long)p->last_time, (long long)p->swept,
+                 (long long)f->now, is_kept);
+        if (is_kept)
             continue;
         *p = (struct lm_producer){.loose = true, .txn_first = -1, .coordinator_epoch = -1, .last_time = -1};
         wanted++;

@@ -173,6 +173,16 @@ void store_fill(struct store *s, struct partition_log *log, int batches, int cou
 }
 
 // ---- reading ----------------------------------------------------------------------------------------------
+void store_expire_like_kafka(struct partition_log *log, time_ms now, int64_t expiration_ms)
+{
+    struct producer_states *all = plog_producers(log);
+    for (unsigned i = 0; i < producer_states_count(all); i++) {
+        const struct producer_entry *e = producer_states_at(all, i);
+        producer_states_note_silence(all, e->producer_id, e->last_timestamp);
+    }
+    (void)producer_states_expire(all, now, expiration_ms);
+}
+
 uint8_t *store_read_all(struct partition_log *log, log_offset from, size_t *len)
 {
     uint8_t *all = mem_alloc(1);

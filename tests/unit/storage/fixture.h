@@ -55,6 +55,8 @@ int store_append(struct store *s, struct partition_log *log, const struct batch_
 void store_append_ok(struct store *s, struct partition_log *log, const struct batch_spec *spec);
 // Appends `batches` batches of `count` records each at the log end.
 void store_fill(struct store *s, struct partition_log *log, int batches, int count);
+// Forgets producers by their records' timestamps, as Kafka has done where its results were recorded.
+void store_expire_like_kafka(struct partition_log *log, time_ms now, int64_t expiration_ms);
 
 // Reads everything from `from` on through plog_read and gives the bytes (mem_alloc) in offset order.
 uint8_t *store_read_all(struct partition_log *log, log_offset from, size_t *len);

@@ -109,8 +109,8 @@ static void compact(struct partition_log *log, const json_t *pair)
 {
     struct log_config *config = config_of(pair);
     plog_set_config(log, config);
+    store_expire_like_kafka(log, number(pair, "now"), config->producer_expiration_ms);
     log_config_unref(config);
-    (void)plog_expire_producers(log, number(pair, "now"));
     struct log_owner o;
     owner_init(&o, log);
     o.map_bytes = (uint64_t)number(pair, "dedupe_buffer_bytes");

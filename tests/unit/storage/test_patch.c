@@ -480,7 +480,8 @@ static void a_lost_abort_marker_of_an_expired_producer_does_not_expose_its_recor
 {
     struct replica r;
     init_with_abort(&r, true);
-    assert_int_equal(plog_expire_producers(r.locks.log, r.store.now), 1);
+    assert_int_equal(plog_expire_producers(r.locks.log, r.store.now + r.store.config.producer_expiration_ms),
+                     1);
     go_down(&r, STOPPED);
     remove_segment(&r, 32);
     come_up(&r, STOPPED);

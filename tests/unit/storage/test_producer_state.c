@@ -116,23 +116,72 @@ static void a_first_epoch_below_none_is_refused(void **state)
 static void silent_producers_expire_but_not_inside_a_transaction(void **state)
 {
     struct producer_states *p = producer_states_new();
-    put(p, batch(1, 0, 0, 1, 0)); // at 1000
+    put(p, batch(1, 0, 0, 1, 0));
     struct producer_batch t = batch(2, 0, 0, 1, 1);
     t.transactional = true;
     put(p, t);
-    put(p, batch(3, 0, 0, 1, 500)); // at 1500
+    assert_int_equal(producer_states_expire(p, 1000, 1000), 0);
+    put(p, batch(3, 0, 0, 1, 500));
+    assert_int_equal(producer_states_expire(p, 1500, 1000), 0);
     assert_int_equal(producer_states_expire(p, 2000, 1000), 1);
     assert_null(producer_states_find(p, 1));
     assert_non_null(producer_states_find(p, 2));
     assert_non_null(producer_states_find(p, 3));
     log_offset first;
-    assert_true(marker(p, 2, 0, true, 600, &first)); // a marker's time keeps it alive
+    assert_true(marker(p, 2, 0, true, 600, &first)); // a marker keeps it alive
     assert_int_equal(producer_states_expire(p, 2500, 1000), 1);
     assert_non_null(producer_states_find(p, 2));
-    put(p, batch(4, 0, 0, 1, 1000000)); // in the future, so the first sweep starts its time
-    (void)producer_states_expire(p, 3000, 1000);
+    producer_states_free(p);
+}
+
+static void old_and_future_timestamps_do_not_change_when_a_producer_expires(void **state)
+{
+    struct producer_states *p = producer_states_new();
+    put(p, batch(1, 0, 0, 1, 0));
+    put(p, batch(2, 0, 0, 1, 1000000));
+    assert_int_equal(producer_states_expire(p, 3000, 1000), 0);
     assert_int_equal(producer_states_expire(p, 3999, 1000), 0);
-    assert_int_equal(producer_states_expire(p, 4000, 1000), 1);
+    assert_int_equal(producer_states_expire(p, 4000, 1000), 2);
+    producer_states_free(p);
+}
+
+static void a_stored_silence_does_not_count_for_a_producer_that_has_written_since(void **state)
+{
+    struct producer_states *p = producer_states_new(), *q = producer_states_new();
+    uint8_t *silences, *snapshot;
+    size_t silences_len, snapshot_len;
+    put(p, batch(1, 0, 0, 1, 0));
+    put(p, batch(2, 0, 0, 1, 1));
+    assert_int_equal(producer_states_expire(p, 3000, 1000), 0);
+    producer_batches_encode(p, &silences, &silences_len);
+    put(p, batch(2, 0, 1, 1, 2));
+    producer_states_encode(p, &snapshot, &snapshot_len);
+    assert_int_equal(producer_states_decode(q, slice_of(snapshot, snapshot_len), NULL), 0);
+    assert_true(producer_batches_merge(q, slice_of(silences, silences_len)));
+    assert_int_equal(producer_states_expire(q, 4000, 1000), 1);
+    assert_non_null(producer_states_find(q, 2));
+    mem_free(silences);
+    mem_free(snapshot);
+    producer_states_free(p);
+    producer_states_free(q);
+}
+
+static bool offer(struct producer_states *p, int64_t id, int16_t epoch, int32_t sequence)
+{
+    struct producer_batch b = batch(id, epoch, sequence, 1, 0);
+    return producer_states_offer_first(p, &b, 1000);
+}
+
+static void a_first_batch_is_taken_once_the_sequences_stop_rising(void **state)
+{
+    struct producer_states *p = producer_states_new();
+    assert_true(offer(p, 1, 0, 0));
+    assert_false(offer(p, 2, 0, 41));
+    assert_false(offer(p, 2, 0, 42));
+    assert_true(offer(p, 2, 0, 40));
+    assert_false(offer(p, 2, 1, 1));
+    (void)producer_states_expire(p, 2000, 1); // however often the sweeps come
+    assert_true(offer(p, 2, 1, 1));
     producer_states_free(p);
 }
 
@@ -293,6 +342,20 @@ static void a_flood_is_refused_and_displaces_no_producer(void **state)
     assert_int_equal(share.used, 0);
 }
 
+static void a_flood_of_first_batches_is_bounded_and_stops_nobody(void **state)
+{
+    struct budget_share share;
+    struct producer_states *p = with_budget(&share, 1 << 19);
+    for (int i = 0; i < 20000; i++)
+        (void)offer(p, i, 0, 7);
+    assert_true(share.used <= share.limit);
+    for (int i = 0; i < 20000; i++)
+        assert_true(offer(p, i, 0, 7));
+    (void)producer_states_expire(p, 3600000, 86400000);
+    assert_int_equal(share.used, 1 << 19);
+    producer_states_free(p);
+}
+
 static void a_shortage_forgets_only_silent_producers(void **state)
 {
     struct budget_share share;
@@ -303,8 +366,9 @@ static void a_shortage_forgets_only_silent_producers(void **state)
     put(p, open);
     for (int i = 1; i < 100; i++)
         put(p, batch(i, 0, 0, 1, i));
-    producer_states_restore(p, 100, 0, &(struct producer_batch_meta){.timestamp = now - 600000}, -1, -1);
-    producer_states_restore(p, 101, 0, &(struct producer_batch_meta){.timestamp = now - 1000}, -1, -1);
+    producer_states_restore(p, 100, 0, &(struct producer_batch_meta){0}, -1, -1);
+    producer_states_restore(p, 101, 0, &(struct producer_batch_meta){0}, -1, -1);
+    producer_states_note_silence(p, 100, now - 600000);
     assert_int_equal(producer_states_expire(p, now, 86400000), 1);
     assert_null(producer_states_find(p, 100));
     assert_false(producer_states_make_room(p, now + 590000));
@@ -407,6 +471,10 @@ TEST_GROUP("producer_state")
         cmocka_unit_test(a_new_epoch_begins_at_0_and_an_old_one_is_fenced),
         cmocka_unit_test(a_first_epoch_below_none_is_refused),
         cmocka_unit_test(silent_producers_expire_but_not_inside_a_transaction),
+        cmocka_unit_test(old_and_future_timestamps_do_not_change_when_a_producer_expires),
+        cmocka_unit_test(a_stored_silence_does_not_count_for_a_producer_that_has_written_since),
+        cmocka_unit_test(a_first_batch_is_taken_once_the_sequences_stop_rising),
+        cmocka_unit_test(a_flood_of_first_batches_is_bounded_and_stops_nobody),
         cmocka_unit_test(
             the_oldest_open_transaction_is_unstable_until_its_marker_is_below_the_high_watermark),
         cmocka_unit_test(a_marker_with_a_higher_epoch_forgets_the_sequences),

@@ -579,6 +579,51 @@ static void without_their_file_the_batches_of_two_segments_are_recognized(void *
     }
 }
 
+// ---- silent producers -------------------------------------------------------------------------------------
+static void restart_after(struct world *w, int64_t ms, bool clean)
+{
+    stop(w, clean);
+    w->store.now += ms;
+    vfs_faulty_set_time(w->store.disk, w->store.now);
+    start(w);
+}
+
+// The records of these tests are decades old.
+static void a_load_keeps_a_producer_whatever_its_timestamps(void **state)
+{
+    for (int clean = 0; clean < 2; clean++) {
+        struct world w;
+        world_init(&w, false);
+        write_as(&w, IDEMPOTENT);
+        roll(&w);
+        restart_after(&w, w.store.config.producer_expiration_ms - 1, clean);
+        assert_int_equal(plog_expire_producers(w.log, w.store.now), 0);
+        assert_int_equal(recognized_retries(&w), 1);
+        world_fini(&w);
+    }
+}
+
+static void restarts_do_not_prolong_the_life_of_a_silent_producer(void **state)
+{
+    for (int run = 0; run < 4; run++) {
+        bool is_clean = run % 2, is_busy = run / 2;
+        struct world w;
+        world_init(&w, false);
+        write_as(&w, IDEMPOTENT);
+        for (int quarter = 0; quarter < 4; quarter++) {
+            assert_int_equal(plog_expire_producers(w.log, w.store.now), 0);
+            if (is_busy) {
+                append(&w, (struct batch_spec){0});
+                roll(&w);
+                append(&w, (struct batch_spec){0});
+            }
+            restart_after(&w, w.store.config.producer_expiration_ms / 4, is_clean);
+        }
+        assert_int_equal(plog_expire_producers(w.log, w.store.now), 1);
+        world_fini(&w);
+    }
+}
+
 // ---- compacted logs ---------------------------------------------------------------------------------------
 // All records have one key. The pass merges no segment into one that has batches left.
 static void compact(struct world *w, bool keep_expired)
@@ -611,11 +656,12 @@ static int count_markers(struct world *w)
 // The transaction is open in the snapshot of the second segment, which holds the marker at offset 3.
 static void write_transaction_across_a_roll(struct world *w, bool commit)
 {
-    append(w, (struct batch_spec){.producer = IDEMPOTENT, .time = INT64_MAX / 2});
+    write_as(w, IDEMPOTENT);
     write_as(w, TRANSACTIONAL);
     roll(w);
     write_as(w, TRANSACTIONAL);
     end_transaction(w, TRANSACTIONAL, commit);
+    producer_states_note_silence(plog_producers(w->log), TRANSACTIONAL - 1, 0);
     assert_int_equal(plog_expire_producers(w->log, w->store.now), 1);
 }
 
@@ -816,6 +862,8 @@ TEST_GROUP("side_files")
         cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
         cmocka_unit_test(recovery_does_not_replace_their_file_with_an_equal_one),
+        cmocka_unit_test(a_load_keeps_a_producer_whatever_its_timestamps),
+        cmocka_unit_test(restarts_do_not_prolong_the_life_of_a_silent_producer),
         cmocka_unit_test(without_their_file_the_batches_of_two_segments_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
         cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),

@@ -559,10 +559,10 @@ static void a_truncated_marker_does_not_hold_back_what_is_stable(void **state)
     store_append_ok(&s, log, &(struct batch_spec){.base = 2, .count = 3});
     assert_int_equal(plog_roll(log, s.now, &msg), 0);
     store_append_ok(&s, log, &(struct batch_spec){.base = 5, .producer = 8, .marker = true, .commit = true});
-    assert_int_equal(plog_expire_producers(log, s.now), 1);
+    assert_int_equal(plog_expire_producers(log, s.now + s.config.producer_expiration_ms), 1);
     assert_int_equal(plog_truncate_to(log, 5, &msg), 0);
     store_append_ok(&s, log, &(struct batch_spec){.base = 5, .epoch = 1, .producer = 8, .marker = true});
-    assert_int_equal(plog_expire_producers(log, s.now), 1);
+    assert_int_equal(plog_expire_producers(log, s.now + s.config.producer_expiration_ms), 1);
     assert_int_equal(plog_truncate_to(log, 1, &msg), 0);
     assert_int_equal(plog_last_stable(log, 0), 0);
     assert_int_equal(plog_first_unstable(log, 0), -1);

@@ -152,7 +152,7 @@ static void expire(struct play *p)
 {
     for (unsigned i = 0; i < producer_states_count(plog_producers(p->log)); i++)
         p->aged |= bit_of(producer_states_at(plog_producers(p->log), i)->producer_id);
-    (void)plog_expire_producers(p->log, number(p->step, "now"));
+    store_expire_like_kafka(p->log, number(p->step, "now"), p->store.config.producer_expiration_ms);
 }
 
 // Kafka may also list transactions that begin after the range.

@@ -173,8 +173,7 @@ static void answer(struct produce_op *op)
                 name_mirror(rq, part);
             }
             if (error == KE_NOT_ENOUGH_REPLICAS && part->commit.entry.follows_refused) {
-                a->error_message =
-                    SLICE_LIT("An earlier batch of this producer was refused, and must come first.");
+                a->error_message = SLICE_LIT("An earlier batch of this producer may have to come first.");
             }
             if (leader_hints_wanted(error) && rq->version >= HINTS_FROM) {
                 a->current_leader.leader_id = part->commit.entry.leader;
