@@ -43,6 +43,7 @@ REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
 LAST_EPOCHS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/epochs-run-out.plan'
+BACKFILLS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/backfills-over-failovers.plan'
 TXN_COORDINATOR = 'tests/unit/core/txn/test_txn coordinator'
 SHARE = 'tests/sim/runner/sim_run --quiet --jobs 1 --share --faults-ms 12000 --fault crash,stop,cut,elect --seeds 20'
 MISTAKES = 'tests/sim/runner/sim_run --quiet --jobs 1 --mistakes --faults-ms 30000 --fault none --seeds 60'
@@ -140,6 +141,12 @@ BUGS = [
     Bug('future-leader-epoch-served', 'core/server/partition/partition_restrictions.c', 'current_epoch > p->state.epoch', 'false', SIM),
     Bug('truncation-keeps-epochs', 'storage/log/log_truncate.c', 'epoch_cache_truncate_end(&l->epochs, end);', '', LOG),
     Bug('old-producer-epoch-accepted', 'storage/format/producer_state.c', '} if (b->producer_epoch < e->producer_epoch)', '} if (false)', LOG),
+    Bug('producer-expires-by-its-timestamps', 'storage/format/producer_state.c', 's->e.silent_since <= until', 's->e.last_timestamp <= until', BACKFILLS),
+    Bug('restart-renews-silent-producers', 'storage/format/producer_batches.c', 'at = encode_silence(at, e);', '(void)encode_silence;',
+        'tests/unit/storage/test_storage side_files'),
+    Bug('second-batch-overtakes-at-new-leader', 'core/server/partition/partition_append.c', 's->p->state.epoch == 0 ||', 'true ||', BACKFILLS),
+    Bug('forgotten-producer-is-refused-for-ever', 'storage/format/first_batches.c', 'return is_retry;', 'return is_retry && false;',
+        'tests/unit/storage/test_storage producer_state'),
     Bug('duplicate-across-producer-epochs', 'storage/format/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
     Bug('session-epoch-unchecked', 'core/server/broker/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
 

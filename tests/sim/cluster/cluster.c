@@ -131,6 +131,9 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "kraft.log.journal.bytes", JOURNAL_BYTES_MIN << p->seed % 3); // so that it wraps and fills
     add_number(b, "kraft.log.scrub.interval.ms", 7000);                         // several passes in a run
     add_number(b, "log.retention.check.interval.ms", p->tiered ? 1000 : 5000);
+    if (p->backfills) // a sweep comes between most batches and their retries
+        strbuf_add_str(b,
+                       "producer.id.expiration.ms=21600000\nproducer.id.expiration.check.interval.ms=500\n");
     static const unsigned undo_ms[] = {3600000, 0, 3000};
     strbuf_printf(b, "kraft.undo.ms=%u\n", undo_ms[p->mistakes ? 0 : p->seed / 3 % 3]);
     if (p->tiered)

@@ -9,6 +9,10 @@
 // long gives up all its batches as unknown, so that none can come twice. So do all lanes once the epochs are
 // used up, and the producer gets a new id.
 //
+// Like librdkafka, an idempotent producer waits for a former leader's answers before it sends to a new one.
+// An impatient one is like Java: it sends new batches at once, but repeats only the head of a lane. It also
+// takes a new id every few seconds, so that faults meet first batches.
+//
 // A client belongs to one site of a mirror plan. A producer that runs on over a switch is therefore two
 // clients: when its site becomes writable, one takes over the id, the epochs and the sequences of the other.
 #include <stdio.h>
@@ -31,6 +35,8 @@
 #define LEADERLESS_MS 40000  // the same where nobody leads the partition
 #define RETRY_MS_MIN 50
 #define RETRY_MS_MAX 400
+#define BACKFILL_AGE_MS 43200000 // above the plan's producer.id.expiration.ms, and below any retention.ms
+#define IMPATIENT_ID_MS 1500     // how long an impatient producer keeps an id at least
 
 struct lane;
 struct batch {
@@ -77,6 +83,7 @@ struct lane {
 struct producer {
     bool idempotent;    // kind
     int64_t id;         // producer id; -1: none yet
+    uint64_t id_ms;     // when it got that
     int16_t epoch;      // newest
     bool asking;        // InitProducerId is under way
     bool rested;        // its site has been read-only since it last took over
@@ -499,14 +506,18 @@ static void pump(struct lane *l)
             topics_refresh_soon(&c->topics);
         return;
     }
-    // Like librdkafka, it waits for a former leader's answers: a broker that does not know the producer can
-    // keep the order only among the batches that it is sent.
-    if (l->careful && is_under_way_elsewhere(l, (unsigned)leader))
+    if (!c->plan.impatient && l->careful && is_under_way_elsewhere(l, (unsigned)leader))
         return;
     // A broker remembers only that many batches, and the head may still wait at a former leader.
-    for (struct batch *b = l->first; b && l->sent_count < LANE_IN_FLIGHT_MAX; b = b->next)
-        if (!b->sent && b->ordinal - l->first->ordinal < LANE_IN_FLIGHT_MAX)
-            send_batch(b, (unsigned)leader);
+    for (struct batch *b = l->first; b && l->sent_count < LANE_IN_FLIGHT_MAX; b = b->next) {
+        if (b->sent)
+            continue;
+        bool is_retry = b->node != NULL;
+        if (b->ordinal - l->first->ordinal >= LANE_IN_FLIGHT_MAX ||
+            (c->plan.impatient && is_retry && b != l->first))
+            break;
+        send_batch(b, (unsigned)leader);
+    }
 }
 
 // ---- new batches ----------------------------------------------------------------------------------------
@@ -562,10 +573,10 @@ static void build(struct client *c, struct batch *b)
         o.base_sequence = l->next_sequence;
     }
     builder_init(&r, &o);
-    time_ms now = world_host_wall(c->host);
+    time_ms timestamp = world_host_wall(c->host) - (c->load->sim->plan->backfills ? BACKFILL_AGE_MS : 0);
     for (uint32_t i = 0; i < b->count; i++) {
         size_t len = make_value(c, l, b->first + i, value, VALUE_BYTES_MAX);
-        builder_append(&r, now, SLICE_NULL, slice_of(value, len), NULL, 0);
+        builder_append(&r, timestamp, SLICE_NULL, slice_of(value, len), NULL, 0);
     }
     int err = builder_finish(&r, &out, &msg);
     MUST(err == 0);
@@ -643,6 +654,7 @@ static void on_producer_id(void *data, enum wire_outcome outcome, const void *an
     if (outcome != WIRE_ANSWERED || m->error_code != KE_NONE)
         return; // the next tick asks again
     p->id = m->producer_id;
+    p->id_ms = client_now_ms(c);
     p->foreign = false;
     if (p->id < PRODUCER_SHARED_END && c->load->shared_ids_count < LOAD_SHARED_IDS_MAX)
         c->load->shared_ids[c->load->shared_ids_count++] = p->id;
@@ -726,6 +738,13 @@ static void take_over(struct client *c)
               (long long)p->id);
 }
 
+static bool wants_new_id(const struct client *c)
+{
+    const struct producer *p = producer_of(c);
+    return c->plan.impatient && !runs_over_switches(c) && p->id >= 0 && p->under_way == 0 &&
+           client_now_ms(c) - p->id_ms >= IMPATIENT_ID_MS;
+}
+
 static uint64_t tick(struct client *c)
 {
     struct producer *p = producer_of(c);
@@ -736,7 +755,7 @@ static uint64_t tick(struct client *c)
     for (struct lane *l = p->lanes; l; l = l->next)
         if (l->first && topics_of_id(&c->topics, l->topic_id))
             client_tries(c, &l->writing, "write", l->topic, l->partition);
-    if (is_used_up(p))
+    if (is_used_up(p) || wants_new_id(c))
         give_up_id(p);
     p->rested |= runs_over_switches(c) && sim_is_copying(c->load->sim);
     if (c->stopped || client_rests(c) || is_used_up(p))

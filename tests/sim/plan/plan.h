@@ -255,6 +255,7 @@ struct plan_client {
     int32_t acks;         // producers: -1, 1 or 0
     uint32_t epochs;      // idempotent and transactional producers: left to a new producer id; 0: all
     bool steady;          // idempotent producers: a batch every pace_ms, however many wait
+    bool impatient;       // idempotent producers: like Java, they do not wait for a former leader's answers
     bool compressed;      // producers: batches of drawn codecs
     unsigned site;        // the cluster that it uses
     enum plan_library library;
@@ -287,6 +288,7 @@ struct plan {
     bool crowded;              // and until the faults end, others fill every third disk to 90 or 93 %
     bool mistakes;             // the operator makes some, and repairs only what health tells it to
     bool forgets;              // the coordinators have little memory, and an application fills it with names
+    bool backfills;            // producers date their records back beyond producer.id.expiration.ms
     bool elr;                  // eligible leader replicas (KIP-966)
     bool tiered;               // every topic of the clients is
     uint32_t local_ms;         // their local.retention.ms

@@ -276,6 +276,13 @@ static void draw_epochs(struct plan *p, struct plan_random *r)
     }
 }
 
+static void draw_producer_habits(struct plan *p, struct plan_random *r)
+{
+    p->backfills = plan_chance(r, 40);
+    for (struct plan_client *c = p->clients; c < p->clients + p->clients_count; c++)
+        c->impatient = c->kind == PLAN_IDEMPOTENT_PRODUCER && plan_chance(r, 50);
+}
+
 // What the manual asks for, so that the loss of a machine costs nothing. runner/promises.c paces the faults.
 static void configure_for_promises(struct plan *p)
 {
@@ -367,6 +374,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         draw_syncing(p, &r);
     r = plan_random_make(seed, "epochs");
     draw_epochs(p, &r);
+    r = plan_random_make(seed, "producer habits");
+    draw_producer_habits(p, &r);
     r = plan_random_make(seed, "names");
     if (!p->mirror) // its pattern selects the plain ones
         draw_names(p, &r);

@@ -58,6 +58,7 @@ static const struct setting settings[] = {
     FLAG("uneven", uneven),
     FLAG("crowded", crowded),
     FLAG("forgets", forgets),
+    FLAG("backfills", backfills),
     FLAG("mistakes", mistakes),
     FLAG("elr", elr),
     FLAG("tiered", tiered),
@@ -162,6 +163,7 @@ void plan_print(const struct plan *p, FILE *to)
         if (c->library)
             fprintf(to, " library=%d", (int)c->library);
         fputs(c->steady ? " steady=1" : "", to);
+        fputs(c->impatient ? " impatient=1" : "", to);
         if (c->epochs > 0)
             fprintf(to, " epochs=%u", c->epochs);
         fputc('\n', to);
@@ -281,6 +283,8 @@ static int read_client(struct reader *r)
             c.compressed = n != 0;
         else if (strcmp(word, "steady") == 0)
             c.steady = n != 0;
+        else if (strcmp(word, "impatient") == 0)
+            c.impatient = n != 0;
         else if (strcmp(word, "site") == 0 && n <= 1)
             c.site = (unsigned)n;
         else if (strcmp(word, "library") == 0 && n <= PLAN_LIBRARY_RDKAFKA)
