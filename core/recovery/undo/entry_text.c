@@ -217,17 +217,17 @@ static void advise_on_groups(const struct entry *e, struct strbuf *text)
     log_offset from, to;
     entry_part_offsets(e->parts, &from, &to);
     if (e->parts_count == 1 && from >= 0)
-        strbuf_printf(
-            text,
-            "A group that had read offset %lld and was stopped during the loss skips the records that "
-            "reuse the offsets: run 'kraft-admin groups reset-offsets GROUP --topic=" SLICE_FMT
-            ":%d --to-offset %lld' for it. ",
-            (long long)from, SLICE_ARG(e->parts->topic), e->parts->index, (long long)from);
+        strbuf_printf(text,
+                      "A share group that had read offset %lld, or a stopped group that commits no leader "
+                      "epochs, skips "
+                      "the records that reuse the offsets: run 'kraft-admin groups reset-offsets GROUP "
+                      "--topic=" SLICE_FMT ":%d --to-offset %lld' for it. ",
+                      (long long)from, SLICE_ARG(e->parts->topic), e->parts->index, (long long)from);
     else
-        strbuf_add_str(text,
-                       "A group that had read lost records and was stopped during the loss skips those that "
-                       "reuse their offsets: run 'kraft-admin groups reset-offsets GROUP "
-                       "--topic=TOPIC:PARTITION --to-offset FIRST' for it, with the first lost offset. ");
+        strbuf_add_str(
+            text, "A share group that had read lost records, or a stopped group that commits no leader "
+                  "epochs, skips those that reuse their offsets: run 'kraft-admin groups reset-offsets GROUP "
+                  "--topic=TOPIC:PARTITION --to-offset FIRST' for it, with the first lost offset. ");
 }
 
 static const char *advise(const struct entry *e, struct arena *arena)

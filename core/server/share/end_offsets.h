@@ -7,7 +7,8 @@
 
 // Of one data loop.
 struct end_offsets {
-    struct broker_calls calls; // ListOffsets
+    struct broker_calls calls;       // ListOffsets
+    struct broker_calls epoch_calls; // OffsetForLeaderEpoch, for lost_offsets.h
     struct node_task stop;
 };
 

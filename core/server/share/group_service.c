@@ -9,6 +9,7 @@
 #include "core/group/share/share_requests.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/share/end_offsets.h"
+#include "core/server/share/lost_offsets.h"
 #include "core/server/share/state_client.h"
 
 struct partition_call {
@@ -66,7 +67,9 @@ static void perform(struct broker_loop *loop, struct shard_action *action, leade
 
 static void stop_cb(struct node_task *t)
 {
-    broker_calls_stop(&LIST_ENTRY(t, struct end_offsets, stop)->calls);
+    struct end_offsets *ends = LIST_ENTRY(t, struct end_offsets, stop);
+    broker_calls_stop(&ends->calls);
+    broker_calls_stop(&ends->epoch_calls);
 }
 
 void group_service_create(struct broker *b)
@@ -76,6 +79,7 @@ void group_service_create(struct broker *b)
         loop->end_offsets = mem_zalloc(sizeof *loop->end_offsets);
         loop->end_offsets->stop.run = stop_cb;
         broker_calls_init(&loop->end_offsets->calls, loop, &end_offsets_api);
+        broker_calls_init(&loop->end_offsets->epoch_calls, loop, &lost_offsets_api);
     }
 }
 
@@ -90,6 +94,7 @@ void group_service_free(struct broker *b)
 {
     for (unsigned i = 0; b->groups && i < b->loops_count; i++) {
         broker_calls_fini(&b->loops[i].end_offsets->calls);
+        broker_calls_fini(&b->loops[i].end_offsets->epoch_calls);
         mem_free(b->loops[i].end_offsets);
     }
     coordinator_free(b->groups);

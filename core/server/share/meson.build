@@ -4,6 +4,7 @@ server_sources += files(
   'end_offsets.c',
   'group_service.c',
   'letter_batch.c',
+  'lost_offsets.c',
   'share_figures.c',
   'share_leader.c',
   'share_partition.c',

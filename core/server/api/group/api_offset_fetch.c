@@ -4,6 +4,7 @@
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "core/server/api/group/group_api.h"
+#include "core/server/share/lost_offsets.h"
 
 #define GROUP_ERROR_FROM 2 // version 1 has errors per partition only
 #define BATCHED_FROM 8
@@ -15,6 +16,8 @@ typedef struct kp_offset_fetch_response_offset_fetch_response_partition single_p
 struct fetch_exchange {
     struct exchange exchange;                      // first member
     const struct kp_report_history_request *doubt; // see group_doubt_of_fetch
+    struct request *rq;
+    struct lost_offsets_check check;
 };
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
@@ -101,14 +104,28 @@ static void doubt_resolved(void *rq, int16_t error)
            &(struct coordinator_item){.error = error == KE_NONE ? KE_NONE : KE_COORDINATOR_LOAD_IN_PROGRESS});
 }
 
+static void checked(struct lost_offsets_check *check)
+{
+    const struct fetch_exchange *x = LIST_ENTRY(check, struct fetch_exchange, check);
+    struct broker *b = request_broker(x->rq);
+    if (x->doubt)
+        b->env.ops->report_history(b, x->rq->loop->loop, x->doubt, x->rq, doubt_resolved);
+    else
+        answer(x->rq, &(struct coordinator_item){.error = KE_NONE});
+}
+
+// A consumer asks for its own group. The answers of several shards do not outlive this call.
 static void reply(struct request *rq, const struct coordinator_item *items)
 {
-    const struct fetch_exchange *x = rq->state;
-    struct broker *b = request_broker(rq);
-    if (x->doubt && items->error == KE_NONE)
-        b->env.ops->report_history(b, rq->loop->loop, x->doubt, rq, doubt_resolved);
-    else
+    struct fetch_exchange *x = rq->state;
+    struct kp_offset_fetch_response *out = x->exchange.out;
+    if (out->groups_count != 1 || items->error != KE_NONE) {
         answer(rq, items);
+        return;
+    }
+    x->rq = rq;
+    x->check.done = checked;
+    lost_offsets_check(rq->loop->data, &x->check, out->groups, &rq->arena);
 }
 
 static void batch_single(struct arena *arena, struct kp_offset_fetch_request *in)
