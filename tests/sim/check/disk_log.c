@@ -139,6 +139,25 @@ static void collect_segment(void *data, const char *name)
     s->bases[at] = base;
 }
 
+// Also gives the replica's directory. The caller frees the bases.
+static struct segments list_segments(const struct sim_node *n, const struct ledger_partition *p, char *dir,
+                                     size_t size)
+{
+    struct segments all = {0};
+    if (disk_log_dir(n, p, dir, size))
+        vfs_faulty_peek_names(world_host_disk(n->host), dir, false, collect_segment, &all);
+    return all;
+}
+
+log_offset disk_log_start(const struct sim_node *n, const struct ledger_partition *p)
+{
+    char dir[300];
+    struct segments all = list_segments(n, p, dir, sizeof dir);
+    log_offset start = all.count > 0 ? all.bases[0] : 0;
+    free(all.bases);
+    return start;
+}
+
 // A comparison of a replica with the committed batches.
 struct walk {
     const struct ledger_partition *p;
@@ -187,10 +206,8 @@ log_offset disk_log_agrees_until(const struct sim_node *n, const struct ledger_p
                                  bool has_gaps, bool skips_rot)
 {
     const struct vfs_faulty *disk = world_host_disk(n->host);
-    struct segments all = {0};
     char dir[300];
-    if (disk_log_dir(n, p, dir, sizeof dir))
-        vfs_faulty_peek_names(disk, dir, false, collect_segment, &all);
+    struct segments all = list_segments(n, p, dir, sizeof dir);
     struct walk w = {.p = p, .has_gaps = has_gaps, .skips_rot = skips_rot, .next = start};
     if (all.count > 0 && all.bases[0] > start)
         w.next = all.bases[0] < p->committed_start ? all.bases[0] : p->committed_start;

@@ -23,6 +23,8 @@ struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log
 bool disk_log_is_durable_below(const struct vfs_faulty *disk, const char *dir, log_offset offset);
 // The directory of a node's replica, found by its name and topic id. False: it has none.
 bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size);
+// The base offset of the first segment of a node's replica; 0 if it has none.
+log_offset disk_log_start(const struct sim_node *n, const struct ledger_partition *p);
 // Walks a node's replica from `start` or its own, and returns the first offset that is missing, damaged or of
 // another epoch than the committed one. `has_gaps`: the log is compacted. `skips_rot`: bad batches
 // of a rotten segment do not count if a committed one follows them.

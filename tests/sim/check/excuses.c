@@ -10,7 +10,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "only-replica-unsynced",
             .cause = "the machine of an only replica loses power, or its disk fails a write or a sync",
-            .scope = "unsynced records from the first offset that the disk then lacks",
+            .scope =
+                "unsynced records that were not uploaded, from the first offset that the disk then lacks",
             .ends = "with the next record that is written",
             .row = "One replica",
             .is_loss = true,

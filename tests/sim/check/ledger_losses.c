@@ -93,12 +93,33 @@ static void forget_epochs(struct ledger_partition *p, log_offset from)
         p->slots[i].epoch = -1;
 }
 
+// A power cut can tear a segment that is uploaded and spare a later one that is not. Recovery knows nothing
+// of the tier and ends the log at the tear, so only what the store has is still promised.
+static log_offset first_lacking_after_recovery(struct sim_ledger *l, const struct ledger_partition *p,
+                                               const struct sim_node *n)
+{
+    struct remote_head head;
+    (void)tier_head_of(committed_image(l), p->topic_id, p->partition, &head);
+    bool is_torn_below_remote_end =
+        head.end > 0 && disk_log_agrees_until(n, p, disk_log_start(n, p), false, false) < head.end;
+    return is_torn_below_remote_end ? head.end : sim_ledger_first_lacking(l, p, n);
+}
+
+// `n` is NULL for a disk that was taken away.
+static log_offset first_lost(struct sim_ledger *l, const struct ledger_partition *p, const struct sim_node *n,
+                             enum excuse why)
+{
+    if (n && why == EXCUSE_ONLY_REPLICA_UNSYNCED)
+        return first_lacking_after_recovery(l, p, n);
+    return n ? sim_ledger_first_lacking(l, p, n) : 0;
+}
+
 static void lose_end(struct sim_ledger *l, struct ledger_partition *p, const struct sim_node *n,
                      struct ledger_loss loss)
 {
     if (!sim_excuse_is_allowed(l->sim, loss.why))
         return;
-    log_offset lacks = sim_ledger_first_lacking(l, p, n);
+    log_offset lacks = first_lost(l, p, n, loss.why);
     loss.from = lacks < p->committed ? lacks : p->committed;
     (void)add_loss(l, p, loss);
     p->committed = loss.from;
@@ -282,7 +303,8 @@ static void lose_disk(struct sim_ledger *l, struct ledger_partition *p, const st
 {
     bool untraceable = is_untraceable(l, p, n);
     if (!plan_is_replicated(l->sim->plan)) {
-        lose_end(l, p, n->node,
+        // The last reader names a partition whose machine is gone for good. Its disk may be intact.
+        lose_end(l, p, n->topic && n->cause == CAUSE_WIPED ? NULL : n->node,
                  (struct ledger_loss){.why = EXCUSE_ONLY_DISK_LOST, .untraceable = untraceable});
         p->rots_from = n->cause == CAUSE_WIPED ? INT64_MAX : p->rotted_from;
         return;

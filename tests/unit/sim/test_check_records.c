@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checkers of what clients write and read see what they are for.
+#include "core/controller/tier/tier_store.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/unit/sim/check_fixture.h"
 #include "tests/unit/test_group.h"
@@ -365,24 +366,36 @@ static void a_wrong_read_excuses_nothing_in_front_of_its_segment(void **state)
 }
 
 // ---- what a power cut may take
+static void commit_four(struct check_fixture *f)
+{
+    char id[UUID_TEXT_BYTES];
+    uuid_format(CHECK_TOPIC, id);
+    check_write(f, 0, "/data/t-0/partition.metadata", slice_str(id), true);
+    check_sent(f, 3, 0, 4);
+    check_acked(f, 3, 0, 4, 0, false);
+    struct ledger_partition *p = sim_ledger_find(sim_checks_ledger(f->sim.checks), CHECK_TOPIC, 0);
+    p->commits = calloc(4, sizeof *p->commits);
+    assert_non_null(p->commits);
+    for (; p->committed < 4; p->committed++)
+        p->commits[p->committed].epoch = 1;
+}
+
+static void put_segment(struct check_fixture *f, log_offset base, uint32_t count)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/data/t-0/%020lld.log", (long long)base);
+    struct slice batch = check_batch(3, 0, (uint64_t)base, count, base, 1);
+    check_write(f, 0, path, batch, true);
+    free((void *)(uintptr_t)batch.data);
+}
+
 static void a_power_cut_excuses_only_what_it_has_taken_from_the_disk(void **state)
 {
     struct check_fixture f;
     WITH(f, check_acked_is_durable)
     {
-        char id[UUID_TEXT_BYTES];
-        uuid_format(CHECK_TOPIC, id);
-        struct slice kept = check_batch(3, 0, 0, 2, 0, 1);
-        check_write(&f, 0, "/data/t-0/partition.metadata", slice_str(id), true);
-        check_write(&f, 0, "/data/t-0/00000000000000000000.log", kept, true);
-        free((void *)(uintptr_t)kept.data);
-        check_sent(&f, 3, 0, 4);
-        check_acked(&f, 3, 0, 4, 0, false);
-        struct ledger_partition *p = sim_ledger_find(sim_checks_ledger(f.sim.checks), CHECK_TOPIC, 0);
-        p->commits = calloc(4, sizeof *p->commits);
-        assert_non_null(p->commits);
-        for (; p->committed < 4; p->committed++)
-            p->commits[p->committed].epoch = 1;
+        commit_four(&f);
+        put_segment(&f, 0, 2);
         check_down(&f, 0, CAUSE_MACHINE);
         check_read(&f, -1, 3, 0, 1, 0, 1);
         assert_caught(&f, check_end(&f));
@@ -391,6 +404,65 @@ static void a_power_cut_excuses_only_what_it_has_taken_from_the_disk(void **stat
         check_end(&f);
         assert_int_equal(f.sim.tally.covered[EXCUSE_NONE][SUBJECT_RECORDS], 2);
         assert_int_equal(f.sim.tally.covered[EXCUSE_ONLY_REPLICA_UNSYNCED][SUBJECT_RECORDS], 2);
+    }
+}
+
+static void upload_two(struct check_fixture *f)
+{
+    struct remote_head head = {
+        .id = {1, 1}, .branch = 1, .last_epoch = 1, .end = 2, .bytes = 99, .objects = 1};
+    head.manifest = (struct remote_ref){{"c", CHECK_TOPIC, 1}, head.id};
+    struct arena arena;
+    arena_init(&arena);
+    struct record_list records = {.arena = &arena};
+    tier_head_set(&records, CHECK_TOPIC, 0, &head);
+    check_commit(f, 1, records.items, (unsigned)records.count);
+    arena_fini(&arena);
+}
+
+// The first segment is uploaded, and the power cut leaves `kept` of its two records. The second is intact.
+static void cut_power_below_the_remote_end(struct check_fixture *f, uint32_t kept)
+{
+    commit_four(f);
+    upload_two(f);
+    put_segment(f, 0, kept);
+    put_segment(f, 2, 2);
+    check_down(f, 0, CAUSE_MACHINE);
+    check_read(f, -1, 3, 0, 1, 0, 1);
+    assert_caught(f, check_end(f));
+    check_read(f, -1, 3, 1, 1, 1, 1);
+}
+
+static void a_torn_segment_excuses_those_behind_it_but_nothing_that_was_uploaded(void **state)
+{
+    struct check_fixture f;
+    WITH(f, check_acked_is_durable)
+    {
+        cut_power_below_the_remote_end(&f, 1);
+        check_end(&f);
+    }
+    WITH(f, check_acked_is_durable)
+    {
+        cut_power_below_the_remote_end(&f, 2);
+        assert_caught(&f, check_end(&f));
+    }
+}
+
+static void an_intact_disk_that_was_taken_away_has_lost_its_records(void **state)
+{
+    struct check_fixture f;
+    WITH(f, check_acked_is_durable)
+    {
+        commit_four(&f);
+        put_segment(&f, 0, 4);
+        assert_caught(&f, check_end(&f));
+        check_note(&f, &(struct sim_note){.kind = NOTE_DISK_CHANGED,
+                                          .client = -1,
+                                          .node = &f.node[0],
+                                          .cause = CAUSE_WIPED,
+                                          .topic = "t",
+                                          .topic_id = CHECK_TOPIC});
+        check_end(&f);
     }
 }
 
@@ -436,6 +508,8 @@ TEST_GROUP("check_records")
         cmocka_unit_test(the_machine_of_another_broker_excuses_nothing),
         cmocka_unit_test(a_record_acknowledged_after_the_crash_may_not_go),
         cmocka_unit_test(a_power_cut_excuses_only_what_it_has_taken_from_the_disk),
+        cmocka_unit_test(a_torn_segment_excuses_those_behind_it_but_nothing_that_was_uploaded),
+        cmocka_unit_test(an_intact_disk_that_was_taken_away_has_lost_its_records),
         cmocka_unit_test(a_wrong_read_excuses_nothing_in_front_of_its_segment),
         cmocka_unit_test(loss_by_a_wrong_read_may_not_be_silent),
         cmocka_unit_test(loss_that_its_broker_told_of_is_fine),
