@@ -208,6 +208,10 @@ static void review_dir(struct watchdog *w, unsigned i, struct stall *worst)
     d->blocking_ticks = blocks ? d->blocking_ticks + 1 : 0;
     if (d->blocking_ticks >= w->limits.hung && can_do_without(w, i))
         level = STALL_HUNG;
+    // The controller can demote the disk as slow before it has a level here. The replicas that it led then
+    // become followers, which must not write to it.
+    if (is_online(w, i))
+        atomic_store(&b->env.dirs[i].is_hung, level != STALL_NONE || stall_has_late_check(&w->ages[i]));
     d->ticks = level == STALL_HUNG ? d->ticks + 1 : 0;
     if (level != STALL_NONE && can_do_without(w, i))
         review_spare_dir(w, i, level, worst);

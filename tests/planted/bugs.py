@@ -259,6 +259,10 @@ BUGS = [
     Bug('hung-disk-is-given-up-for-good', 'core/server/watchdog.c', 'worst->hung_dirs++;',
         'worst->hung_dirs++; if (level == STALL_HUNG) log_dir_offline(replica_manager_dir(w->server->broker.replicas, i), "it hangs");',
         SLOW.format(3)),
+    Bug('append-waits-for-a-hung-roll', 'core/server/partition/append_queue.c', 'w->refusal != KE_NONE || e->deadline <= w->now', 'e->deadline <= w->now',
+        'tests/unit/core/server/test_server broker_files'),
+    Bug('follower-writes-to-a-hung-disk', 'core/server/replication/fetcher_hung.c', 'p == NULL || !partition_in_isr(p, self) ||', 'p == NULL ||',
+        'tests/unit/core/server/test_server follower_backlog'),
     Bug('simulated-dial-needs-a-lookup', 'tests/sim/world/world_dial.c', '(n->known_names >> h->number & 1)', '!n->host->lookups_fail', SLOW.format(26)),
     Bug('every-dial-needs-a-lookup', 'net/dial.c', '!known_names_get(d->loop->node, d->host, &last)', 'true', 'tests/unit/net/test_net_dial dial'),
 

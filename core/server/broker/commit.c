@@ -6,8 +6,9 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_query.h"
 
-#define LINGER_MS 20      // for a heartbeat and a commit of the controllers
-#define HOLD_TERMS_MIN 20 // Kafka ignores the timeout of acks=1, so a short one must not end a hold
+#define LINGER_MS 20           // for a heartbeat and a commit of the controllers
+#define HOLD_TERMS_MIN 20      // Kafka ignores the timeout of acks=1, so a short one must not end a hold
+#define FILES_WAIT_MS_MIN 5000 // nor the wait for a disk that is merely busy
 
 static struct node_loop *loop_of(const struct commit *c)
 {
@@ -159,9 +160,14 @@ static void written_cb(struct append_op *op)
     }
 }
 
+// A batch with acks=0 has no deadline, because nobody would send it again.
 static void deferred_cb(struct append_op *op)
 {
     struct commit *c = LIST_ENTRY(op, struct commit, op);
+    mono_us wait_us = (mono_us)(c->timeout_ms > FILES_WAIT_MS_MIN ? c->timeout_ms : FILES_WAIT_MS_MIN) * 1000;
+    for (struct commit_part *part = c->first; part != NULL; part = part->next) {
+        part->entry.deadline = c->acks == 0 ? UINT64_MAX : node_now(loop_of(c)) + wait_us;
+    }
     if (c->deferred != NULL) {
         c->deferred(c);
     }

@@ -7,7 +7,8 @@
 // it waits for the followers while the leader has no lease (core/replica/ack_lease.h).
 //
 // A part fails in one of two ways:
-// - entry.error is set: the batch is not in the log (not the leader, ISR too small, disk full, bad sequence).
+// - entry.error is set: the batch is not in the log (not the leader, ISR too small, disk full, bad sequence,
+//   timeout while it waited for a file).
 // - only `error` is set: the batch is in the log and may still be committed (timeout, leadership lost,
 //   NOT_ENOUGH_REPLICAS_AFTER_APPEND).
 //

@@ -27,7 +27,7 @@ struct append_op {
     void (*appended)(
         struct append_op *op); // on the loop, at the end of the turn; the entries have their outcome
     // Instead, if `appended` comes in a later turn. It must make the bytes of the entries that are marked
-    // `deferred` last until then, and may change their `batch` for that.
+    // `deferred` last until then, and may change their `batch` for that. It also sets their `deadline`.
     void (*deferred)(struct append_op *op);
     unsigned deferred_count; // such entries without an outcome
 };

@@ -3,7 +3,8 @@
 //
 // A loop has at most one such job for each partition. Batches that arrive meanwhile queue behind it, which
 // keeps them in order. The owners of the batches bound that queue: a connection reads no request while it
-// waits.
+// waits. A job on a hung disk never ends, so a batch stops waiting at its deadline, or when the replica no
+// longer leads.
 #ifndef KRAFT_SERVER_DEFERRED_APPEND_H
 #define KRAFT_SERVER_DEFERRED_APPEND_H
 

@@ -114,6 +114,7 @@ struct replica_dir {
     struct uuid id;                    // directory.id
     atomic_int partitions;             // logs in it: new ones go where there are fewest
     atomic_bool cordoned;              // listed in cordoned.log.dirs
+    atomic_bool is_hung;               // it does not answer the watchdog
     atomic_bool copy_lacks_room;       // a mirror's copy waits, so `replaced` cutoff files must go
     _Atomic int64_t room;              // bytes until it is crowded, as the controller last said; 0 at first
     atomic_int arrivals;               // copies that have begun here since then

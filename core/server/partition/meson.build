@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'append_queue.c',
   'broker_env.c',
   'image_configs.c',
   'log_tail.c',

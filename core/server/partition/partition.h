@@ -60,6 +60,7 @@ struct append_entry {
     struct append_entry *next;       // next of the same partition, in order of arrival
     struct append_op *op;            // in a data plane: whose it is
     bool deferred;                   // in a data plane: it waits for a pool (deferred_append.h)
+    mono_us deadline;                // of that wait
     uint8_t *batch;                  // bytes: stamped in place
     size_t size;                     // of the batch
     struct chunk *rewritten;         // owner of `batch` where it was recompressed; or NULL
@@ -84,6 +85,9 @@ struct append_entry {
 // `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
 // refused. Blocks if the log needs a new file or a sync first: call it on partition_files_pool.
 int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl);
+// Like partition_append, for the batches from *rest on. It uses *rest only under the partition's lock, so
+// another thread may withdraw batches while it waits for the disk (append_queue.h).
+int partition_append_rest(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl);
 // Like partition_append, for a data loop. It stops at the first batch that would block and leaves that batch
 // in *first, which is NULL if every batch has its outcome.
 int partition_try_append(struct partition *p, struct append_entry **first, time_ms now, struct wake_list *wl);

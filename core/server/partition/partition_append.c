@@ -46,6 +46,13 @@ static void fail(struct partition *p, struct append_entry *e, int16_t error)
     e->epoch = p->state.epoch;
 }
 
+void partition_refuse_append_locked(struct partition *p, struct append_entry *e, int16_t error)
+{
+    MUST_HOLD(&p->lock);
+    e->duplicate = e->flush_due = e->acked = false;
+    fail(p, e, error);
+}
+
 static void write_out(struct stretch *s)
 {
     if (s->count == 0) {
@@ -440,28 +447,44 @@ void partition_abort_restored_txns(struct partition *p, time_ms now)
     wake_list_send(&wl);
 }
 
-int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)
+// Does the file work for the first batch, which may be withdrawn meanwhile, and appends what is ready then.
+static int prepare_and_append_locked(struct partition *p, struct append_entry **rest, time_ms now,
+                                     struct wake_list *wl)
 {
-    int err = partition_try_append(p, &first, now, wl);
-    if (first == NULL) {
+    MUST_HOLD(&p->lock);
+    int err = abort_restored_locked(p, now, wl);
+    const struct append_entry *prepared = *rest;
+    if (err == 0 && prepared != NULL) {
+        err = prepare_locked(p, prepared->batch, now);
+    }
+    for (; err != 0 && *rest != NULL; *rest = (*rest)->next) {
+        partition_refuse_append_locked(p, *rest, (int16_t)error_map(err));
+    }
+    return *rest != NULL ? append_locked(p, rest, *rest == prepared, now, wl) : err;
+}
+
+int partition_append_rest(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    int err = *rest != NULL ? append_locked(p, rest, false, now, wl) : 0;
+    bool needs_files = *rest != NULL;
+    mutex_unlock(&p->lock);
+    if (!needs_files) {
         return err;
     }
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    while (first != NULL) {
-        err = abort_restored_locked(p, now, wl);
-        err = err != 0 ? err : prepare_locked(p, first->batch, now);
-        for (; err != 0 && first != NULL; first = first->next) {
-            first->duplicate = first->flush_due = first->acked = false;
-            fail(p, first, (int16_t)error_map(err));
-        }
-        if (err == 0) {
-            err = append_locked(p, &first, true, now, wl);
-        }
+    while (*rest != NULL) {
+        err = prepare_and_append_locked(p, rest, now, wl);
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     return err;
+}
+
+int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)
+{
+    return partition_append_rest(p, &first, now, wl);
 }
 
 struct node_pool *partition_files_pool(const struct partition *p)

@@ -200,6 +200,8 @@ bool partition_is_outdated_locked(const struct partition *p);
 // know, or none is known).
 bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,
                                    log_offset *end);
+// Gives a batch that was not written its outcome.
+void partition_refuse_append_locked(struct partition *p, struct append_entry *e, int16_t error);
 void partition_release_held_locked(struct partition *p, log_offset below, struct wake_list *wl);
 // Wakes everybody with an error: deleted, or the directory went offline.
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl);

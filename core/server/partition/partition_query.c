@@ -37,6 +37,15 @@ struct partition_snapshot partition_snapshot(struct partition *p)
     return snapshot;
 }
 
+bool partition_has_stopped_leading(struct partition *p)
+{
+    if (!mutex_try_lock(&p->lock))
+        return false;
+    bool leads = partition_may_locked(p, WORK_LEAD);
+    mutex_unlock(&p->lock);
+    return !leads;
+}
+
 struct topic_rules *partition_rules(struct partition *p, log_offset *log_start)
 {
     mutex_lock(&p->lock);

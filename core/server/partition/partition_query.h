@@ -23,6 +23,8 @@ struct partition_snapshot {
     bool replicated; // the ISR has another member
 };
 struct partition_snapshot partition_snapshot(struct partition *p);
+// It never waits, and is false while the partition's lock is busy.
+bool partition_has_stopped_leading(struct partition *p);
 
 // The topic's rules with a reference for the caller, and the log start.
 struct topic_rules *partition_rules(struct partition *p, log_offset *log_start);

@@ -5,7 +5,7 @@
 // It lives on a data loop, has one request in flight, and writes fetched batches straight from the receive
 // buffer. Only FETCHING partitions are in the session, so one that waits never delays the others:
 //
-//   FETCHING --error, full or congested disk--> DELAYED --timer--> FETCHING
+//   FETCHING --error, full, congested or hung disk--> DELAYED --timer--> FETCHING
 //   FETCHING --load, create files, truncate, flush--> ON_DISK --done--> FETCHING
 //   FETCHING --new, far behind or moved to tiered storage--> ON_DISK --restarted or failed--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
@@ -182,6 +182,9 @@ void followed__abandon_task(struct followed *e);
 // Saves the log start in the background, unless that is under way, and then has it reported.
 void followed__save_start(struct followed *e);
 void followed__abandon_saving(struct followed *e);
+
+// fetcher_hung.c. Whether the partition must neither fetch nor write now.
+bool followed__avoids_hung_dir(const struct followed *e);
 
 // fetcher_bulk.c. Before a response's partitions are read. True: others may have changed their kind too.
 struct kp_fetch_response;

@@ -20,6 +20,7 @@
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
 #define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
+#define HUNG_PAUSE_MS 500    // the watchdog looks at a hung directory no more often
 #define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
 #define MOVE_WAITS "the move waits for room on the disk"
 
@@ -142,6 +143,8 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
 {
     if (result == FOLLOW_READY && e->at.start_unchecked) {
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
+    } else if (result == FOLLOW_READY && followed__avoids_hung_dir(e)) {
+        delay(e, HUNG_PAUSE_MS);
     } else if (result == FOLLOW_READY && needs_tier_resync(e)) {
         resync_from_tier(e);
     } else if (result == FOLLOW_READY && is_misplaced(e)) {
@@ -303,6 +306,11 @@ static void refuse_records(struct followed *e, const struct follower_action *a, 
 
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why)
 {
+    // The fetch may have been sent before the directory hung. The next one brings the same response again.
+    if ((a->step != FOLLOWER_APPEND || a->records.len > 0) && followed__avoids_hung_dir(e)) {
+        delay(e, HUNG_PAUSE_MS);
+        return;
+    }
     switch (a->step) {
     case FOLLOWER_APPEND:
         if (is_copy_without_room(e, a->records.len))

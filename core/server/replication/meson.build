@@ -3,6 +3,7 @@ server_sources += files(
   'fetcher.c',
   'fetcher_bulk.c',
   'fetcher_disk.c',
+  'fetcher_hung.c',
   'fetcher_offsets.c',
   'fetcher_partition.c',
   'fetcher_routes.c',

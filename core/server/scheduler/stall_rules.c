@@ -31,6 +31,11 @@ bool stall_wants_check(const struct vfs_watch_ages *dir)
            dir->ticks[VFS_WATCH_BULK] >= CHECK_AFTER_TICKS;
 }
 
+bool stall_has_late_check(const struct vfs_watch_ages *dir)
+{
+    return dir->ticks[VFS_WATCH_CHECK] >= CHECK_AFTER_TICKS;
+}
+
 bool stall_has_late_call(const struct stall_limits *limits, const struct vfs_watch_ages *dir)
 {
     return dir->ticks[VFS_WATCH_SMALL] >= limits->quick || dir->ticks[VFS_WATCH_CHECK] >= limits->quick;

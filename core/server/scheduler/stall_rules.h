@@ -23,6 +23,8 @@ struct stall_limits {
 struct stall_limits stall_limits_of(int64_t timeout_ms, uint32_t silence_ms);
 // Whether a call has lasted long enough to ask the disk for a sign of life (vfs_watch_check).
 bool stall_wants_check(const struct vfs_watch_ages *dir);
+// Whether the disk has left that check unanswered for just as long.
+bool stall_has_late_check(const struct vfs_watch_ages *dir);
 // Whether a call that a working disk finishes soon has passed the quick limit.
 bool stall_has_late_call(const struct stall_limits *limits, const struct vfs_watch_ages *dir);
 enum stall_level stall_of_dir(const struct stall_limits *limits, const struct vfs_watch_ages *dir);

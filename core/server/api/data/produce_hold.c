@@ -3,6 +3,7 @@
 #include "core/server/api/data/produce_hold.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/request_conn.h"
 
 struct produce_hold {
@@ -11,6 +12,14 @@ struct produce_hold {
     struct node_timer timer;     // looks at it again
     struct request_watch watch;  // for the end of the connection
 };
+
+// The backlog of a hung disk never shrinks. Once another broker leads the partition, a pause would only keep
+// the producer from learning that, and from writing to its other partitions.
+static uint64_t congestion_of(struct partition *p)
+{
+    uint64_t bytes = write_behind_congestion(p, false);
+    return bytes > 0 && !partition_has_stopped_leading(p) ? bytes : 0;
+}
 
 static void release(struct produce_hold *h)
 {
@@ -29,7 +38,7 @@ static void retry_cb(struct node_timer *t)
 {
     struct produce_hold *h = LIST_ENTRY(t, struct produce_hold, timer);
     struct request_conn *c = h->conn;
-    if (write_behind_congestion(h->partition, false) > 0) {
+    if (congestion_of(h->partition) > 0) {
         node_timer_start(c->loop->loop, t, WRITE_BEHIND_RETRY_MS);
         return;
     }
@@ -40,10 +49,10 @@ static void retry_cb(struct node_timer *t)
 
 void produce_hold_if_congested(struct request *rq, struct partition *p)
 {
-    uint64_t congestion = write_behind_congestion(p, false);
+    uint64_t congestion = congestion_of(p);
     struct request_conn *c = rq->conn;
     struct produce_hold *h = c->hold;
-    if (congestion == 0 || (h != NULL && congestion <= write_behind_congestion(h->partition, false)))
+    if (congestion == 0 || (h != NULL && congestion <= congestion_of(h->partition)))
         return;
     if (h == NULL) {
         h = c->hold = mem_alloc(sizeof *h);

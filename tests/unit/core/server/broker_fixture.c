@@ -575,6 +575,26 @@ struct kp_fetch_response *client_fetch(struct client *c, log_offset offset, int3
     return client_receive(c, KP_API_FETCH, 12);
 }
 
+static void depose(void *partition)
+{
+    static const broker_id both[] = {1, 2};
+    struct partition_assignment a = {.leader = 2,
+                                     .epoch = 100,
+                                     .partition_epoch = 100,
+                                     .replicas = both,
+                                     .replicas_count = 2,
+                                     .isr = both,
+                                     .isr_count = 2};
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_apply(partition, &a, 0, &wl), PARTITION_CHANGE_FOLLOWER);
+    wake_list_send(&wl);
+}
+
+void fixture_depose(struct fixture *f, struct partition *p)
+{
+    assert_true(world_call_bare(world_host_node(f->host), depose, p));
+}
+
 void fixture_lead_t_again(struct record_list *l)
 {
     struct kp_partition_change_record *p =

@@ -61,6 +61,9 @@ void fixture_restart(struct fixture *f, bool clean); // the same disk; unclean: 
 void fixture_lead_t_again(struct record_list *l);
 // The image moves on by the records that `fill` adds. At the next offset.
 void fixture_change(struct fixture *f, void (*fill)(struct record_list *l));
+// Broker 2 takes the partition over. It needs no pool, so it works while the disk is stuck.
+struct partition;
+void fixture_depose(struct fixture *f, struct partition *p);
 // The machine dies: the disk loses what was not synced, as the seed decides; then it starts again.
 void fixture_lose_power(struct fixture *f);
 struct client *fixture_connect(struct fixture *f, unsigned number);

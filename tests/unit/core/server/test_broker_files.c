@@ -13,7 +13,7 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/batch.h"
-#include "core/server/partition/partition.h"
+#include "core/server/partition/append_queue.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
@@ -215,6 +215,106 @@ static void batches_that_queued_behind_a_job_need_no_second_one(void **state)
     world_run(f.world, 100);
     assert_true(client_has_reply(other));
     assert_int_equal(plog_end_offset(watched->log), 2);
+}
+
+static void hang_at_a_roll(void)
+{
+    send_batches(0, 3);
+    expect_batches(0, 3);
+    world_disk_stick(f.host, true);
+}
+
+static log_offset end_after_the_hang(void)
+{
+    world_disk_stick(f.host, false);
+    world_run(f.world, 1000);
+    return plog_end_offset(watched->log);
+}
+
+static void batches_that_wait_for_a_file_time_out_and_are_never_written(void **state)
+{
+    hang_at_a_roll();
+    send_batches(3, 2);
+    world_run(f.world, 4000); // a shorter timeout does not count
+    assert_false(client_has_reply(client));
+    assert_int_equal(produced()->error_code, KE_REQUEST_TIMED_OUT);
+    assert_int_equal(produced()->error_code, KE_REQUEST_TIMED_OUT);
+    assert_int_equal(client_fetch_of(client, "t", 0, 0)->high_watermark, 3);
+    send_batches(3, 1); // it queues behind the job
+    assert_int_equal(produced()->error_code, KE_REQUEST_TIMED_OUT);
+    assert_int_equal(end_after_the_hang(), 3);
+    send_batches(3, 2);
+    expect_batches(3, 2);
+}
+
+static void a_timeout_spares_later_batches_and_those_without_an_answer(void **state)
+{
+    struct client *later = fixture_connect(&f, 1), *unanswered = fixture_connect(&f, 2);
+    hang_at_a_roll();
+    client_send_produce(unanswered, "t", 0, 0, fixture_batch(&f, 10, -1, -1));
+    send_batches(3, 1);
+    world_run(f.world, 3000);
+    client_send_produce(later, "t", 0, 1, fixture_batch(&f, 100, -1, -1));
+    assert_int_equal(produced()->error_code, KE_REQUEST_TIMED_OUT);
+    assert_int_equal(end_after_the_hang(), 3 + 10 + 100);
+}
+
+static void a_first_batch_that_has_timed_out_is_not_overtaken(void **state)
+{
+    struct client *later = fixture_connect(&f, 1);
+    world_disk_stick(f.host, true);
+    send_batches(0, 1);
+    world_run(f.world, 3000);
+    client_send_produce(later, "t", 0, 1, fixture_batch(&f, 1, 7, 1));
+    assert_int_equal(produced()->error_code, KE_REQUEST_TIMED_OUT);
+    assert_int_equal(end_after_the_hang(), 0);
+}
+
+static void a_batch_stops_waiting_for_a_file_when_the_leadership_goes(void **state)
+{
+    hang_at_a_roll();
+    send_batches(3, 1);
+    world_run(f.world, 100);
+    fixture_depose(&f, watched);
+    world_run(f.world, 100);
+    assert_true(client_has_reply(client));
+    assert_int_equal(produced()->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+    send_batches(3, 1);
+    world_run(f.world, 10);
+    assert_true(client_has_reply(client));
+    assert_int_equal(produced()->error_code, KE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(end_after_the_hang(), 3);
+}
+
+static struct append_queue queue;
+
+static void withdraw_the_first_batch(void)
+{
+    const struct append_entry *first = queue.running;
+    assert_ptr_equal(append_queue_withdraw(&queue, watched, first->deadline), first);
+    assert_int_equal(first->error, KE_REQUEST_TIMED_OUT);
+}
+
+static void append_two_batches(void *data)
+{
+    struct slice one = fixture_batch(&f, 1, -1, -1), ten = fixture_batch(&f, 10, -1, -1);
+    struct append_entry second = {.batch = (uint8_t *)(uintptr_t)ten.data, .size = ten.len, .deadline = 2};
+    struct append_entry first = {
+        .batch = (uint8_t *)(uintptr_t)one.data, .size = one.len, .deadline = 1, .next = &second};
+    struct wake_list wl = {.count = 0};
+    queue = (struct append_queue){.running = &first, .rest = &first, .last = &queue.queued};
+    assert_int_equal(partition_append_rest(watched, &queue.rest, batch_max_timestamp(one.data), &wl), 0);
+    wake_list_send(&wl);
+    assert_ptr_equal(queue.running, &second);
+}
+
+static void a_batch_is_withdrawn_in_the_middle_of_its_roll(void **state)
+{
+    send_batches(0, 3);
+    expect_batches(0, 3);
+    during_create = withdraw_the_first_batch;
+    assert_true(world_call_bare(world_host_node(f.host), append_two_batches, NULL));
+    assert_int_equal(plog_end_offset(watched->log), 3 + 10);
 }
 
 static void try_a_small_append(void)
@@ -511,6 +611,11 @@ TEST_GROUP("broker_files")
                                        TEST(a_request_sees_the_records_that_waited_in_front_of_it),
                                        TEST(other_partitions_and_readers_go_on_while_a_roll_waits),
                                        TEST(batches_that_queued_behind_a_job_need_no_second_one),
+                                       TEST(batches_that_wait_for_a_file_time_out_and_are_never_written),
+                                       TEST(a_timeout_spares_later_batches_and_those_without_an_answer),
+                                       TEST(a_first_batch_that_has_timed_out_is_not_overtaken),
+                                       TEST(a_batch_stops_waiting_for_a_file_when_the_leadership_goes),
+                                       TEST(a_batch_is_withdrawn_in_the_middle_of_its_roll),
                                        TEST(another_loop_does_not_append_during_a_roll),
                                        TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
                                        TEST(the_first_roll_after_a_crash_syncs_on_the_pool),

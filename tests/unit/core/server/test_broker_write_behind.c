@@ -317,6 +317,15 @@ static void a_producer_waits_for_a_slow_disk_while_others_go_on(void **state)
     assert_int_equal(backlog(partition("t", 0)), 0);
 }
 
+static void a_producer_waits_for_a_hung_disk_only_while_the_broker_leads(void **state)
+{
+    flood(1);
+    assert_true(client->replies_count < 1 + FLOOD_REQUESTS);
+    fixture_depose(&f, partition("t", 0));
+    world_run(f.world, 1000);
+    assert_int_equal(client->replies_count, 1 + FLOOD_REQUESTS);
+}
+
 static void a_full_backlog_does_not_slow_another_directory(void **state)
 {
     struct client *other = fixture_connect(&f, 1);
@@ -384,6 +393,7 @@ TEST_GROUP("broker_write_behind")
         TEST(a_failed_wait_takes_the_directory_offline),
         TEST(a_write_that_finds_the_disk_full_takes_the_directory_offline),
         TEST(a_producer_waits_for_a_slow_disk_while_others_go_on),
+        TEST(a_producer_waits_for_a_hung_disk_only_while_the_broker_leads),
         cmocka_unit_test_setup_teardown(a_full_backlog_does_not_slow_another_directory, setup_two_dirs,
                                         teardown),
         TEST(waiting_producers_are_refused_when_the_directory_fails),

@@ -181,6 +181,31 @@ static const struct partition *replica_of(struct sim_node *s, const char *topic)
                              0);
 }
 
+// The watchdog sees no call on a simulated disk, and takes this back at each tick.
+static bool declare_hung(void *node)
+{
+    const struct sim_node *s = node;
+    s->server->broker.env.dirs[0].is_hung = true;
+    return false;
+}
+
+static void a_follower_copies_into_a_hung_directory_only_where_the_isr_needs_it(void **state)
+{
+    struct nodes n;
+    struct sim_node *leader = begin_catch_up(&n), *follower = nodes_get(&n, 12);
+    (void)declare_hung(follower);
+    log_offset copied = replica_of(follower, "bulk")->state.log_end;
+    produce(leader, "small", -1, 10);
+    assert_true(follower->server->broker.env.dirs[0].is_hung);
+    (void)world_run_until(n.world, 2000, declare_hung, follower);
+    assert_int_equal(replica_of(follower, "bulk")->state.log_end, copied);
+    assert_int_equal(isr_count(leader, "bulk"), 1);
+
+    world_run(n.world, 3000);
+    assert_int_equal(isr_count(leader, "bulk"), 2);
+    nodes_free(&n);
+}
+
 static void the_first_synced_write_waits_for_no_sync_of_its_files(void **state)
 {
     struct nodes n;
@@ -309,6 +334,7 @@ TEST_GROUP("follower_backlog")
         cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),
         cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others),
         cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
+        cmocka_unit_test(a_follower_copies_into_a_hung_directory_only_where_the_isr_needs_it),
         cmocka_unit_test(the_first_synced_write_waits_for_no_sync_of_its_files),
         cmocka_unit_test(a_followers_slow_commit_delays_no_unsynced_topic),
         cmocka_unit_test(followers_commit_beside_the_leader_and_consumers_wait_for_both),
