@@ -175,6 +175,33 @@ struct kp_purged kp_tag_get_purged(const struct kp_unknown_tags *tags)
                                   has_retention ? (int64_t)bytes_load_be64(value.data + 12) : 0};
 }
 
+// KP_TAG_REACH. A shorter value counts as absent, and later releases may append fields.
+//   0  int64  below
+//   8  int64  purge_below
+//   16 int64  clean_offset
+#define REACH_BYTES 24
+
+void kp_tag_add_reach(struct kp_unknown_tags *tags, struct kp_reach reach, struct arena *arena)
+{
+    if (!reach.is_told)
+        return;
+    uint8_t *value = add_value(tags, KP_TAG_REACH, REACH_BYTES, arena);
+    bytes_store_be64(value, (uint64_t)reach.below);
+    bytes_store_be64(value + 8, (uint64_t)reach.purge_below);
+    bytes_store_be64(value + 16, (uint64_t)reach.clean_offset);
+}
+
+struct kp_reach kp_tag_get_reach(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_REACH);
+    if (value.len < REACH_BYTES)
+        return (struct kp_reach){.is_told = false};
+    return (struct kp_reach){.is_told = true,
+                             .below = (log_offset)bytes_load_be64(value.data),
+                             .purge_below = (log_offset)bytes_load_be64(value.data + 8),
+                             .clean_offset = (log_offset)bytes_load_be64(value.data + 16)};
+}
+
 // KP_TAG_EPOCH_LIMIT.
 //   0  int64  offset
 void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena)

@@ -150,6 +150,15 @@ struct kp_purged {
 void kp_tag_add_purged(struct kp_unknown_tags *tags, struct kp_purged purged, struct arena *arena);
 struct kp_purged kp_tag_get_purged(const struct kp_unknown_tags *tags);
 
+// Response to a follower, beside KP_TAG_PURGED: the leader's struct log_reach, unless that is partial.
+#define KP_TAG_REACH 10130
+struct kp_reach {
+    bool is_told; // else the rest is zero
+    log_offset below, purge_below, clean_offset;
+};
+void kp_tag_add_reach(struct kp_unknown_tags *tags, struct kp_reach reach, struct arena *arena);
+struct kp_reach kp_tag_get_reach(const struct kp_unknown_tags *tags);
+
 // Response to a follower, per partition with records below that offset: the leader's plog_epoch_limit().
 #define KP_TAG_EPOCH_LIMIT 10003
 void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena);

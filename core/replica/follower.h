@@ -6,6 +6,7 @@
 #include "core/base/err.h"
 #include "core/base/slice.h"
 #include "core/base/types.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/replica/tier/remote_fit.h"
 
 // What a follower sends in a fetch.
@@ -20,6 +21,13 @@ struct follower_position {
     bool synced;                 // each append must be durable before the next fetch reports it
     bool all_remote;             // the store has all of its records, and its disk none
     enum remote_restart restart; // whether it should continue at the remote end instead
+
+    // What compaction has done to its records (storage/log/log_reach.h).
+    bool is_idle;             // the log is not loaded, so the next three are not known yet
+    log_offset reach;         // records may be missing in favour of others below this offset
+    leader_epoch reach_epoch; // in which those others were committed, at the latest
+    log_offset clean_offset;  // none of its records is replaced, deleted or aborted by one below this offset
+    leader_epoch unclean_epoch; // the last whose leader is known to have lacked committed records; -1 none
 
     // A log start that comes from disk may hide a loss, so it is compared with the leader's before any fetch.
     bool start_unchecked;    // that is still to be done
@@ -38,6 +46,7 @@ struct follower_response {
     struct slice records;         // batches; the last one may be incomplete
     log_offset purged_below;      // the leader's log may lack tombstones and markers below it; -1 not known
     uint32_t purge_count;         // changes when the leader purges more
+    struct kp_reach reach;        // of the leader's compaction
     log_offset epoch_limit;       // the leader epochs of batches below it may fall; 0 none
     bool stock_leader;            // it is Apache Kafka, or Kraft before 0.2
 };
@@ -72,6 +81,7 @@ struct follower_action {
     log_offset offset;         // TRUNCATE: where `epoch` or the leader's log ends. Else: its log start
     leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
     log_offset purged_below;   // as in the response that `records` come from
+    struct kp_reach reach;     // as in that response
     log_offset epoch_limit;    // as in that response
     bool stock_leader;         // as in that response
     const char *full_resync;   // why a log that the leader's start has not passed is given up; or NULL
@@ -85,10 +95,17 @@ static inline struct follower_action follower_full_resync(log_offset leader_star
         .step = FOLLOWER_FULL_RESYNC, .offset = leader_start, .epoch = -1, .full_resync = reason};
 }
 
+#define FOLLOWER_LACKS_REPLACED                                                                              \
+    "compaction has removed records from it in favour of some that the leader lacks"
+
 // `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.
 struct follower_action follower_on_fetch(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why);
-// Call it with the result of follower_on_fetch. Turns `a` into a full resync if the leader has purged a
+// Call it with the result of follower_on_fetch. Turns `a` into a full resync if the follower ends below its
+// reach, and the partition has lost records below that.
+void follower_check_reach(const struct follower_position *at, const struct follower_response *r,
+                          struct follower_action *a);
+// Call it with the result of that. Turns `a` into a full resync if the leader has purged a
 // tombstone or marker that the follower's records may need. `source` begins zeroed and is kept between
 // responses.
 void follower_check_purged(struct follower_source *source, const struct follower_position *at,

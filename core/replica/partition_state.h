@@ -112,7 +112,8 @@ struct partition_assignment {
     int32_t isr_count;
     const broker_id *elr; // eligible leader replicas
     int32_t elr_count;
-    leader_epoch whole_since; // every leader after this epoch had all committed records
+    leader_epoch unclean_epoch; // as in image_partition
+    leader_epoch whole_since;   // every leader after this epoch had all committed records
 };
 
 enum partition_change {

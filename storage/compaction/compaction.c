@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The life of a compaction pass and its walk over the segments.
 //
-//   PREPARE  flush the segments, record that they may have gaps, read the transaction indexes
+//   PREPARE  flush the segments, store the reach and the gap limit, read the transaction indexes
 //   MAP      walk the dirty segments until they end or the offset map is full
 //   COPY     walk all segments up to there; swap the output in whenever the next segment may not fit into it
 //   DONE     the clean offset has moved
@@ -113,6 +113,9 @@ static int flush_sources(struct compaction *c, struct partition_log *log, struct
         mutex_lock(c->options.lock);
         rc = plog_flush_end(&flush, msg);
     }
+    if (rc == 0)
+        rc = plog__reach_begin_pass(log, c->plan.first_uncleanable, c->plan.high_watermark,
+                                    !c->plan.keep_expired, c->options.lock, msg);
     log_offset gap_limit = plog_recovery_point(log);
     if (rc == 0)
         log->loaded->gap_limit = gap_limit;

@@ -31,8 +31,6 @@ bool compaction_is_due(struct partition_log *log, time_ms now, log_offset high_w
                        struct compaction_plan *out);
 // The log is compacted below this offset (cleaner-offset-checkpoint); 0 if it never was. No lock.
 log_offset compaction_clean_offset(const struct partition_log *log);
-// The offset below which records may have replaced others in a pass, finished or not. Under the owner's lock.
-log_offset compaction_reach(const struct partition_log *log, log_offset high_watermark);
 // Why the last pass failed; NULL if it did not. Valid while the owner's lock is held.
 const char *compaction_failure(const struct partition_log *log);
 

@@ -10,21 +10,6 @@ log_offset compaction_clean_offset(const struct partition_log *log)
     return plog__load(&log->clean_offset);
 }
 
-// A pass raises the gap limit before it changes a segment, and leaves out the active one. Gaps without a pass
-// were copied from another log, whose reach is not known.
-log_offset compaction_reach(const struct partition_log *log, log_offset high_watermark)
-{
-    const struct segment *active = plog__active(log);
-    log_offset done = compaction_clean_offset(log);
-    if (!active || !log->config->cleanup_compact || log->loaded->gap_limit < 0)
-        return done;
-    if (done == 0)
-        return high_watermark;
-    log_offset begun = log->loaded->gap_limit < active->base ? log->loaded->gap_limit : active->base;
-    begun = begun < high_watermark ? begun : high_watermark;
-    return begun > done ? begun : done;
-}
-
 const char *compaction_failure(const struct partition_log *log)
 {
     const struct compaction_failure *f = log->loaded ? log->loaded->compaction_failure : NULL;

@@ -8,6 +8,7 @@
 #include "storage/format/text_scan.h"
 
 #define FIRST_LINE "kraft-checksums 1"
+#define REACH_WORD "reach"
 #define LAST_LINE "end %u\n"
 #define LINE_BYTES_MIN 12 // six digits and their separators
 
@@ -24,6 +25,9 @@ void checksums_format(const struct checksums *c, struct strbuf *out)
         for (unsigned i = 0; i < c->history.count; i++)
             strbuf_printf(out, " %d %lld", c->history.list[i].epoch, (long long)c->history.list[i].start);
     }
+    if (c->reach.below > 0)
+        strbuf_printf(out, " " REACH_WORD " %lld %d %lld %lld %d", (long long)c->reach.below, c->reach.epoch,
+                      (long long)c->reach.purge_below, (long long)c->reach.clean_offset, c->reach.is_partial);
     strbuf_printf(out, "\n");
     for (unsigned i = 0; i < c->count; i++) {
         const struct checksums_segment *s = &c->segments[i];
@@ -45,6 +49,19 @@ static bool parse_segment(struct slice line, struct checksums_segment *s)
     return good && s->base >= 0 && s->end >= s->base && size >= 0;
 }
 
+static struct log_reach parse_reach(struct slice line)
+{
+    struct slice word;
+    while (text_word(&line, &word) && !slice_equal(word, SLICE_LIT(REACH_WORD)))
+        continue;
+    int64_t below, epoch, purge_below, clean_offset, is_partial;
+    if (!text_word_number(&line, &below) || !text_word_number(&line, &epoch) ||
+        !text_word_number(&line, &purge_below) || !text_word_number(&line, &clean_offset) ||
+        !text_word_number(&line, &is_partial) || below < 0 || epoch < -1 || epoch > INT32_MAX)
+        return (struct log_reach){0};
+    return (struct log_reach){below, purge_below, clean_offset, (leader_epoch)epoch, is_partial != 0};
+}
+
 // Not a byte may differ: a valid file with another checksum of its own would count as that of a restored log.
 static bool ends_at(struct slice text, size_t len)
 {
@@ -60,6 +77,7 @@ static bool parse(struct checksums *c, struct slice text)
         !text_word_number(&line, &c->epochs) || !text_word_number(&line, &c->purged_below) ||
         c->purged_below < 0)
         return false;
+    c->reach = parse_reach(line);
     if (!text_word_number(&line, &c->start))
         c->start = -1;
     struct slice id;

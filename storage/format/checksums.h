@@ -2,12 +2,13 @@
 // The `checksums` file of a partition: what Kraft knows about files whose Kafka format has no checksum.
 //
 //   kraft-checksums 1
-//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID [EPOCH FIRST-OFFSET]...]]
-//   BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset
-//   end CRC                                                of all bytes before this line
+//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID [EPOCH FIRST-OFFSET]...]] [reach BELOW EPOCH PURGE CLEAN
+//   PARTIAL] BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset end
+//   CRC                                                of all bytes before this line
 //
 // Numbers are decimal. A checksum of -1 is not known; an absent .txnindex has the checksum 0.
-// What is in brackets came with 0.4. START is a log start above the first base, or 0.
+// START and what follows it came with 0.4. It is a log start above the first base, or 0. The fields of
+// struct log_reach came with 0.7. Older releases skip them, and drop them when they write the file.
 #ifndef KRAFT_STORAGE_CHECKSUMS_H
 #define KRAFT_STORAGE_CHECKSUMS_H
 
@@ -16,6 +17,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "storage/format/epoch_cache.h"
+#include "storage/format/reach.h"
 
 #define CHECKSUMS_NAME "checksums"
 #define CHECKSUM_UNKNOWN (-1)
@@ -37,6 +39,7 @@ struct checksums {
     log_offset start;                   // -1: the file does not say
     struct uuid topic_id;               // tells whose a copy is; zero: the file does not say
     struct epoch_cache history;         // a spare copy of the leader epochs that have records
+    struct log_reach reach;             // zero: the file does not say
 };
 
 void checksums_format(const struct checksums *c, struct strbuf *out); // initializes `out`

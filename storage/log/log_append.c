@@ -342,10 +342,12 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     if (rc)
         return plog__failed(log, rc, msg, "cannot start the log");
     log->changed = true; // even where it fails: a clean stop must sync what is cut off again
-    if (flags & PLOG_AS_FOLLOWER)
+    if (flags & PLOG_AS_FOLLOWER) {
         rc = plog__gaps_before_append(log, batches, count, NULL, msg);
-    else // an incomplete copy has become the leader
+    } else { // an incomplete copy has become the leader
         l->purge = plog_purge_state(log);
+        plog_reach_lead(log);
+    }
     if (rc == 0)
         rc = plog__epochs_before_append(log, batches, count, msg);
     if (rc == 0)

@@ -149,6 +149,7 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
     if (log->no_producers)
         return 0;
     uint32_t names = l->names_changed;
+    plog__reach_load(log, &l->checksums.recorded);
     int rc = plog__purge_load(log, &l->checksums.recorded, msg);
     for (unsigned i = 0; i + 1 < l->count && rc == 0; i++)
         rc = cut_padding(log, i, msg);
@@ -180,6 +181,7 @@ static void format_list(const struct partition_log *log, struct strbuf *text)
     const struct log_loaded *l = log->loaded;
     struct checksums c = {.epochs = l->checksums.epochs,
                           .purged_below = l->purge.below,
+                          .reach = l->reach,
                           .segments = mem_calloc(l->count, sizeof *c.segments),
                           .count = l->count,
                           .start = -1,

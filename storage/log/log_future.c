@@ -108,6 +108,7 @@ void plog_future_copy_state(struct partition_log *future, const struct partition
         (void)plog__epoch_limit_set(future, source->loaded->epoch_limit, NULL);
     plog__prefix_copy(future, source);
     future->loaded->purge = source->loaded->purge;
+    future->loaded->reach = source->loaded->reach;
     future->loaded->names_changed++; // makes the flush write it
     plog_set_high_watermark(future, plog_high_watermark(source));
     future->may_set_flag = source->may_set_flag;

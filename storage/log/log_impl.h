@@ -16,6 +16,7 @@
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_loan.h"
 #include "storage/log/log_purge.h"
+#include "storage/log/log_reach.h"
 #include "storage/dir/log_synced.h"
 #include "storage/log/log_verdict.h"
 #include "storage/log/segment.h"
@@ -103,6 +104,7 @@ struct log_loaded {
     struct flush_mark mark;                        // see plog_flush_mark
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
+    struct log_reach reach;                        // as `checksums` has it (log_reach.h)
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
     struct compaction_failure *compaction_failure; // of the last pass, or NULL
     bool compaction_canceled;                      // segments were cut or removed since the pass began
@@ -358,6 +360,12 @@ int plog__store_aborted(struct partition_log *log, struct segment *s, const stru
 // ---- purges (log_purge.c) ---------------------------------------------------------------------------------
 int plog__purge_load(struct partition_log *log, const struct checksums *recorded, struct errmsg *msg);
 void plog__note_purge(struct partition_log *log, log_offset below); // 0: nothing was purged
+
+// ---- the reach of compaction (log_reach.c) ----------------------------------------------------------------
+void plog__reach_load(struct partition_log *log, const struct checksums *recorded);
+// Stores the reach of a pass that uses the records below `below`. `lock` is as in log_prepare.h.
+int plog__reach_begin_pass(struct partition_log *log, log_offset below, log_offset high_watermark,
+                           bool may_purge, struct mutex *lock, struct errmsg *msg);
 
 // ---- leader epochs (log_epochs.c) -------------------------------------------------------------------------
 // During a load: initializes `out` with the file's entries, or with none unless it matches its checksum.

@@ -294,6 +294,8 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__snapshots_drop_stale(log);
     if (rc == 0)
         rc = plog__snapshots_remove_above(log, -1, msg);
+    if (rc == 0 && had && l->reach.below > 0) // a beginning that is left must not be without its reach
+        rc = segment_sync_names(&at, msg);
     if (rc == 0 && had) { // the segments that it lists would count as lost
         rc = plog__remove_file(log, CHECKSUMS_NAME, msg);
         l->checksums.written = CHECKSUM_UNKNOWN;
@@ -312,6 +314,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     forget_cut_holes(log);
     epoch_cache_clear(&l->epochs);
     l->purge.below = 0;
+    l->reach = (struct log_reach){0};
     txn_index_fini(&l->aborted);
     if (l->producers)
         producer_states_clear(l->producers);

@@ -21,6 +21,7 @@ storage_sources += files(
   'log_presence.c',
   'log_producers.c',
   'log_purge.c',
+  'log_reach.c',
   'log_read.c',
   'log_reader.c',
   'log_recover.c',

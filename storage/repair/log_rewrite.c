@@ -140,6 +140,8 @@ static int prepare_compacted(struct plog_patch *p, struct partition_log *log, st
         return rc;
     mutex_lock(p->owner.lock);
     log->loaded->gap_limit = limit;
+    log->loaded->reach.is_partial = true;
+    log->loaded->reach.clean_offset = 0;
     plog__store(&log->clean_offset, clean < hole->from ? clean : hole->from);
     mutex_unlock(p->owner.lock);
     log_dir__touch(log->dir, false);

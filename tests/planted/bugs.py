@@ -63,6 +63,7 @@ MIRROR_IDS = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 120
 MIRROR_OWNERS = 'tests/unit/core/server/test_server mirror_owners'
 SWITCHES = 'tests/unit/core/controller/test_controller mirror_switches'
 TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
+COMPACTED_REPLICAS = 'tests/unit/core/server/test_server follower_compaction'
 HOLES = 'tests/unit/storage/test_storage patch'
 
 STATE = 'core/replica/partition_state.c'
@@ -214,6 +215,8 @@ BUGS = [
     Bug('idle-log-loaded-on-a-loop', 'core/server/broker/preload.c', 'partition_needs_load(p) &&', 'false &&', SIM),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = args.bound;', 'l->end = args.bound / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
+    Bug('copy-forgets-reach-of-compaction', 'storage/log/log_reach.c', 'source.below > end && source.below > reach.below', 'false', COMPACTED_REPLICAS),
+    Bug('partial-copy-ignores-a-loss', 'core/replica/follower_reach.c', '&& shows_loss(at, a)', '&& shows_loss(at, a) && false', COMPACTED_REPLICAS),
 
     # Share groups
     Bug('aborted-records-are-shared', 'core/server/share/share_reader.c', '.aborted = is_aborted(read, header)',

@@ -493,6 +493,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     enum partition_change change = partition_state_apply(&p->state, a, now);
     p->copying = a->copying;
     p->loss.whole_since = a->whole_since;
+    p->loss.unclean_epoch = a->unclean_epoch;
     p->sync_below = a->copying ? p->state.log_end : 0;
     if (p->state.role == REPLICA_LEADER && isr_before > 0) {
         traffic_add(p, TRAFFIC_ISR_EXPANDS, p->state.isr_count - isr_before);

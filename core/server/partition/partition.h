@@ -21,7 +21,7 @@
 #include "core/server/partition/watch.h"
 #include "core/server/partition/write_behind.h"
 #include "storage/log/log_indexes.h"
-#include "storage/log/log_purge.h"
+#include "storage/log/log_reach.h"
 #include "storage/tier/cached_chunk.h"
 
 struct append_op;
@@ -169,8 +169,9 @@ struct partition_read {
     struct chunk_crcs crcs;       // of that range
     bool remains;                 // it is `range` of a damaged part of the log that is cold
     struct chunk *memory;         // `range` lies in it instead of a file
-    bool tells_purge;             // `purge` is set: a replica or a mirror reads a compacted log
+    bool tells_purge;             // the next two are set: a replica or a mirror reads a compacted log
     struct log_purge purge;       // at the moment of the read
+    struct log_reach reach;       // the same
     log_offset epoch_limit;       // for a replica that reads below it; else 0
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none

@@ -13,9 +13,8 @@
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
-#include "storage/compaction/compaction.h"
 #include "storage/log/log_damage.h"
-#include "storage/log/log_purge.h"
+#include "storage/log/log_reach.h"
 #include "storage/log/log_prepare.h"
 #include "storage/dir/log_synced.h"
 
@@ -65,6 +64,12 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
     at->synced = p->rules->log->flush_messages == 1;
     at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
+    struct log_reach reach = plog_reach(p->log);
+    at->is_idle = plog_is_idle(p->log);
+    at->reach = reach.below;
+    at->reach_epoch = reach.epoch;
+    at->clean_offset = reach.clean_offset;
+    at->unclean_epoch = p->loss.unclean_epoch;
     if (!plog_is_loaded(p->log))
         return FOLLOW_READY;
     log_offset synced = plog_durable_offset(p->log);
@@ -228,16 +233,18 @@ static bool would_lack_records(const struct partition *p, const struct follower_
     const struct partition_state *s = &p->state;
     bool leaves_records =
         s->log_start < offset && a->epoch >= 0 && a->log_start >= 0 && a->log_start < offset;
-    return leaves_records && offset < compaction_reach(p->log, s->high_watermark) &&
-           !is_compacted_away(p, a, s->high_watermark) &&
+    log_offset reach = plog_reach_bound(p->log, s->high_watermark);
+    // The high watermark may come from an old checkpoint, and the records below the reach were committed too.
+    log_offset used = reach < s->log_end ? reach : s->log_end;
+    log_offset committed = used > s->high_watermark ? used : s->high_watermark;
+    return leaves_records && offset < used && !is_compacted_away(p, a, committed) &&
            !(p->mirror != NULL && partition_mirror_discards_drill_locked(p, a->offset));
 }
 
 // The log stays as it is until the resync, so every later fetch and start finds the divergence again.
 static int request_resync(const struct follow_step *f, log_offset diverges_at, struct errmsg *why)
 {
-    struct follower_action resync = follower_full_resync(
-        f->action->log_start, "its compaction has used records that the leader does not have");
+    struct follower_action resync = follower_full_resync(f->action->log_start, FOLLOWER_LACKS_REPLACED);
     partition_request_full_resync_locked(f->p, f->at->epoch, &resync, diverges_at);
     return err_set(why, ERR_AGAIN, "%s", FOLLOW_AWAITS_RESYNC);
 }
@@ -292,12 +299,23 @@ static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct
 }
 
 // Whether the action was decided for another state of the log. A diverged replica does nothing but a full
-// resync.
+// resync, and whether records fit a log is known only once it is loaded.
 static bool is_outdated(const struct partition *p, const struct follower_position *at,
                         const struct follower_action *a)
 {
     bool resyncs = a->step == FOLLOWER_RESTART && a->full_resync != NULL;
-    return p->state.log_end != at->log_end || (partition_has_diverged_locked(p) && !resyncs);
+    bool was_loaded =
+        at->is_idle && !plog_is_idle(p->log) && a->step == FOLLOWER_APPEND && a->records.len > 0;
+    return p->state.log_end != at->log_end || (partition_has_diverged_locked(p) && !resyncs) || was_loaded;
+}
+
+static struct log_reach reach_of_leader(const struct partition *p, const struct follower_action *a)
+{
+    return (struct log_reach){.below = a->reach.below,
+                              .purge_below = a->reach.purge_below,
+                              .clean_offset = a->reach.clean_offset,
+                              .epoch = p->state.epoch,
+                              .is_partial = !a->reach.is_told};
 }
 
 // Whether the action needs file work. An idle follower leaves its log unloaded.
@@ -305,7 +323,8 @@ static bool would_block(struct partition *p, const struct follower_action *a, ti
 {
     bool uses_log = a->records.len > 0 || a->log_start > p->state.log_start;
     return a->step != FOLLOWER_APPEND || (uses_log && partition_needs_load(p)) ||
-           plog_ready_bytes(p->log, a->records, now) < a->records.len;
+           plog_ready_bytes(p->log, a->records, now) < a->records.len ||
+           plog_reach_would_change(p->log, reach_of_leader(p, a), a->records);
 }
 
 enum follow_result partition_follow(struct partition *p, struct follower_position *at,
@@ -342,12 +361,24 @@ static int append_step(void *data, struct slice batches, struct errmsg *why)
     return err;
 }
 
+// Releases the lock, so the replica is checked again.
+static int inherit_reach(struct follow_step *f, struct errmsg *why)
+{
+    struct partition *p = f->p;
+    f->at->log_end = p->state.log_end; // a restart has moved it
+    int err =
+        plog_reach_inherit(p->log, reach_of_leader(p, f->action), f->action->records, f->now, &p->lock, why);
+    return err != 0 ? err : check_still_following(f, why);
+}
+
 static enum follow_result carry_out(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
 {
     struct partition *p = f->p;
     const struct follower_action *a = f->action;
     int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(f, cut, why);
-    if (a->step == FOLLOWER_APPEND && a->records.len > 0)
+    if (err == 0 && a->records.len > 0)
+        err = inherit_reach(f, why);
+    if (err == 0 && a->step == FOLLOWER_APPEND && a->records.len > 0)
         err = partition_append_in_steps_locked(p, a->records, f->now, append_step, f, why);
     else if (err == 0 && a->step != FOLLOWER_TRUNCATE)
         err = append(p, a, f->now, f->wl, why);

@@ -27,9 +27,9 @@ struct partition_loss {
     log_offset
         inexact_end; // the former end found at the start; an earlier start may have followed a power cut
     uint32_t count;  // of losses so far
-    leader_epoch whole_since; // as in partition_assignment
-    bool was_short;           // the log was cut already when the loss was reported
-    bool unrefilled;          // no fetch has reached the high watermark since the loss
+    leader_epoch whole_since, unclean_epoch; // as in partition_assignment
+    bool was_short;                          // the log was cut already when the loss was reported
+    bool unrefilled;                         // no fetch has reached the high watermark since the loss
 };
 
 // How a replica's log relates to that of a restored leader.

@@ -365,10 +365,12 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     if (!reader_is_replica(args->reader) && out->error == KE_NONE) {
         tell_end(p, out);
     }
-    if (args->reader != READER_CONSUMER && out->range.len > 0) {
+    // A follower that has all records of a leader which ends below its reach must still hear of that.
+    bool has_news = out->range.len > 0 || (follower && plog_ends_below_reach(p->log));
+    if (args->reader != READER_CONSUMER && has_news) {
         out->delete_retention_ms = p->rules->log->delete_retention_ms;
-        out->purge = plog_purge_state(p->log);
-        out->tells_purge = out->purge.below > 0 || p->rules->log->cleanup_compact;
+        plog_reach_of_leader(p->log, &out->reach, &out->purge);
+        out->tells_purge = out->purge.below > 0 || out->reach.below > 0 || p->rules->log->cleanup_compact;
         // A follower cannot find a divergence below the limit, so that must all be committed.
         log_offset limit = plog_epoch_limit(p->log);
         out->epoch_limit = args->offset < limit && limit <= p->state.high_watermark ? limit : 0;

@@ -37,6 +37,7 @@ int partition_lead_batches_locked(struct partition *p, struct slice batches, tim
     MUST_HOLD(&p->lock);
     for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);)
         batch_set_leader_epoch((uint8_t *)(uintptr_t)it.batch, p->state.epoch);
+    plog_reach_lead(p->log);
     int err = plog_append_copied(p->log, batches, now, why);
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));

@@ -174,6 +174,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .recovering = d->after->recovery == RECOVERY_RECOVERING,
                                       .elr = partition_elr(d->after),
                                       .elr_count = d->after->elr_count,
+                                      .unclean_epoch = d->after->unclean_epoch,
                                       .whole_since = whole_since(d->after),
                                       .copying = is_copying(d->after, m->env->settings->id),
                                       .replicas = partition_replicas(d->after),

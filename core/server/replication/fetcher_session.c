@@ -198,10 +198,12 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
     response.purged_below = purged.below;
     response.purge_count = purged.count;
+    response.reach = kp_tag_get_reach(&p->unknown_tags);
     response.epoch_limit = kp_tag_get_epoch_limit(&p->unknown_tags);
     struct errmsg why;
     why.text[0] = '\0';
     struct follower_action action = follower_on_fetch(&e->at, &response, &why);
+    follower_check_reach(&e->at, &response, &action);
     follower_check_purged(&e->source, &e->at, &response, &action);
     // A truncation ignores the log start and high watermark, which the leader sends once in a session.
     if (action.step == FOLLOWER_TRUNCATE)

@@ -9,7 +9,7 @@
 #include "core/base/strbuf.h"
 #include "core/record/batch.h"
 #include "storage/log/log_damage.h"
-#include "storage/log/log_purge.h"
+#include "storage/log/log_reach.h"
 #include "storage/small_file.h"
 #include "tests/sim/log/log_calls.h"
 #include "tests/unit/storage/compaction_fixture.h"
@@ -830,6 +830,64 @@ static void a_copy_lacks_what_its_source_has_purged(void **state)
     world_fini(&w);
 }
 
+static void what_a_crash_leaves_of_a_log_that_is_being_emptied_keeps_its_reach(void **state)
+{
+    int beginnings = 0;
+    for (uint64_t run = 0; run < 120; run++) {
+        struct world w;
+        world_init(&w, true);
+        for (int pass = 0; pass < 3; pass++) {
+            append(&w, (struct batch_spec){.producer = IDEMPOTENT});
+            compact(&w, true);
+        }
+        log_offset end = plog_end_offset(w.log);
+        vfs_faulty_fail(w.store.disk, run % 2 ? VFS_CALL_UNLINK : VFS_CALL_SYNC_DIR,
+                        run % 2 ? 1 + run / 6 : 1, ERR_IO, true, false);
+        (void)plog_truncate_fully(w.log, 0, NULL);
+        plog_drop(w.log);
+        store_drop_dir(&w.store);
+        vfs_faulty_heal(w.store.disk);
+        vfs_faulty_crash(w.store.disk, run);
+        start(&w);
+        if (plog_size(w.log) > 0)
+            assert_int_equal(plog_reach(w.log).below, end);
+        beginnings += plog_size(w.log) > 0 && plog_ends_below_reach(w.log);
+        world_fini(&w);
+    }
+    assert_true(beginnings > 0);
+}
+
+static void inherit(struct world *w, log_offset base, struct log_reach source)
+{
+    struct slice b = batch_make(&(struct batch_spec){.base = base});
+    struct log_owner owner;
+    owner_init(&owner, w->log);
+    mutex_lock(&owner.lock);
+    assert_int_equal(plog_reach_inherit(w->log, source, b, w->store.now, &owner.lock, NULL), 0);
+    mutex_unlock(&owner.lock);
+    assert_int_equal(plog_append_copied(w->log, b, w->store.now, NULL), 0);
+    batch_free(b);
+}
+
+static void a_copy_has_the_highest_reach_and_the_lowest_clean_offset_of_its_sources(void **state)
+{
+    struct world w;
+    world_init(&w, true);
+    inherit(&w, 5, (struct log_reach){.below = 90, .purge_below = 30, .clean_offset = 80, .epoch = 3});
+    inherit(&w, 7, (struct log_reach){.below = 60, .purge_below = 40, .clean_offset = 50, .epoch = 4});
+    inherit(&w, 9, (struct log_reach){.below = 90, .clean_offset = 90, .epoch = 5});
+    stop(&w, false);
+    start(&w);
+    struct log_reach r = plog_reach(w.log);
+    assert_true(r.below == 90 && r.epoch == 3 && r.purge_below == 40 && r.clean_offset == 50 &&
+                !r.is_partial);
+    inherit(&w, 10, (struct log_reach){.is_partial = true});
+    assert_true(plog_reach(w.log).clean_offset == 10 && !plog_reach(w.log).is_partial);
+    inherit(&w, 95, (struct log_reach){.is_partial = true});
+    assert_int_equal(plog_reach_bound(w.log, 96), 96);
+    world_fini(&w);
+}
+
 static void a_damaged_gap_limit_costs_no_segment(void **state)
 {
     struct world w;
@@ -872,6 +930,8 @@ TEST_GROUP("side_files")
         cmocka_unit_test(only_the_purge_waits_and_the_log_remembers_it),
         cmocka_unit_test(every_gap_counts_as_purged_where_the_checksums_are_out_of_date),
         cmocka_unit_test(a_copy_lacks_what_its_source_has_purged),
+        cmocka_unit_test(what_a_crash_leaves_of_a_log_that_is_being_emptied_keeps_its_reach),
+        cmocka_unit_test(a_copy_has_the_highest_reach_and_the_lowest_clean_offset_of_its_sources),
         cmocka_unit_test(a_damaged_gap_limit_costs_no_segment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

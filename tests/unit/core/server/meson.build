@@ -35,6 +35,7 @@ groups = [
   'failover',
   'fetch_session',
   'follower_backlog',
+  'follower_compaction',
   'follower_start',
   'forward',
   'internal_topics',
