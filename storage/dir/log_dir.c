@@ -572,6 +572,7 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->start = good ? plog__load(&log->start) : log_journal__cap_start(log, plog__load(&log->start));
         s->first_base = plog__load(&log->first_base);
         s->watermark = plog__load(&log->watermark);
+        s->watermark_epoch = atomic_load(&log->watermark_epoch);
         s->recovery = plog__load(&log->recovery);
         s->clean_offset = plog__load(&log->clean_offset);
         s->expected = plog__expected(log);

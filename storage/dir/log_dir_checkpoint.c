@@ -23,6 +23,7 @@ struct log_dir_saved *log_dir__obtain(struct hmap *map, struct slice topic, part
     s->topic_len = topic.len;
     s->partition = partition;
     s->recovery = s->watermark = s->start = s->first_base = -1;
+    s->watermark_epoch = -1;
     (void)hmap_put(map, slice_str(s->name), s);
     return s;
 }
@@ -49,7 +50,8 @@ void log_dir__saved(struct log_dir *d, const char *topic, partition_id partition
     if (s)
         *out = *s;
     else
-        *out = (struct log_dir_saved){.recovery = -1, .watermark = -1, .start = -1, .first_base = -1};
+        *out = (struct log_dir_saved){
+            .recovery = -1, .watermark = -1, .start = -1, .first_base = -1, .watermark_epoch = -1};
     mutex_unlock(&d->mutex);
 }
 
@@ -94,10 +96,15 @@ struct reading {
 static int note_entry(void *data, const struct checkpoint_entry *e)
 {
     struct reading *r = data;
-    struct log_dir_saved *s = log_dir__obtain(&r->d->saved, e->topic, e->partition);
+    struct slice topic = e->topic;
+    leader_epoch epoch = checkpoint_take_epoch(&topic);
+    struct log_dir_saved *s = log_dir__obtain(&r->d->saved, topic, e->partition);
     if (!s)
         return ERR_CORRUPT;
-    *(log_offset *)((char *)s + r->field) = e->offset;
+    if (epoch >= 0)
+        s->watermark_epoch = epoch;
+    else
+        *(log_offset *)((char *)s + r->field) = e->offset;
     return 0;
 }
 
@@ -164,6 +171,8 @@ struct texts {
 static void add(struct texts *t, const char *topic, partition_id partition, const struct log_dir_saved *s)
 {
     checkpoint_add(&t->watermark, topic, partition, s->watermark);
+    if (s->watermark_epoch >= 0 && s->watermark > s->recovery)
+        checkpoint_add_epoch(&t->watermark, topic, partition, s->watermark_epoch);
     if (t->only_watermarks)
         return;
     checkpoint_add(&t->recovery, topic, partition, s->recovery);
@@ -205,9 +214,7 @@ static void collect(struct log_dir *d, struct texts *t)
                                     .first_base = plog__load(&log->first_base)};
         log_offset ceiling = plog__load(&log->start_ceiling); // read last, because it is stored first
         now.start = log_journal__cap_start(log, now.start < ceiling ? now.start : ceiling);
-        // A power cut can bring truncated batches back, and they must not pass for committed.
-        log_offset cut = plog__load(&log->unsynced_cut);
-        now.watermark = now.watermark < cut ? now.watermark : cut;
+        now.watermark_epoch = atomic_load(&log->watermark_epoch); // the same
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
     }

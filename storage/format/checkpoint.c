@@ -5,6 +5,7 @@
 #include "storage/format/text_scan.h"
 
 #define CHECKSUM_TOPIC "#crc32c" // no topic can have this name
+#define EPOCH_PREFIX "#epoch-"
 
 static bool parse_entry(struct slice line, struct checkpoint_entry *e)
 {
@@ -64,6 +65,20 @@ bool checkpoint_is_valid(struct slice text)
     return walk(text, NULL, NULL, NULL) == 0;
 }
 
+leader_epoch checkpoint_take_epoch(struct slice *topic)
+{
+    size_t from = sizeof EPOCH_PREFIX - 1;
+    if (topic->len < from || memcmp(topic->data, EPOCH_PREFIX, from) != 0)
+        return -1;
+    const uint8_t *colon = memchr(topic->data, ':', topic->len);
+    size_t to = colon ? (size_t)(colon - topic->data) : from;
+    int64_t epoch;
+    if (!text_number(slice_of(topic->data + from, to - from), &epoch) || epoch < 0 || epoch > INT32_MAX)
+        return -1;
+    *topic = slice_of(topic->data + to + 1, topic->len - to - 1);
+    return (leader_epoch)epoch;
+}
+
 static bool parse_first_entry(struct slice text, struct checkpoint_entry *e)
 {
     struct slice version, count, first;
@@ -115,6 +130,13 @@ void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id
     strbuf_add_str(&w->lines, topic);
     strbuf_add(&w->lines, first, (size_t)(end - first));
     w->count++;
+}
+
+void checkpoint_add_epoch(struct checkpoint_writer *w, const char *topic, partition_id partition,
+                          leader_epoch epoch)
+{
+    strbuf_printf(&w->lines, EPOCH_PREFIX "%d:", epoch);
+    checkpoint_add(w, topic, partition, 0);
 }
 
 void checkpoint_end(struct checkpoint_writer *w, struct strbuf *out)

@@ -9,6 +9,10 @@
 // it for a partition that they do not have, and leave it out when they write the file. N comes from CRC,
 // because Kafka's cleaner merges the files of all directories, and dies if two name one partition. It is half
 // of CRC up to 0.3.0. Later releases invert its lowest bit.
+//
+// A high watermark may be followed by "#epoch-N:TOPIC PARTITION 0", the leader epoch of the record in front
+// of it. That too passes for an unknown partition. Its offset is 0, or older releases would report a lost
+// log.
 #ifndef KRAFT_STORAGE_CHECKPOINT_H
 #define KRAFT_STORAGE_CHECKPOINT_H
 
@@ -33,6 +37,8 @@ struct checkpoint_entry {
 int checkpoint_parse(struct slice text, int (*each)(void *data, const struct checkpoint_entry *e), void *data,
                      struct errmsg *msg);
 bool checkpoint_is_valid(struct slice text); // checkpoint_parse would accept it
+// If an entry holds a leader epoch, returns that and leaves the real name in *topic. Otherwise -1.
+leader_epoch checkpoint_take_epoch(struct slice *topic);
 // Who wrote a valid text: Kraft adds a checksum, and one without entries shows nothing.
 enum checkpoint_author { CHECKPOINT_BY_UNKNOWN, CHECKPOINT_BY_KRAFT, CHECKPOINT_BY_OTHER };
 enum checkpoint_author checkpoint_author_of(struct slice text);
@@ -45,6 +51,8 @@ struct checkpoint_writer {
 void checkpoint_begin(struct checkpoint_writer *w);
 void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id partition,
                     log_offset offset);
+void checkpoint_add_epoch(struct checkpoint_writer *w, const char *topic, partition_id partition,
+                          leader_epoch epoch);
 // The whole text in `out`, which is initialised here; the writer is finished.
 void checkpoint_end(struct checkpoint_writer *w, struct strbuf *out);
 

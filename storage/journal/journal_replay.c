@@ -233,9 +233,7 @@ static void renew_offsets(struct partition_log *log)
 {
     struct log_dir_saved saved;
     log_dir__saved(log->dir, log->topic, log->partition, &saved);
-    if (saved.watermark > plog_high_watermark(log))
-        plog__store(&log->watermark,
-                    saved.watermark < plog_end_offset(log) ? saved.watermark : plog_end_offset(log));
+    plog__restore_watermark(log, &saved);
     plog__describe_adoption(log);
 }
 

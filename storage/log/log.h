@@ -193,7 +193,7 @@ plog_active_created(const struct partition_log *log);   // when the active segme
 log_offset plog_active_base(struct partition_log *log); // base offset of the active segment
 unsigned plog_segments(struct partition_log *log);
 
-// High watermark as the partition knows it; kept for the checkpoint and the manifest only. No lock.
+// High watermark as the partition knows it; kept for the checkpoint and the manifest only.
 void plog_set_high_watermark(struct partition_log *log, log_offset hw);
 log_offset
 plog_high_watermark(const struct partition_log *log); // at open: the checkpointed one, never above the end

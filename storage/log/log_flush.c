@@ -210,11 +210,6 @@ static void raise_recovery_point(struct partition_log *log, log_offset to)
     }
     if (plog__load(&log->end) <= to)
         log->loaded->unflushed_since = -1;
-    // Only the active segment can have such a cut, because a roll syncs it.
-    if (plog__load(&log->unsynced_cut) != INT64_MAX && !plog__active(log)->cut_unsynced) {
-        plog__store(&log->unsynced_cut, INT64_MAX);
-        log_dir__touch(log->dir, true);
-    }
 }
 
 int plog_flush_end(struct plog_flush *f, struct errmsg *msg)

@@ -120,7 +120,6 @@ struct partition_log {
     struct log_config *config;        // counted
     _Atomic int64_t start;            // log start offset
     _Atomic int64_t start_ceiling;    // the checkpoint gets no higher start (log_prefix.h); else INT64_MAX
-    _Atomic int64_t unsynced_cut;     // the lowest end of a truncation that is not synced; else INT64_MAX
     _Atomic int64_t end;              // log end offset
     _Atomic int64_t recovery;         // recovery point
     _Atomic int64_t watermark;        // high watermark, for the checkpoint
@@ -143,17 +142,18 @@ struct partition_log {
     struct log_expected expected;     // of its files, at its next or last load
     struct plog_adoption adoption;    // zero unless this process has adopted it
     enum { METADATA_MISSING, METADATA_UNSYNCED, METADATA_SYNCED } metadata; // its partition.metadata
-    time_ms rests_until;    // while not loaded: retention takes nothing before; 0 not known
-    leader_epoch epoch_due; // begun at the end while the log was not loaded; -1 none
-    _Atomic bool on_disk;   // the partition's directory exists
-    _Atomic bool damaged;   // some segment has a hole above the log start (log_holes.h)
-    bool appends_held;      // see plog_hold_appends
-    bool may_set_flag;      // the log has led or followed in this process, or has a valid flag
-    bool has_valid_flag;    // see log_synced_has_valid_flag; constant once all logs are open
-    bool future;            // the incomplete target of a move (log_future.h)
-    bool expendable;        // its failures say nothing about the log directory (plog_future_open)
-    bool no_producers;      // metadata log: no producer ids
-    bool changed;           // differs from what the manifest or the last close said
+    time_ms rests_until;                  // while not loaded: retention takes nothing before; 0 not known
+    leader_epoch epoch_due;               // begun at the end while the log was not loaded; -1 none
+    _Atomic leader_epoch watermark_epoch; // see log_watermark.c; -1 none
+    _Atomic bool on_disk;                 // the partition's directory exists
+    _Atomic bool damaged;                 // some segment has a hole above the log start (log_holes.h)
+    bool appends_held;                    // see plog_hold_appends
+    bool may_set_flag;                    // the log has led or followed in this process, or has a valid flag
+    bool has_valid_flag;                  // see log_synced_has_valid_flag; constant once all logs are open
+    bool future;                          // the incomplete target of a move (log_future.h)
+    bool expendable;   // its failures say nothing about the log directory (plog_future_open)
+    bool no_producers; // metadata log: no producer ids
+    bool changed;      // differs from what the manifest or the last close said
 };
 
 // ---- log_loan.c -------------------------------------------------------------------------------------------
@@ -173,6 +173,11 @@ void plog__recall(struct partition_log *log);
 // Unloads a log that was only looked at.
 void plog__rest(struct partition_log *log, struct plog_idle idle);
 void plog__begin_epoch_due(struct partition_log *log);
+
+// ---- log_watermark.c --------------------------------------------------------------------------------------
+// Raises the high watermark to the checkpointed one, as far as the log agrees with that.
+struct log_dir_saved;
+void plog__restore_watermark(struct partition_log *log, const struct log_dir_saved *saved);
 
 // ---- log_invariant.c --------------------------------------------------------------------------------------
 // Asserts that offsets, segments and epochs fit together. Call it when a change of the segments is complete.

@@ -93,7 +93,7 @@ struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args
     log->epoch_due = -1;
     plog__store(&log->first_base, -1);
     plog__store(&log->start_ceiling, INT64_MAX);
-    plog__store(&log->unsynced_cut, INT64_MAX);
+    log->watermark_epoch = -1;
     log->no_producers = strcmp(args->topic, "__cluster_metadata") == 0;
     return log;
 }
@@ -256,8 +256,9 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
                 rc = load_now(log, args, report, msg);
             }
         }
-        log_offset hw = saved.watermark > 0 ? saved.watermark : 0;
-        plog__store(&log->watermark, hw < plog__load(&log->end) ? hw : plog__load(&log->end));
+        plog__store(&log->watermark, 0); // a load that has emptied the log has moved it
+        if (rc == 0)
+            plog__restore_watermark(log, &saved);
     } else if (dir->loaded) { // else, and where it fails, before the first append
         (void)log_dir__forget_gone(dir, args->topic, args->partition, NULL);
     }

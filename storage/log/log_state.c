@@ -56,12 +56,6 @@ struct plog_adoption plog_adoption(const struct partition_log *log)
     return log->adoption;
 }
 
-void plog_set_high_watermark(struct partition_log *log, log_offset hw)
-{
-    if (atomic_exchange(&log->watermark, hw) != hw)
-        log_dir__touch(log->dir, true);
-}
-
 void plog_set_config(struct partition_log *log, struct log_config *config)
 {
     struct log_config *old = log->config;

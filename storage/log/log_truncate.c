@@ -198,7 +198,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     if (plog__load(&log->recovery) > end)
         plog__store(&log->recovery, end);
     if (plog__load(&log->watermark) > end)
-        plog__store(&log->watermark, end);
+        plog_set_high_watermark(log, end);
     epoch_cache_truncate_end(&l->epochs, end);
     txn_index_truncate(&l->aborted, end);
     plog__check_invariant(log);
@@ -246,8 +246,6 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     log_offset old_end = plog__load(&log->end);
     rc = cut_back(log, offset, false, keep, msg);
     bool uncut = log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end;
-    if (rc == 0 && plog__active(log)->cut_unsynced && plog__load(&log->end) < plog__load(&log->unsynced_cut))
-        plog__store(&log->unsynced_cut, plog__load(&log->end));
     if (rc != 0 && uncut)
         (void)renew_checkpoints(log, NULL);
     if (rc == ERR_BUSY && uncut)
@@ -325,7 +323,6 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__store(&log->end, offset);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
-    plog__store(&log->unsynced_cut, INT64_MAX);
     l->unflushed_since = -1;
     log->changed = true;
     log_dir__touch(log->dir, false);

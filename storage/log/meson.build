@@ -37,6 +37,7 @@ storage_sources += files(
   'log_unreported.c',
   'log_verdict.c',
   'log_visit.c',
+  'log_watermark.c',
   'log_write_back.c',
   'segment.c',
   'segment_list.c',

@@ -355,6 +355,7 @@ static void fill_saved(struct log_dir *d, struct hmap *map, const struct plog_op
     struct log_dir_saved *s = log_dir__obtain(map, slice_str(args->topic), args->partition);
     s->start = of[NOTE_START];
     s->watermark = of[NOTE_WATERMARK];
+    s->watermark_epoch = -1;
     s->recovery = is_closed ? of[NOTE_END] - (of[NOTE_DAMAGED] != 0) : of[NOTE_RECOVERY];
     s->clean_offset = of[NOTE_CLEAN_OFFSET];
     s->topic_id = args->topic_id;

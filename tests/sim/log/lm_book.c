@@ -6,7 +6,7 @@
 
 void lm_book_init(struct lm_book *b)
 {
-    *b = (struct lm_book){.epoch = 1, .assigned = -1, .unflushed_cut = INT64_MAX};
+    *b = (struct lm_book){.epoch = 1, .assigned = -1};
     b->in = calloc(LM_BATCHES_MAX, sizeof(*b->in));
     b->maybe = calloc(LM_BATCHES_MAX, sizeof(*b->maybe));
     lm_book_replay(b, 0, b->producers);

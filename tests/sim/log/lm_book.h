@@ -53,7 +53,6 @@ struct lm_book {
     log_offset durable;            // all below survives the machine's stop
     log_offset hw;                 // high watermark
     log_offset hw_saved, hw_tried; // of the last checkpoint, and the most that a failed one may have written
-    log_offset unflushed_cut;      // the lowest truncation since a whole flush or a start; INT64_MAX none
     log_offset start_saved;        // log start of the last checkpoint
     bool start_named;              // and that it is in the file: it was not the first segment's base
     log_offset history;            // what producers did below is forgotten

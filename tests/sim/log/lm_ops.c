@@ -349,7 +349,6 @@ static int flush(struct lm_life *f, int k, struct errmsg *msg)
     if (rc)
         return rc;
     b->durable = b->end;
-    b->unflushed_cut = INT64_MAX;
     b->flushed = b->flushed || b->in_count > 0;
     b->old_world = false;
     b->start_max = b->start;
@@ -409,7 +408,6 @@ static void after_cut(struct lm_life *f, int k, log_offset end)
     b->durable = b->durable < end ? b->durable : end;
     b->hw = b->hw < end ? b->hw : end;
     b->hw_saved = b->hw_saved < b->hw ? b->hw_saved : b->hw; // a roll may write checkpoints
-    b->unflushed_cut = b->unflushed_cut < end ? b->unflushed_cut : end;
     b->decided_from = end;
     b->epoch++;
     b->assigned = -1;
@@ -431,7 +429,6 @@ static void emptied(struct lm_life *f, int k, log_offset offset, int rc)
     b->start_saved = b->start_saved < offset ? b->start_saved : offset;
     after_cut(f, k, offset);
     b->durable = b->hw = offset;
-    b->unflushed_cut = INT64_MAX;
     b->hw_saved = b->hw_saved < offset ? b->hw_saved : offset;
     lm_book_replay(b, b->history, b->producers);
     if (no_segment) { // it is empty, but where it begins is not on the disk
@@ -602,7 +599,7 @@ int lm_op_checkpoint(struct lm_life *f, struct errmsg *msg)
         plog_path(f->logs[k], path, sizeof(path));
         if (!vfs_faulty_exists(f->disk, path))
             continue;
-        b->hw_saved = b->hw < b->unflushed_cut ? b->hw : b->unflushed_cut;
+        b->hw_saved = b->hw;
         if (hw_only)
             continue;
         (void)lm_bases(f, k, &first, 1);

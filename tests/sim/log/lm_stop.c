@@ -7,6 +7,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/layout.h"
+#include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 #include "tests/sim/log/lm_life.h"
 
@@ -222,6 +223,16 @@ static bool is_forgotten(struct lm_life *f, int k)
     return all && producer_states_count(all) == 0;
 }
 
+// A log that has lost the last epoch of its checkpoint cannot tell its unsynced batches from truncated ones.
+static log_offset provable_end(struct lm_life *f, struct partition_log *log)
+{
+    struct log_dir_saved saved;
+    log_dir__saved(f->dir, plog_topic(log), plog_partition(log), &saved);
+    log_offset end = plog_end_offset(log), last = (saved.watermark < end ? saved.watermark : end) - 1;
+    bool is_lost = saved.watermark_epoch >= 0 && plog_epoch_of(log, last) != saved.watermark_epoch;
+    return is_lost && saved.recovery < end ? saved.recovery : end;
+}
+
 static void take_over(struct lm_life *f, int k, enum lm_stop how, const struct plog_recovery *report)
 {
     struct lm_book *b = &f->books[k];
@@ -245,7 +256,8 @@ static void take_over(struct lm_life *f, int k, enum lm_stop how, const struct p
     LM_CHECK(f->run, "log-start-is-kept", start <= most && (start >= least || start >= b->start),
              "log %d starts at %lld, it should be in [%lld, %lld]", k, (long long)start, (long long)least,
              (long long)most);
-    log_offset hw = plog_high_watermark(log), hw_least = b->hw_saved < end ? b->hw_saved : end;
+    log_offset hw = plog_high_watermark(log), hw_least = machine || lost ? provable_end(f, log) : end;
+    hw_least = b->hw_saved < hw_least ? b->hw_saved : hw_least;
     LM_CHECK(f->run, "high-watermark-monotonic", hw >= (any ? 0 : hw_least) && hw <= b->hw_tried,
              "log %d has high watermark %lld, it should be in [%lld, %lld]", k, (long long)hw,
              (long long)hw_least, (long long)b->hw_tried);
@@ -275,7 +287,6 @@ static void take_over(struct lm_life *f, int k, enum lm_stop how, const struct p
     plog_set_high_watermark(log, b->hw);
     b->hw_tried = b->hw > b->hw_tried ? b->hw : b->hw_tried;
     b->hw_saved = hw < b->hw_saved ? hw : b->hw_saved;
-    b->unflushed_cut = INT64_MAX;
     b->floor = first_base;
     log_offset last = b->in_count > gone ? b->in[b->in_count - 1]->last + 1 : 0;
     b->durable = machine ? last : b->durable < end ? b->durable : end;

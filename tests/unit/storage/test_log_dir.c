@@ -157,32 +157,61 @@ static void a_log_that_was_not_closed_well_leaves_no_mark(void **state)
     store_fini(&s);
 }
 
+// A log whose records 8 and 9 were on disk, and have given way to four committed ones of a later epoch.
+static struct partition_log *truncate_and_commit(struct store *s)
+{
+    store_init(s, 1);
+    struct partition_log *log = store_create(s, "t");
+    store_fill(s, log, 10, 1);
+    assert_int_equal(plog_flush_all(log, NULL), 0);
+    assert_int_equal(plog_truncate_to(log, 8, NULL), 0);
+    for (log_offset base = 8; base < 12; base++)
+        store_append_ok(s, log, &(struct batch_spec){.base = base, .epoch = 1});
+    plog_set_high_watermark(log, 12);
+    assert_int_equal(log_dir_checkpoint(s->dir, NULL), 0);
+    return log;
+}
+
+static struct partition_log *crash_and_reopen(struct store *s, struct partition_log *log, bool loses_power)
+{
+    plog_drop(log);
+    store_drop_dir(s);
+    if (loses_power)
+        vfs_faulty_crash_hard(s->disk);
+    store_open_dir(s);
+    return store_reopen(s, "t", false, NULL);
+}
+
 static void a_truncated_record_that_a_power_cut_brings_back_is_not_committed(void **state)
 {
-    for (int is_flushed = 0; is_flushed <= 1; is_flushed++) {
+    for (int run = 0; run < 4; run++) {
+        bool is_killed_first = run & 1, is_flushed = run & 2;
         struct store s;
-        store_init(&s, 1);
-        struct partition_log *log = store_create(&s, "t");
-        store_fill(&s, log, 10, 1);
-        assert_int_equal(plog_flush_all(log, NULL), 0);
-        assert_int_equal(plog_truncate_to(log, 8, NULL), 0);
-        store_fill(&s, log, 4, 1);
-        plog_set_high_watermark(log, 12);
-        assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
+        struct partition_log *log = truncate_and_commit(&s);
+        if (is_killed_first) {
+            log = crash_and_reopen(&s, log, false);
+            plog_set_high_watermark(log, 11);
+            plog_set_high_watermark(log, 12);
+        }
         if (is_flushed)
             assert_int_equal(plog_flush_all(log, NULL), 0);
         assert_int_equal(log_dir_checkpoint_hw(s.dir, NULL), 0);
-        plog_drop(log);
-        store_drop_dir(&s);
-        vfs_faulty_crash_hard(s.disk);
-        store_open_dir(&s);
-        struct plog_recovery rec;
-        log = store_reopen(&s, "t", false, &rec);
+        log = crash_and_reopen(&s, log, true);
         assert_int_equal(plog_end_offset(log), is_flushed ? 12 : 10);
         assert_int_equal(plog_high_watermark(log), is_flushed ? 12 : 8);
         plog_drop(log);
         store_fini(&s);
     }
+}
+
+static void the_checkpoint_does_not_wait_for_the_flush_of_a_truncation(void **state)
+{
+    struct store s;
+    struct partition_log *log = truncate_and_commit(&s);
+    log = crash_and_reopen(&s, log, false);
+    assert_int_equal(plog_high_watermark(log), 12);
+    plog_drop(log);
+    store_fini(&s);
 }
 
 static void checkpoints_are_kafkas_and_hold_what_the_logs_say(void **state)
@@ -530,6 +559,7 @@ TEST_GROUP("log_dir")
         cmocka_unit_test(a_mark_is_gone_as_soon_as_it_was_read),
         cmocka_unit_test(a_log_that_was_not_closed_well_leaves_no_mark),
         cmocka_unit_test(a_truncated_record_that_a_power_cut_brings_back_is_not_committed),
+        cmocka_unit_test(the_checkpoint_does_not_wait_for_the_flush_of_a_truncation),
         cmocka_unit_test(checkpoints_are_kafkas_and_hold_what_the_logs_say),
         cmocka_unit_test(damage_in_a_directory_without_logs_is_not_taken_for_a_newer_format),
         cmocka_unit_test(a_checkpoint_that_cannot_be_read_makes_the_directory_unclean),
