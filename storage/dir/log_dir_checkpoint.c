@@ -153,7 +153,9 @@ int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, boo
         rc = read_one(d, CHECKPOINT_HIGH_WATERMARK, offsetof(struct log_dir_saved, watermark),
                       &sums->watermark, &bad);
     if (rc == 0)
-        rc = read_one(d, CHECKPOINT_LOG_START, offsetof(struct log_dir_saved, start), &sums->start, &bad);
+        rc = read_one(d, CHECKPOINT_LOG_START, offsetof(struct log_dir_saved, start), &sums->start,
+                      &d->lacks_starts);
+    d->lacks_starts |= rc == 0 && sums->start == 0;
     uint32_t cleaner_sum = 0;
     if (rc == 0)
         rc =

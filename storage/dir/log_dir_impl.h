@@ -62,6 +62,7 @@ struct log_dir {
     struct hmap losses;              // name -> a log that lost records (log_dir_losses.c)
     bool losses_changed;             // since their file was written
     bool rewritten;                  // the checkpoint files are no longer those of the start
+    bool lacks_starts;               // the start has found no usable checkpoint of the log starts
     bool metadata_only;              // see log_dir_options
     enum log_origin origin;          // of this start; constant after log_dir_open
     bool had_failed_sync;            // the page cache may hold what the disk never got

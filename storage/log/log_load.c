@@ -123,6 +123,19 @@ static int compare_files(struct partition_log *log, const struct log_files *file
     return files->has_unreported ? plog__unreported_load(log, msg) : 0;
 }
 
+// A trim also writes its log start into `checksums`, which stands in for a lost checkpoint. It does not
+// override one that exists, because a tiered log and the journal keep theirs lower on purpose.
+static void restore_start(struct partition_log *log)
+{
+    log_offset listed = log->loaded->checksums.recorded.start, end = plog_end_offset(log);
+    log_offset start = listed < end ? listed : end;
+    if (!log->dir->lacks_starts || log->dir->loaded || log->adoption.kind != PLOG_NOT_ADOPTED ||
+        start <= plog_start_offset(log))
+        return;
+    plog__store(&log->start, start);
+    log_dir__touch(log->dir, false);
+}
+
 // The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be an
 // earlier one.
 static int complete_epochs(struct partition_log *log, bool clean, struct errmsg *msg)
@@ -190,6 +203,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     log->size = 0;
     for (unsigned i = 0; i < l->count; i++)
         log->size += l->segments[i]->size;
+    restore_start(log);
     log_offset end = plog__load(&log->end), start = plog__load(&log->start);
     if (end >= start && (plog__load(&log->recovery) > end || l->count == 0))
         plog__store(&log->recovery, end);

@@ -452,6 +452,29 @@ static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void
     world_fini(&w);
 }
 
+static void a_trim_outlives_the_checkpoint_of_the_log_starts(void **state)
+{
+    const char *path = "/data/log-start-offset-checkpoint";
+    for (int run = 0; run < 4; run++) {
+        struct world w;
+        world_init(&w, false);
+        fill(&w, 3);
+        assert_int_equal(plog_advance_start(w.log, 2, NULL), 0);
+        assert_int_equal(plog_note_start(w.log, NULL), 0);
+        stop(&w, run & 1);
+        if (run & 2)
+            remove_file(&w, path);
+        else
+            put_file(&w, path, SLICE_LIT("0\n1\njunk"));
+        for (int starts = 0; starts < 2; starts++) {
+            start(&w);
+            assert_int_equal(plog_start_offset(w.log), 2);
+            stop(&w, false);
+        }
+        world_fini(&w);
+    }
+}
+
 static void no_flipped_bit_raises_the_log_start(void **state)
 {
     const char *path = "/data/log-start-offset-checkpoint";
@@ -916,6 +939,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
         cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
+        cmocka_unit_test(a_trim_outlives_the_checkpoint_of_the_log_starts),
         cmocka_unit_test(no_flipped_bit_raises_the_log_start),
         cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
