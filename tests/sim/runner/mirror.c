@@ -44,7 +44,8 @@ static bool is_copy_of(struct sim *s, const struct image_topic *source)
 }
 
 // A topic with a partition that has stopped or lost its source, or one that has a source's name and is no
-// copy of it; NULL: none.
+// copy of it; NULL: none. A topic that was created on the standby, and that a failback mirror has copied
+// since, is the original.
 static const struct image_topic *topic_in_the_way(struct sim *s)
 {
     const struct image *source = sim_committed(s->peer);
@@ -53,7 +54,7 @@ static const struct image_topic *topic_in_the_way(struct sim *s)
             return p.topic;
     for (const struct image_topic *t = image_topic_next(source, NULL); t; t = image_topic_next(source, t)) {
         const struct image_topic *here = image_topic_named(sim_committed(s), topic_name(t));
-        if (topic_name(t).data[0] != '_' && here && !is_copy_of(s, t))
+        if (topic_name(t).data[0] != '_' && here && !is_copy_of(s, t) && !is_copy_of(s->peer, here))
             return here;
     }
     return NULL;
