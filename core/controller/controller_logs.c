@@ -70,6 +70,8 @@ static void take_removal(struct controller *c, broker_id id, const struct kp_rep
     if (!in->truncated && in->from_offset >= 0 &&
         in->to_offset == in->from_offset) // none is known to be gone
         cause = LOSS_UNCLEAN_SHUTDOWN;
+    if (in->unknown_outcome)
+        cause = LOSS_UNKNOWN_OUTCOME;
     struct record_loss loss =
         controller__loss(image_topic(c->image, in->topic_id), in->partition_index, cause, id);
     loss.from = in->from_offset >= 0 ? in->from_offset : -1;

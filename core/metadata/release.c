@@ -19,6 +19,7 @@ static const struct {
                            "__consumer_offsets"},
     [CAPABILITY_TRANSACTIONS] = {RELEASE_TRANSACTIONS, true, "take part in transactions",
                                  "transaction.version", "__transaction_state"},
+    [CAPABILITY_TXN_OUTCOMES] = {RELEASE_0_7, false, "tell how a transaction has ended", NULL, NULL},
     [CAPABILITY_ELR] = {RELEASE_REPLICATED, true, "use eligible leader replicas", FEATURE_ELR, NULL},
     [CAPABILITY_OWN_RECORDS] = {RELEASE_REPLICATED, false, "read this release's metadata records", NULL,
                                 NULL},

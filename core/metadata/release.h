@@ -48,6 +48,7 @@ enum capability {
     CAPABILITY_TOKENS,         // new delegation tokens, which older releases do not accept as logins
     CAPABILITY_GROUPS,         // __consumer_offsets, group.version
     CAPABILITY_TRANSACTIONS,   // __transaction_state, transaction.version
+    CAPABILITY_TXN_OUTCOMES,   // a coordinator tells how a transaction has ended; stock nodes lack it too
     CAPABILITY_ELR,            // eligible.leader.replicas.version
     CAPABILITY_OWN_RECORDS,    // metadata records that only Kraft can replay; stock nodes lack it too
     CAPABILITY_REPAIR,         // requests about a log's end, damage and checksums; stock nodes lack it too

@@ -85,6 +85,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_KEEPS_PLACE 10000
 // TransactionLogValue in state Empty: the producer of the epoch before has asked for this one.
 #define KP_TAG_SAME_PRODUCER 10000
+// WriteTxnMarkers request: the coordinator wants KP_TAG_TXN_SPAN.
+#define KP_TAG_WANTS_SPANS 10100
 // CreateTopics request: a broker sends it because a client has used these topics.
 #define KP_TAG_AUTOMATIC 10000
 
@@ -275,6 +277,10 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 
 // Fetch response to KP_TAG_REPAIR, per partition: core/replica/repair_rules.c.
 #define KP_TAG_REPAIR_SOURCE 10002
+// WriteTxnMarkers response to KP_TAG_WANTS_SPANS, per partition: core/txn/span.c.
+#define KP_TAG_TXN_SPAN 10101
+// TransactionLogValue of a complete transaction: core/txn/outcomes.c.
+#define KP_TAG_TXN_RUNS 10102
 // RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: core/metadata/fence_reason.c.
 #define KP_TAG_FENCE_REASON 10000
 // PartitionRecord and PartitionChangeRecord: core/metadata/unclean_epoch.h.

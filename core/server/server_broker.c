@@ -6,6 +6,7 @@
 // in the metadata log before it is known then, so that no partition on disk is taken for stray and none is
 // missed.
 #include "core/protocol/kraft_tags.h"
+#include "core/server/coordinator/txn_resolver.h"
 #include "core/server/controller_client/undo/history_reports.h"
 #include "core/server/liveness/failure_detector.h"
 #include "core/server/upkeep/upkeep.h"
@@ -187,6 +188,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .log_dir_space_changed = op_space_changed,
                                       .assign_replica_dir = op_assign_dir,
                                       .report_log = op_report_log,
+                                      .resolve_txns = txn_resolver_add,
                                       .propose_isr = op_propose_isr,
                                       .report_intact = op_report_intact,
                                       .time_copies = op_time_copies,

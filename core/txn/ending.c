@@ -139,11 +139,22 @@ static void take_results(struct shard *s, struct txn *t, struct txn_partitions r
     stop_deferring(s, &t->timer);
 }
 
+static void note_outcomes(const struct txn_action *a)
+{
+    for (int32_t i = 0; i < a->partitions.count; i++) {
+        const struct txn_partition *p = &a->partitions.items[i];
+        if (p->error == KE_NONE)
+            txn_outcomes_note(&a->txn->outcomes, p->index, p->span, a->marker.commit);
+    }
+}
+
 static void markers_tried(struct shard *s, struct shard_action *action)
 {
     struct txn_action *a = LIST_ENTRY(action, struct txn_action, base);
-    if (s)
+    if (s) {
+        note_outcomes(a);
         take_results(s, a->txn, a->partitions);
+    }
     arena_fini(&a->arena);
     mem_free(a);
 }

@@ -5,12 +5,14 @@
 
 #include "core/base/types.h"
 #include "core/protocol/gen/transaction_log_value.h"
+#include "core/txn/span.h"
 
 struct txn_partition {
     struct slice topic;
     partition_id index;
-    int16_t error;  // the result for this partition
-    uint64_t guard; // while its leader verifies it: a producer_guard
+    int16_t error;        // the result for this partition
+    uint64_t guard;       // while its leader verifies it: a producer_guard
+    struct txn_span span; // once it has the marker
 };
 
 struct txn_partitions {

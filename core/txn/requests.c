@@ -31,9 +31,7 @@ static bool missed_bump(const struct txn *t, const struct txn_producer *p)
 // Clients take these errors as final, so a coordinator that was deposed without knowing it must not send one.
 static int16_t refuse(struct shard *s, struct shard_call *call, int16_t error)
 {
-    if (journal_is_empty(&s->journal))
-        txn_confirm(s, call);
-    call->position = s->journal.position;
+    txn_await_new_record(s, call);
     return error;
 }
 
@@ -132,7 +130,7 @@ static size_t growth(const struct txn *t, struct txn_partitions partitions)
         bool same_topic = i > 0 && slice_equal(topic, partitions.items[i - 1].topic);
         bytes += TXN_PARTITION_BYTES + (same_topic ? 0 : TXN_TOPIC_BYTES + topic.len);
     }
-    return t->bytes - t->id_len + bytes <= SMALL_TXN_BYTES ? 0 : bytes;
+    return txn_present_bytes(t) - t->id_len + bytes <= SMALL_TXN_BYTES ? 0 : bytes;
 }
 
 static int16_t add(struct shard *s, struct shard_call *call, const struct txn_producer *p,

@@ -41,7 +41,8 @@ struct txn *txn_create(struct shard *s, struct slice id)
 
 static void account(struct shard *s, struct txn *t)
 {
-    size_t bytes = TXN_BYTES + t->id_len;
+    t->outcome_bytes = (uint32_t)txn_outcomes_bytes(&t->outcomes);
+    size_t bytes = TXN_BYTES + t->id_len + t->outcome_bytes;
     for (int32_t i = 0; i < t->partitions.count; i++) {
         const txn_topic *topic = &t->partitions.topics[i];
         bytes +=
@@ -53,7 +54,8 @@ static void account(struct shard *s, struct txn *t)
 
 bool txn_may_grow(struct shard *s, const struct txn *t, size_t bytes)
 {
-    return t ? shard_may_grow(s, t->bytes, (int64_t)bytes) : shard_may_grow(s, 0, TXN_BYTES + (int64_t)bytes);
+    return t ? shard_may_grow(s, (int64_t)txn_present_bytes(t), (int64_t)bytes)
+             : shard_may_grow(s, 0, TXN_BYTES + (int64_t)bytes);
 }
 
 static void txn_free(struct shard *s, struct txn *t)
@@ -63,6 +65,7 @@ static void txn_free(struct shard *s, struct txn *t)
     leftover_remove(s, &t->leftover);
     hmap_remove(&txn_shard_of(s)->txns, txn_id(t));
     txn_set_clear(&t->partitions);
+    txn_outcomes_clear(&t->outcomes);
     mem_free(t);
 }
 
@@ -108,6 +111,13 @@ static uint64_t write_shard_record(struct shard *s)
 void txn_confirm(struct shard *s, struct shard_call *call)
 {
     call->position = write_shard_record(s);
+}
+
+void txn_await_new_record(struct shard *s, struct shard_call *call)
+{
+    if (journal_is_empty(&s->journal))
+        txn_confirm(s, call);
+    call->position = s->journal.position;
 }
 
 static void expire(struct shard *s, struct shard_timer *timer)
@@ -221,6 +231,15 @@ static void check_invariants(const struct txn *t)
         MUST(t->partitions.count == 0);
 }
 
+// Past outcomes are dropped where their memory would keep a producer out.
+static void store_outcomes(struct shard *s, struct txn *t, struct kp_transaction_log_value *value)
+{
+    size_t bytes = txn_outcomes_bytes(&t->outcomes);
+    t->outcomes.has_gap |= bytes > t->outcome_bytes && !budget_has_room(s->budget, (int64_t)bytes);
+    txn_outcomes_store(&t->outcomes, txn_level(s) >= TXN_LEVEL_TAGS ? &value->unknown_tags : NULL,
+                       &s->scratch);
+}
+
 void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id)
 {
     MUST(may_enter(t, state));
@@ -248,6 +267,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         .client_transaction_version = t->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         .next_producer_epoch = TXN_NONE,
     };
+    if (is_complete(state))
+        store_outcomes(s, t, &value);
     if (txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_user(&value.unknown_tags, t->leftover.user, &s->scratch);
     bool is_spent = leftover_kind_of(&t->leftover, t->updated_at) == LEFTOVER_SPENT;
@@ -324,6 +345,8 @@ static void restore(struct shard *s, struct txn *t, const struct kp_transaction_
     restore_use(s, t, value);
     t->state = (uint8_t)value->transaction_status;
     t->bumps_epoch = value->client_transaction_version >= TXN_LEVEL_BUMPS;
+    if (is_complete(t->state))
+        txn_outcomes_load(&t->outcomes, &value->unknown_tags);
     t->last_epoch = TXN_NONE;
     if ((t->bumps_epoch && t->state >= TXN_PREPARE_COMMIT) ||
         kp_tag_has(&value->unknown_tags, KP_TAG_SAME_PRODUCER))

@@ -9,6 +9,7 @@
 #define KRAFT_TXN_STATE_H
 
 #include "core/base/hmap.h"
+#include "core/txn/outcomes.h"
 #include "core/txn/txn.h"
 
 #define TXN_NONE (-1)                  // producer id, epoch or time
@@ -43,6 +44,7 @@ struct txn_shard {
 struct txn {
     struct shard_timer timer;  // Ongoing: the timeout. Prepare: the end of `defers`, or a retry. Else: expiry
     struct txn_set partitions; // in Prepare: those that may still lack the marker
+    struct txn_outcomes outcomes;
     struct leftover leftover;
     int64_t producer_id;
     int64_t previous_id; // producer id before the last change of state, or the one of `last_epoch`
@@ -53,12 +55,13 @@ struct txn {
     int16_t epoch;
     int16_t last_epoch; // a producer that missed the last bump may still name it; else TXN_NONE
     uint32_t id_len;
-    uint32_t bytes;   // charged to the shard
-    uint8_t state;    // enum txn_state
-    uint8_t failures; // rounds of markers that left partitions over
-    bool bumps_epoch; // the last change was of transaction version 2
-    bool defers;      // in Prepare: calls wait for the completion instead of failing
-    uint8_t id[];     // the transactional id
+    uint32_t bytes;         // charged to the shard
+    uint32_t outcome_bytes; // the part of `bytes` that is for `outcomes`
+    uint8_t state;          // enum txn_state
+    uint8_t failures;       // rounds of markers that left partitions over
+    bool bumps_epoch;       // the last change was of transaction version 2
+    bool defers;            // in Prepare: calls wait for the completion instead of failing
+    uint8_t id[];           // the transactional id
 };
 
 static inline struct txn_shard *txn_shard_of(struct shard *s)
@@ -76,6 +79,12 @@ static inline bool txn_is_ending(const struct txn *t)
     return t->state == TXN_PREPARE_COMMIT || t->state == TXN_PREPARE_ABORT;
 }
 
+// What the id is charged for, apart from its past transactions.
+static inline size_t txn_present_bytes(const struct txn *t)
+{
+    return t->bytes - t->outcome_bytes;
+}
+
 // state.c
 // Also makes the answer wait until what it finds is committed. NULL: unknown.
 struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id);
@@ -84,6 +93,8 @@ struct txn *txn_create(struct shard *s, struct slice id);
 bool txn_may_grow(struct shard *s, const struct txn *t, size_t bytes);
 // Writes the record of the new state, with `producer_id`, and starts what the state calls for.
 void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id);
+// Makes the answer wait for a record that is not appended yet, which a deposed coordinator cannot commit.
+void txn_await_new_record(struct shard *s, struct shard_call *call);
 int16_t txn_level(const struct shard *s); // transaction.version
 bool txn_partition_exists(const struct shard *s, const struct txn_partition *p);
 // An unused producer id. TXN_NONE: one is being fetched, and `call`, unless NULL, is deferred.

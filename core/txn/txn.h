@@ -86,7 +86,7 @@ struct txn_action {
     int64_t allocated_id; // TXN_ALLOCATE_ID: the driver's result; -1 if it failed
 
     struct txn_marker marker;         // TXN_WRITE_MARKERS: the driver adds the coordinator epoch,
-    struct txn_partitions partitions; // tries each partition once and sets its error; it may reorder them
+    struct txn_partitions partitions; // tries each partition once and sets its error and span, in any order
     struct txn *txn;                  // private
 };
 

@@ -240,9 +240,12 @@ BUGS = [
     Bug('transaction-stored-without-start', 'core/txn/state.c', '.transaction_start_timestamp_ms = t->started_at,', '', TRANSACTIONS),
     Bug('late-commit-is-fatal', 'core/txn/requests.c', 'is_late_commit = commit && p->bumps_epoch;', 'is_late_commit = false;', LAST_EPOCHS),
     Bug('replaced-producer-id-is-unknown', 'core/txn/requests.c', ' || missed_bump(t, p));', ');', TXN_COORDINATOR),
-    Bug('deposed-coordinator-fences', 'core/txn/requests.c', 'txn_confirm(s, call);', '(void)0;', TXN_COORDINATOR),
+    Bug('deposed-coordinator-fences', 'core/txn/requests.c', 'txn_await_new_record(s, call);', '(void)0;', TXN_COORDINATOR),
     Bug('forgetting-not-stored', 'core/txn/state.c', '(void)write_shard_record(s);', '', SIM),
     Bug('forgotten-commit-is-confirmed', 'core/txn/requests.c', '? refuse(s, call, KE_PRODUCER_FENCED)', '? KE_NONE', SIM),
+    Bug('last-outcome-is-presumed', 'core/txn/resolve.c', 'run && !position_is_before(batch, run->span.from)', 'run', TXN_COORDINATOR),
+    Bug('outcomes-not-stored', 'core/txn/outcomes.c', 'if (tags)', 'if (false)', TXN_COORDINATOR),
+    Bug('healthy-transaction-is-aborted', 'core/txn/resolve.c', '? VERDICT_ONGOING :', '? VERDICT_ABORT :', TRANSACTIONS),
     Bug('every-family-pays', 'core/shard/families.c', '> (double)largest * kept', '> (double)largest * kept * 0', SIM),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 

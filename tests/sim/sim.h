@@ -93,8 +93,8 @@ static inline bool sim_topic_may_sync(const struct sim *s, const char *name)
 {
     if (s->plan->syncs || plan_topic_is_flushed(s->plan, name))
         return true;
-    // It syncs while any topic does, and the topic of the fault `copy` is such a one.
-    return strcmp(name, "__transaction_state") == 0 &&
+    // They sync while any topic does, and the topic of the fault `copy` is such a one.
+    return (strcmp(name, SIM_TXN_STATE_TOPIC) == 0 || strcmp(name, SIM_OFFSETS_TOPIC) == 0) &&
            (s->plan->flushed_topics > 0 || plan_has_event(s->plan, PLAN_COPY) ||
             (s->plan->mistakes && plan_topic_is_flushed(s->plan, PLAN_UNDO_TOPIC_NAME)));
 }
@@ -171,34 +171,26 @@ enum sim_admin_kind {
     ADMIN_CONFIRM_LOSSES,
     ADMIN_CONFIRM_RESTORES,
     ADMIN_RETRY_LOG_DIRS,
-    ADMIN_ABORT_TRANSACTION,
     ADMIN_DEMOTE,
-};
-// A transaction, as `kraft-admin txn blockers` shows it.
-struct sim_hanging {
-    int64_t producer_id;
-    int16_t producer_epoch;
-    int32_t coordinator_epoch;
 };
 struct sim_admin {
     enum sim_admin_kind kind;
-    uint64_t number;            // of this operation in the run
-    mono_us asked_us;           // when it was first sent
-    char topic[32];             // name, where it is of a topic
-    struct uuid topic_id;       // in the answer of a create
-    int32_t partitions;         // create, partitions: how many
-    uint64_t placed;            // create, partitions: their brokers are told (plan_placed_at); 0: freely
-    int32_t placed_from;        // and this is the first of them
-    bool flushed;               // create: flush.messages=1
-    int32_t partition;          // records
-    log_offset offset;          // records: new start; in the answer the low watermark
-    int32_t broker;             // unregister, config of a broker; -1
-    char key[64], value[64];    // config; value "" with `remove`
-    bool remove;                // config: deleted; demotion: ended
-    struct uuid dir;            // voters: directory of the metadata that the node is known by
-    int8_t action;              // enum autopilot_action, or enum mirror_action of the mirror in `topic`
-    bool failback;              // mirror: created with that setting
-    struct sim_hanging hanging; // abort of a transaction
+    uint64_t number;         // of this operation in the run
+    mono_us asked_us;        // when it was first sent
+    char topic[32];          // name, where it is of a topic
+    struct uuid topic_id;    // in the answer of a create
+    int32_t partitions;      // create, partitions: how many
+    uint64_t placed;         // create, partitions: their brokers are told (plan_placed_at); 0: freely
+    int32_t placed_from;     // and this is the first of them
+    bool flushed;            // create: flush.messages=1
+    int32_t partition;       // records
+    log_offset offset;       // records: new start; in the answer the low watermark
+    int32_t broker;          // unregister, config of a broker; -1
+    char key[64], value[64]; // config; value "" with `remove`
+    bool remove;             // config: deleted; demotion: ended
+    struct uuid dir;         // voters: directory of the metadata that the node is known by
+    int8_t action;           // enum autopilot_action, or enum mirror_action of the mirror in `topic`
+    bool failback;           // mirror: created with that setting
 };
 // What an answer to DescribeQuorum says.
 struct sim_voter {

@@ -15,6 +15,7 @@
 #define LOSS_UNCLEAN_SHUTDOWN "unclean_shutdown" // no copy is known to have what `broker` had not flushed
 #define LOSS_LOG_LOST "log_lost"                 // the last whole copy, on `broker`, is gone or shorter
 #define LOSS_TRUNCATED "truncated"               // `broker` has cut committed records that its leader lacks
+#define LOSS_UNKNOWN_OUTCOME "unknown_outcome"   // `broker` has aborted what may have been committed
 #define LOSS_GIVEN_UP "given_up" // an operator has given up damaged records; `broker` led then
 
 struct record_loss {

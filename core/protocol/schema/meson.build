@@ -129,6 +129,7 @@ schema_files = files(
   'kraft/report_logins.schema',
   'kraft/report_logs.schema',
   'kraft/report_problems.schema',
+  'kraft/resolve_transactions.schema',
   'kraft/restore_backup.schema',
   'kraft/restore_batches.schema',
   'kraft/restore_topic.schema',

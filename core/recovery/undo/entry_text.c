@@ -23,6 +23,8 @@ static const struct cause_text {
     {LOSS_UNCLEAN_SHUTDOWN, "in a crash", "crashed before it was known to have synced all"},
     {LOSS_LOG_LOST, "with a log that is gone or shorter", "came back with less of the log"},
     {LOSS_TRUNCATED, "at a change of leader", "had committed records that the leader lacks"},
+    {LOSS_UNKNOWN_OUTCOME, "with the outcome of a transaction",
+     "has aborted a transaction whose outcome no coordinator knows"},
     {LOSS_GIVEN_UP, "to damage that was given up", "led when damaged records were given up"},
     {NULL, "for a cause that this release does not know", "has reported a loss"},
 };
@@ -230,19 +232,35 @@ static void advise_on_groups(const struct entry *e, struct strbuf *text)
                   "--topic=TOPIC:PARTITION --to-offset FIRST' for it, with the first lost offset. ");
 }
 
+// Whether it has lost a transaction's outcome, whose records are still in the log, or else records.
+static bool has_loss(const struct entry *e, bool of_outcome)
+{
+    for (int32_t i = 0; i < e->parts_count; i++)
+        for (int32_t k = 0; k < e->parts[i].losses_count; k++)
+            if (slice_equal_str(e->parts[i].losses[k].cause, LOSS_UNKNOWN_OUTCOME) == of_outcome)
+                return true;
+    return false;
+}
+
 static const char *advise(const struct entry *e, struct arena *arena)
 {
     struct strbuf text = {0};
     strbuf_add_str(&text, first_advice(e));
     bool is_loss = e->type == ENTRY_LOSS && first_loss(e);
-    if (is_loss)
+    if (is_loss && has_loss(e, false))
         advise_on_groups(e, &text);
+    if (is_loss && has_loss(e, true))
+        strbuf_add_str(
+            &text, "A transaction was aborted, although it may have been committed: read its offsets with "
+                   "isolation.level=read_uncommitted, and send the records again if so. ");
     if (entry_can_be_undone(e))
         strbuf_printf(&text, "'kraft-admin undo %s' sends the records that the %s behind newer ones. ", e->id,
                       e->type == ENTRY_TAIL ? "writable cluster lacks," : "logs lack,");
     else if (entry_holds_cleanup(e) && first_loss(e))
         strbuf_add_str(&text, "The directories that you moved away may have the lost records; see "
                               "docs/reference/directory-restore.md. ");
+    else if (is_loss && !has_loss(e, false))
+        strbuf_add_str(&text, "After that, ");
     else if (is_loss)
         strbuf_add_str(&text, "If no replica and no disk has the records, ");
     else if (e->type != ENTRY_NEW_DISK)

@@ -130,6 +130,7 @@ static void add_to_request(struct kp_report_logs_request *out, const struct log_
             .topic_id = f->topic_id,
             .partition_index = f->partition_index,
             .truncated = report->cause == REPORT_TRUNCATED,
+            .unknown_outcome = report->cause == REPORT_UNKNOWN_OUTCOME,
             .from_offset = f->start_offset,
             .to_offset = report->cause == REPORT_DOUBT ? f->start_offset : to};
 }

@@ -12,7 +12,6 @@
 #include "core/shard/shard.h"
 
 struct coordinator;
-struct producer_states;
 
 // Starts a shard's action on its loop; `epoch` is the shard's leader epoch. coordinator_action_done must
 // follow on the same loop, but not inside this call.
@@ -51,9 +50,11 @@ struct coordinator_op {
     // A writing op is refused while the log cannot be written, and waits for all earlier writes of its shard.
     // Any other op waits only for the call->position that `run` sets.
     bool writes;
+    bool skips_loading; // a shard that is loading fails at once, and does not hold up the answers of the
+                        // others
     // Optional, for a step that writes on behalf of a producer: refuses it by returning an error. It sees the
-    // producers of the shard's log with all earlier steps applied, and runs under the partition's lock.
-    int16_t (*admit)(const struct producer_states *producers, void *state);
+    // shard's partition with all earlier steps appended.
+    int16_t (*admit)(struct partition *p, void *state);
     // A step for one item, on the shard's loop; `state` is rq->state. Items of different shards may run at
     // the same time. Only an op with a single item may hold the call; any writing op may defer it.
     int16_t (*run)(struct shard *s, struct shard_call *call, void *state, int32_t item);

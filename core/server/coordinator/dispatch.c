@@ -5,7 +5,6 @@
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/server/coordinator/host.h"
-#include "core/server/partition/partition_query.h"
 
 #define NO_ITEM (-1)
 #define VISIT_CHARGE_BYTES (64 << 10) // growth of a visit that is charged to the budget at a time
@@ -92,9 +91,7 @@ void visit_finish(struct visit *v, int16_t error)
 
 int16_t visit_admit(struct visit *v, struct partition *p)
 {
-    int16_t error;
-    return partition_read_producers(p, true, v->op->admit, v->dispatch->state, &error) ? error
-                                                                                       : KE_NOT_COORDINATOR;
+    return v->op->admit(p, v->dispatch->state);
 }
 
 // The request's loop cannot see an answer grow on the shard's loop, so the visit charges it.

@@ -172,6 +172,10 @@ void host_accept(struct host *h, struct visit *v)
         list_add_tail(&h->files.visits, &v->call.link);
         return;
     }
+    if (!h->shard && v->op->skips_loading) {
+        visit_finish(v, KE_COORDINATOR_LOAD_IN_PROGRESS);
+        return;
+    }
     if (!h->shard) {
         wait_for(h, v, LOAD_WAIT_MS);
         host_arm_timer(h);

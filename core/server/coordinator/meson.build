@@ -8,6 +8,7 @@ server_sources += files(
   'host_write.c',
   'shared_deltas.c',
   'txn_markers.c',
+  'txn_resolver.c',
   'txn_service.c',
   'txn_verify.c',
 )

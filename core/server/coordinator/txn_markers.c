@@ -7,7 +7,7 @@
 #include "core/metadata/topic_name.h"
 #include "core/record/builder.h"
 #include "core/server/coordinator/txn_service.h"
-#include "core/server/request/error_map.h"
+#include "core/server/partition/partition_unresolved.h"
 
 #define COMMIT_TIMEOUT_MS 20000 // less than the coordinator waits for the response
 
@@ -28,10 +28,10 @@ static void count_down(struct marker_write *w)
 
 // ---- __consumer_offsets
 
-static int16_t admit_to_groups(const struct producer_states *producers, void *state)
+static int16_t admit_to_groups(struct partition *p, void *state)
 {
     const struct marker_part *part = state;
-    return (int16_t)error_map_producer(producer_states_check_marker(producers, &part->write->marker));
+    return partition_admit_marker(p, &part->write->marker, part->write->resolves, &part->result->span);
 }
 
 static int16_t run_in_groups(struct shard *s, struct shard_call *call, void *state, int32_t item)
@@ -74,8 +74,11 @@ static void append(struct marker_write *w)
         if (!part->partition)
             continue;
         memcpy(part->batch, batch, sizeof batch);
-        part->commit.entry =
-            (struct append_entry){.batch = part->batch, .size = sizeof batch, .marker = &w->marker};
+        part->commit.entry = (struct append_entry){.batch = part->batch,
+                                                   .size = sizeof batch,
+                                                   .marker = &w->marker,
+                                                   .resolves = w->resolves,
+                                                   .span = &part->result->span};
         commit_add(&w->commit, &part->commit, part->partition);
     }
     list_add_tail(&w->loop->txn->writes, &w->link);

@@ -7,11 +7,12 @@
 #include "core/server/broker/commit.h"
 #include "core/txn/txn.h"
 
-// The caller zeroes it and sets the first three fields.
+// The caller zeroes it and sets the first four fields.
 struct marker_write {
     struct txn_marker marker;
-    struct txn_partitions partitions;     // each gets its error
-    void (*done)(struct marker_write *w); // on the same loop, never inside marker_write_start
+    struct txn_partitions partitions;      // each gets its error and its span
+    void (*done)(struct marker_write *w);  // on the same loop, never inside marker_write_start
+    const struct unresolved_txn *resolves; // the only transaction that it may end; NULL: any
 
     struct list_node link; // in the loop's `writes`
     struct broker_loop *loop;

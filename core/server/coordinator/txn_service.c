@@ -7,7 +7,9 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/write_txn_markers_request.h"
 #include "core/protocol/gen/write_txn_markers_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/coordinator/txn_markers.h"
+#include "core/server/coordinator/txn_resolver.h"
 #include "core/server/coordinator/txn_verify.h"
 
 // One attempt to write a transaction's markers, in the action's arena.
@@ -42,6 +44,7 @@ static void build_request(void *request, struct broker_call *const *calls, int32
     struct kp_write_txn_markers_request *out = request;
     out->markers = arena_alloc(arena, (size_t)count * sizeof *out->markers);
     out->markers_count = count;
+    kp_tag_add_flag(&out->unknown_tags, KP_TAG_WANTS_SPANS, arena);
     for (int32_t i = 0; i < count; i++) {
         const struct remote_markers *remote = LIST_ENTRY(calls[i], struct remote_markers, call);
         const struct txn_marker *marker = &remote->round->action->marker;
@@ -83,8 +86,10 @@ static void remote_done(struct broker_call *call, const void *result)
         for (int32_t j = 0; j < t->partitions_count; j++) {
             struct txn_partition *p =
                 txn_partitions_find(remote->partitions, t->name, t->partitions[j].partition_index);
-            if (p)
-                p->error = t->partitions[j].error_code;
+            if (!p)
+                continue;
+            p->error = t->partitions[j].error_code;
+            p->span = txn_span_decode(kp_tag_get(&t->partitions[j].unknown_tags, KP_TAG_TXN_SPAN));
         }
     }
     count_down(remote->round);
@@ -167,6 +172,8 @@ static void stop_cb(struct node_task *t)
 {
     struct txn_loop *l = LIST_ENTRY(t, struct txn_loop, stop);
     l->stopped = true;
+    if (l->resolver)
+        txn_resolver_stop(l->resolver);
     broker_calls_stop(&l->verifications);
     broker_calls_stop(&l->markers);
     for (struct list_node *n; (n = list_pop(&l->writes));)
@@ -183,6 +190,7 @@ void txn_service_create(struct broker *b)
         broker_calls_init(&loop->txn->markers, loop, &markers_api);
         list_init(&loop->txn->writes);
     }
+    b->loops[0].txn->resolver = txn_resolver_create(&b->loops[0]);
 }
 
 void txn_service_stop(struct broker *b)
@@ -195,6 +203,8 @@ void txn_service_stop(struct broker *b)
 void txn_service_free(struct broker *b)
 {
     for (unsigned i = 0; b->transactions && i < b->loops_count; i++) {
+        if (b->loops[i].txn->resolver)
+            txn_resolver_free(b->loops[i].txn->resolver);
         broker_calls_fini(&b->loops[i].txn->verifications);
         broker_calls_fini(&b->loops[i].txn->markers);
         mem_free(b->loops[i].txn);

@@ -10,6 +10,7 @@ struct txn_loop {
     struct broker_calls verifications; // AddPartitionsToTxn, to coordinators
     struct broker_calls markers;       // WriteTxnMarkers, to leaders
     struct list writes;                // struct marker_write that wait for their commit
+    struct txn_resolver *resolver;     // NULL on all loops but the first
     struct node_task stop;
     bool stopped;
 };

@@ -94,6 +94,8 @@ struct broker_ops {
                                const struct uuid *dir);
     // Starts the rounds of a replica's report (partition_report.h). Any thread, under the partition's lock.
     void (*report_log)(struct broker *b, struct partition *p);
+    // A leader has unresolved transactions (partition_unresolved.h). Any thread, under the partition's lock.
+    void (*resolve_txns)(struct broker *b, struct partition *p);
     // Sends a leader's new ISR proposal to the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
     // Tells the controller that the replica's log is intact. Any thread, with the partition's lock held.

@@ -15,6 +15,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_unresolved.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_loan.h"
@@ -90,6 +91,7 @@ void partition_unref(struct partition *p)
     mem_free(p->mirror);
     mem_free(p->damage.given_up);
     partition_forget_outages(p);
+    partition_forget_unresolved(p);
     partition_usage_fini(p);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
@@ -344,6 +346,7 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
     if (err == 0 && partition_needs_load(p)) {
         take_offsets(p);
         partition_note_adoption_locked(p);
+        partition_inherit_txns_locked(p);
         partition_tier_review_locked(p, NULL);
     }
     if (err != 0 && p->load_error == KE_NONE && p->env != NULL) {
@@ -502,6 +505,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     }
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
+        partition_inherit_txns_locked(p);
         partition_forget_outages(p);
         if (p->mirror != NULL) {
             partition_mirror_resign_locked(p);

@@ -27,6 +27,8 @@
 struct append_op;
 struct broker_env;
 struct node_pool;
+struct txn_span;
+struct unresolved_txn;
 
 struct partition; // partition_priv.h
 
@@ -57,18 +59,20 @@ struct log_dir *partition_log_dir(const struct partition *p); // NULL without a 
 
 // One validated batch on its way into the log, and what became of it.
 struct append_entry {
-    struct append_entry *next;       // next of the same partition, in order of arrival
-    struct append_op *op;            // in a data plane: whose it is
-    bool deferred;                   // in a data plane: it waits for a pool (deferred_append.h)
-    mono_us deadline;                // of that wait
-    uint8_t *batch;                  // bytes: stamped in place
-    size_t size;                     // of the batch
-    struct chunk *rewritten;         // owner of `batch` where it was recompressed; or NULL
-    const struct txn_marker *marker; // what the batch says if it is a marker; else NULL
-    producer_guard guard;            // of a transactional batch
-    bool admitted;                   // the caller has checked the producer
-    bool follows_refused;            // in and out: an earlier batch may be yet to come (refused_batches.h)
-    int16_t acks;                    // -1: the ISR must be large enough
+    struct append_entry *next;             // next of the same partition, in order of arrival
+    struct append_op *op;                  // in a data plane: whose it is
+    bool deferred;                         // in a data plane: it waits for a pool (deferred_append.h)
+    mono_us deadline;                      // of that wait
+    uint8_t *batch;                        // bytes: stamped in place
+    size_t size;                           // of the batch
+    struct chunk *rewritten;               // owner of `batch` where it was recompressed; or NULL
+    const struct txn_marker *marker;       // what the batch says if it is a marker; else NULL
+    const struct unresolved_txn *resolves; // the only transaction that the marker may end; NULL: any
+    struct txn_span *span;                 // out, unless it is NULL: where the marker's transaction lies
+    producer_guard guard;                  // of a transactional batch
+    bool admitted;                         // the caller has checked the producer
+    bool follows_refused;   // in and out: an earlier batch may be yet to come (refused_batches.h)
+    int16_t acks;           // -1: the ISR must be large enough
     bool only_in_epoch;     // refuse with NOT_LEADER_OR_FOLLOWER unless `epoch` is the current leader epoch
     bool duplicate;         // out: was stored already
     time_ms stored_time;    // out: largest timestamp of what was stored, for a duplicate

@@ -15,6 +15,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_retry.h"
+#include "core/server/partition/partition_unresolved.h"
 #include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
@@ -134,6 +135,14 @@ static bool may_overtake(const struct stretch *s, struct producer_states *states
     return !is_oldest || e->follows_refused;
 }
 
+// Whether the entry has to wait until its producer's open transaction is resolved.
+static bool meets_unresolved(const struct stretch *s, struct append_entry *e, const struct producer_batch *b)
+{
+    if (e->marker != NULL)
+        return !partition_admits_marker_locked(s->p, b->producer_id, e->resolves, s->next, e->span);
+    return b->transactional && !partition_admits_txn_batch_locked(s->p, b->producer_id, b->producer_epoch);
+}
+
 // True: append it. False: the entry has its outcome.
 static bool check_producer(struct stretch *s, struct append_entry *e)
 {
@@ -183,6 +192,10 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
         may_overtake(s, states, e, &b)) {
         e->follows_refused = true;
         fail(s->p, e, KE_NOT_ENOUGH_REPLICAS); // every client retries that, even for its oldest batch
+        return false;
+    }
+    if ((verdict == PRODUCER_OK || verdict == PRODUCER_OUT_OF_ORDER) && meets_unresolved(s, e, &b)) {
+        fail(s->p, e, KE_NOT_ENOUGH_REPLICAS);
         return false;
     }
     if (verdict == PRODUCER_OK) {

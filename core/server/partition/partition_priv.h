@@ -52,6 +52,14 @@ struct partition_adoption {
     log_offset copy_end;      // the batches below it may be of another cluster
 };
 
+// The open transactions that a leader has to ask about (partition_unresolved.h).
+struct partition_unresolved {
+    log_offset inherited_below; // those that begin below it are unresolved, unless `standings` says otherwise
+    struct hmap *standings;     // by producer id; NULL none
+    uint32_t generation;        // rises with `inherited_below`, and voids the earlier questions
+    bool is_queued;             // broker_ops.resolve_txns has it
+};
+
 // What a partition knows of its move to another log directory. Guarded by its lock.
 struct move_progress {
     struct log_dir *target;  // where it goes; the log's own directory cancels the move
@@ -102,6 +110,7 @@ struct partition {
     struct partition_loss loss;
     struct partition_report report;
     struct partition_adoption adoption;
+    struct partition_unresolved unresolved;
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference

@@ -17,6 +17,7 @@ static const struct {
     [REPORT_MISSING] = {IN_REMOVALS, "missing"},
     [REPORT_DOUBT] = {IN_REMOVALS, "doubt"},
     [REPORT_TRUNCATED] = {IN_REMOVALS, "truncated"},
+    [REPORT_UNKNOWN_OUTCOME] = {IN_REMOVALS, "unknown-outcome"},
     [REPORT_EMPTIED] = {IN_ADOPTIONS, "emptied"},
     [REPORT_COPY] = {IN_ADOPTIONS, NULL},
     [REPORT_EPOCHS] = {IN_ADOPTIONS, NULL},

@@ -10,15 +10,16 @@
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/server/partition/partition.h"
 
-// The first four are removals: they have a stored range of offsets, which a further event widens. The epochs
+// The first five are removals: they have a stored range of offsets, which a further event widens. The epochs
 // precede a loss, because a comparison of logs takes an epoch above the partition's for damage.
 enum report_cause {
-    REPORT_MISSING,    // the last copy of committed records is gone
-    REPORT_DOUBT,      // the only replica may have lost records at its end, but none is known to be missing
-    REPORT_TRUNCATED,  // a follower has cut off committed records that its leader lacks
-    REPORT_EMPTIED,    // a diverged follower has set its whole log aside
-    REPORT_COPY,       // the log is a restored copy
-    REPORT_EPOCHS,     // the log has higher leader epochs than the partition
+    REPORT_MISSING,   // the last copy of committed records is gone
+    REPORT_DOUBT,     // the only replica may have lost records at its end, but none is known to be missing
+    REPORT_TRUNCATED, // a follower has cut off committed records that its leader lacks
+    REPORT_UNKNOWN_OUTCOME, // the leader has aborted a transaction that may have been committed
+    REPORT_EMPTIED,         // a diverged follower has set its whole log aside
+    REPORT_COPY,            // the log is a restored copy
+    REPORT_EPOCHS,          // the log has higher leader epochs than the partition
     REPORT_LAST_EPOCH, // only the leader's last batch has one; a follower truncates or repairs that batch
     REPORT_LOSS,       // the replica lacks committed records, and must leave the ISR and ELR
     REPORT_CAUSES,

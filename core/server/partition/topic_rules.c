@@ -65,9 +65,13 @@ static int is_of_synced_topic(const struct image_config *c, void *image)
 
 // If a power cut left a partition ahead of the coordinator, that would give a producer's epoch out again. The
 // next transaction's records would then pass for retries, and its marker would commit the unfinished one.
+// If it took the offsets of a transaction and left its records, the input would be processed twice. A cluster
+// that has never had a transaction does not pay for that.
 static bool must_keep_up_with_synced_topics(const struct image *image, struct slice topic)
 {
-    return slice_equal_str(topic, TOPIC_TRANSACTION_STATE) &&
+    bool holds_txn_offsets = slice_equal_str(topic, TOPIC_CONSUMER_OFFSETS) &&
+                             image_topic_named(image, SLICE_LIT(TOPIC_TRANSACTION_STATE)) != NULL;
+    return (slice_equal_str(topic, TOPIC_TRANSACTION_STATE) || holds_txn_offsets) &&
            image_config_each(image, is_of_synced_topic, (void *)&image) != 0;
 }
 

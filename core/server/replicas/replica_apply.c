@@ -16,6 +16,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_unresolved.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_applying.h"
@@ -306,6 +307,11 @@ static bool changes_stored_defaults(const struct applying *a)
     return changes;
 }
 
+static bool is_new(const struct applying *a, const struct image_topic *t)
+{
+    return a->delta->from != NULL && image_topic(a->delta->from, topic_id(t)) == NULL;
+}
+
 static void apply_configs(struct applying *a)
 {
     bool all = changes_stored_defaults(a), syncs_changed = false;
@@ -332,8 +338,12 @@ static void apply_configs(struct applying *a)
              t = image_topic_next(a->image, t)) {
             set_topic_rules(a, t);
         }
-    } else if (syncs_changed && transactions != NULL) {
+    } else if (transactions != NULL && (syncs_changed || is_new(a, transactions))) {
+        const struct image_topic *offsets = image_topic_named(a->image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
         set_topic_rules(a, transactions);
+        if (offsets != NULL) {
+            set_topic_rules(a, offsets);
+        }
     }
 }
 
@@ -457,6 +467,32 @@ static void apply_brokers(struct applying *a)
     }
 }
 
+static void inherit_txns(void *data, struct partition *p)
+{
+    struct applying *a = data;
+    if (a->abandoned) {
+        return;
+    }
+    step_begin(a, p->dir);
+    partition_inherit_txns(p);
+    (void)step_end(a);
+}
+
+// A coordinator that has lost records may have forgotten open transactions, and would never end them.
+static void apply_coordinator_losses(struct applying *a)
+{
+    const struct image_topic *t = image_topic_named(a->image, SLICE_LIT(TOPIC_TRANSACTION_STATE));
+    for (int64_t i = 0; t != NULL && a->m->seen_image && i < a->delta->configs_count; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct private_section s;
+        if (c->after != NULL && private_section_parse(PRIVATE_LOSS, c->type, c->name, &s) &&
+            uuid_equal(s.topic, topic_id(t))) {
+            replica_manager_each(a->m, inherit_txns, a);
+            return;
+        }
+    }
+}
+
 static bool finish(struct applying *a)
 {
     struct replica_manager *m = a->m;
@@ -494,5 +530,6 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     take_roles(&a);
     apply_configs(&a);
     apply_brokers(&a);
+    apply_coordinator_losses(&a);
     return finish(&a);
 }

@@ -169,20 +169,13 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "torn-transaction",
             .cause =
                 "committed records are lost in a transaction's partitions, its state or its group's offsets",
-            .scope = "a batch which the reading site lacks, or whose marker it lacks; transactions that had "
-                     "not settled at a loss of state, and those under way at either end of a loss of offsets",
+            .scope =
+                "a batch which the reading site lacks; one whose marker it lacks, if the leader has reported "
+                "an unknown outcome, at transaction.version 0 or with a mirror; transactions that had "
+                "not settled at a loss of state, and those under way at either end of a loss of offsets",
             .ends = "with the loss, or when a mirror has copied them back; after a loss of state, when the "
                     "producer has an epoch that it never had",
-            .row = "Records, markers or state of a transaction",
-            .is_loss = true,
-        },
-    [EXCUSE_HANGING_TRANSACTION] =
-        {
-            .name = "hanging-transaction",
-            .cause = "a torn transaction has no marker, and its coordinator does not know that",
-            .scope = "readers of that partition",
-            .ends = "when the operator aborts it",
-            .row = "The marker of a transaction",
+            .row = "Records or state of a transaction",
             .is_loss = true,
         },
     [EXCUSE_GROUP_FORGETS] =

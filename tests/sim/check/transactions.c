@@ -111,6 +111,14 @@ static bool is_hidden_by_lost_record(const struct ledger_loss *loss, struct sim 
     return reader == t->home ? t->ends[w->partition] > cut : w->offset < cut;
 }
 
+// Whether a lost marker can change the outcome of this batch. At level 0 a coordinator stores no past
+// outcomes, and a mirror's two sites have a coordinator each.
+static bool needs_its_marker(struct sim *reader, const struct transaction *t, const struct stored_batch *w)
+{
+    return reader->plan->transaction_version == 0 || reader->mirror ||
+           sim_checks_transactions(reader->checks)->unknown_ms[w->partition] >= t->begun_ms;
+}
+
 // Whether a loss on `site` keeps `reader` from showing this batch or its marker.
 static bool has_lost_records(struct sim *site, struct sim *reader, const struct transaction *t,
                              const struct stored_batch *w)
@@ -120,7 +128,8 @@ static bool has_lost_records(struct sim *site, struct sim *reader, const struct 
         if (!ledger_loss_took_records(loss))
             continue;
         log_offset from = site == reader ? loss->missing_from : loss->kept_to;
-        if (t->begun_ms <= loss->until_ms && from < loss->to && t->ends[w->partition] > from)
+        log_offset needed_end = needs_its_marker(reader, t, w) ? t->ends[w->partition] : w->offset + 1;
+        if (t->begun_ms <= loss->until_ms && from < loss->to && needed_end > from)
             return true;
         if (t->home == site && is_hidden_by_lost_record(loss, reader, t, w))
             return true;
@@ -265,20 +274,6 @@ bool sim_transaction_has_lost_offset(const struct sim_transactions *all, const s
     return true;
 }
 
-// It goes by time, because the batch that has opened it may never have been acknowledged.
-bool sim_transaction_may_hang(const struct sim_transactions *all, const struct ledger_partition *p,
-                              int64_t producer_id, log_offset first_offset)
-{
-    if (first_offset >= p->committed)
-        return false;
-    uint64_t at_ms = p->commits[first_offset].at_ms;
-    for (const struct transaction *t = all->list; t < all->list + all->count; t++)
-        if (t->producer_id == producer_id && t->begun_ms <= at_ms && at_ms <= t->settled_ms &&
-            (sim_transaction_has_lost_state(all, t) || sim_ledger_loss_during(p, t->begun_ms, t->settled_ms)))
-            return true;
-    return false;
-}
-
 // ---- what happens -----------------------------------------------------------------------------------------
 static void begin(struct sim_transactions *all, struct sim *home, const struct sim_note *n)
 {
@@ -329,6 +324,15 @@ static void store(struct transaction *t, const struct sim_txn *e, uint64_t now_m
                                                     .tombstone = e->tombstone};
 }
 
+static void note_logged(struct sim_transactions *all, const char *line)
+{
+    static const char name[] = "no coordinator knows log=" PLAN_TXN_TOPIC_NAME "-";
+    const char *at = strstr(line, name);
+    long partition = at ? strtol(at + strlen(name), NULL, 10) : -1;
+    if (partition >= 0 && partition < PLAN_TXN_PARTITIONS)
+        all->unknown_ms[partition] = world_now(all->sim->world) / 1000;
+}
+
 // A producer's view counts for both sites, a reader's only for its own.
 void sim_transactions_note(struct sim_transactions *all, struct sim *from, const struct sim_note *n)
 {
@@ -337,6 +341,8 @@ void sim_transactions_note(struct sim_transactions *all, struct sim *from, const
                                                    [TXN_OFFSET_READ] = "its offset is visible"};
     static const char *const aborts[TXN_KINDS] = {
         [TXN_ABORTED] = "its abort was acknowledged", [TXN_SKIPPED] = "a record is listed as aborted"};
+    if (n->kind == NOTE_LOG && from == all->sim)
+        note_logged(all, n->text);
     const struct sim_txn *e = n->txn;
     bool of_reader = n->kind == NOTE_TXN && e->kind > TXN_ABORTED;
     if (n->kind != NOTE_TXN || (of_reader && from != all->sim))

@@ -45,7 +45,8 @@ struct sim_transactions {
     struct sim *sim;
     struct transaction *list; // number N is at N - 1
     size_t count, cap;
-    size_t unsettled[PLAN_CLIENTS_MAX]; // all earlier ones of each client have settled
+    size_t unsettled[PLAN_CLIENTS_MAX];       // all earlier ones of each client have settled
+    uint64_t unknown_ms[PLAN_TXN_PARTITIONS]; // when a leader last reported an unknown outcome; 0 never
 };
 
 struct sim_transactions *sim_transactions_new(struct sim *s);
@@ -75,9 +76,6 @@ bool sim_transaction_may_be_compacted(const struct sim_transactions *all, const 
 // Whether its group may lack its offset, and no later transaction must have replaced that. It excuses nothing
 // about its records.
 bool sim_transaction_has_lost_offset(const struct sim_transactions *all, const struct transaction *t);
-// Whether the transaction that this producer has open at that offset is one that a loss has torn.
-bool sim_transaction_may_hang(const struct sim_transactions *all, const struct ledger_partition *p,
-                              int64_t producer_id, log_offset first_offset);
 // A mirror limits and lowers the offsets that it copies; group-offsets-follow covers those.
 bool sim_transactions_have_copied_offsets(struct sim *s, int32_t partition);
 struct ledger_partition *sim_transactions_partition(struct sim *s, int32_t index); // NULL: there is none

@@ -35,8 +35,6 @@ void sim_load_confirm_losses(struct sim_load *l, const char *topic, log_offset u
 void sim_load_confirm_restores(struct sim_load *l, const char *topic, log_offset up_to_id);
 void sim_load_demote(struct sim_load *l, int32_t broker, bool ends);
 void sim_load_retry_log_dirs(struct sim_load *l, int32_t broker);
-void sim_load_abort_transaction(struct sim_load *l, const char *topic, int32_t partition,
-                                struct sim_hanging hanging);
 void sim_load_delete_topic(struct sim_load *l, const char *topic);
 // These send an AlterMirror for the site's newest mirror, unless one is under way.
 void sim_load_alter_mirror(struct sim_load *l, int action, bool failback);

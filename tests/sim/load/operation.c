@@ -500,7 +500,6 @@ void operation_send(struct operation *op)
         [ADMIN_CONFIRM_RESTORES] = operation_send_confirm_restores,
         [ADMIN_DEMOTE] = operation_send_demotion,
         [ADMIN_RETRY_LOG_DIRS] = operation_send_retry_log_dirs,
-        [ADMIN_ABORT_TRANSACTION] = operation_send_abort_transaction,
     };
     senders[op->admin.kind](op);
 }

@@ -11,8 +11,6 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/retry_log_dirs_request.h"
 #include "core/protocol/gen/retry_log_dirs_response.h"
-#include "core/protocol/gen/write_txn_markers_request.h"
-#include "core/protocol/gen/write_txn_markers_response.h"
 #include "tests/sim/load/operator.h"
 
 // NULL if such an operation is under way.
@@ -135,47 +133,6 @@ void operation_send_demotion(struct operation *op)
 {
     struct kp_alter_demotion_request m = {.broker_id = op->admin.broker, .demoted = !op->admin.remove};
     operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ALTER_DEMOTION, 0, &m, demoted);
-}
-
-void sim_load_abort_transaction(struct sim_load *l, const char *topic, int32_t partition,
-                                struct sim_hanging hanging)
-{
-    struct operation *op = add_once(l, ADMIN_ABORT_TRANSACTION, topic, "");
-    if (!op)
-        return;
-    op->admin.partition = partition;
-    op->admin.hanging = hanging;
-}
-
-static int aborted(struct operation *op, const void *answer)
-{
-    const struct kp_write_txn_markers_response *m = answer;
-    MUST(m->markers_count == 1 && m->markers[0].topics_count == 1 &&
-         m->markers[0].topics[0].partitions_count == 1);
-    return m->markers[0].topics[0].partitions[0].error_code;
-}
-
-void operation_send_abort_transaction(struct operation *op)
-{
-    const struct topics *topics = &op->client->topics;
-    const struct topics_topic *known = topics_named(topics, op->admin.topic);
-    int leader = known ? topics_leader(topics, known->id, op->admin.partition, NULL) : -1;
-    if (leader < 0) {
-        operation_outcome(op, KE_LEADER_NOT_AVAILABLE);
-        return;
-    }
-    struct kp_write_txn_markers_request_writable_txn_marker_topic t = {.name = slice_str(op->admin.topic),
-                                                                       .partition_indexes =
-                                                                           &op->admin.partition,
-                                                                       .partition_indexes_count = 1};
-    struct kp_write_txn_markers_request_writable_txn_marker marker = {
-        .producer_id = op->admin.hanging.producer_id,
-        .producer_epoch = op->admin.hanging.producer_epoch,
-        .coordinator_epoch = op->admin.hanging.coordinator_epoch,
-        .topics = &t,
-        .topics_count = 1};
-    operation_ask(op, (unsigned)leader, KP_API_WRITE_TXN_MARKERS, 1,
-                  &(struct kp_write_txn_markers_request){.markers = &marker, .markers_count = 1}, aborted);
 }
 
 void sim_load_delete_topic(struct sim_load *l, const char *topic)

@@ -62,7 +62,6 @@ void operation_send_confirm_losses(struct operation *op);
 void operation_send_confirm_restores(struct operation *op);
 void operation_send_demotion(struct operation *op);
 void operation_send_retry_log_dirs(struct operation *op);
-void operation_send_abort_transaction(struct operation *op);
 void operation_send_plan_start(struct operation *op); // drain, rebalance
 void operation_send_plan_end(struct operation *op);   // undrain, cancel
 bool error_is_unknown(int error);

@@ -113,12 +113,6 @@ struct run_voters {
     unsigned count;              // of them
 };
 
-// The oldest open transaction of a partition, while a loss has torn it.
-struct run_hanging {
-    log_offset offset;
-    uint64_t since_ms; // 0: there is none
-};
-
 struct run_service {
     mono_us looked_us; // the last tick
     uint64_t faulty;   // nodes then, as bits by index
@@ -161,12 +155,11 @@ struct run {
 
     struct run_service service;
     struct run_slow slow;
-    char cut_logs[4096];     // " log=NAME " of those whose end a recovery has cut off
-    char gone_logs[4096];    // the same of those that a broker found empty or missing
-    struct sim_node *victim; // see promises.c; NULL: none yet
-    struct run_hanging hanging[PLAN_TXN_PARTITIONS + 1]; // the last one is of the offsets topic
-    bool faults_over;                                    // everything was healed
-    uint64_t last_us, same_time;                         // hang: events at one time
+    char cut_logs[4096];            // " log=NAME " of those whose end a recovery has cut off
+    char gone_logs[4096];           // the same of those that a broker found empty or missing
+    struct sim_node *victim;        // see promises.c; NULL: none yet
+    bool faults_over;               // everything was healed
+    uint64_t last_us, same_time;    // hang: events at one time
     uint64_t leaderless_ms;         // since when the operator waits before unclean elections
     uint64_t distracted_ms;         // until then the operator does not look at health
     mono_us health_us;              // when health was last asked on behalf of a waiting client
@@ -246,9 +239,6 @@ void run_set_capacity(struct run *r, const struct plan_event *e, struct sim_node
                       bool begins); // capacity.c
 // promises.c: whether the plan allows this event on that node now.
 bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_node *n);
-// hanging.c: transactions that a loss has torn.
-bool run_may_hang(struct run *r, const struct ledger_partition *p);
-void run_abort_hanging(struct run *r); // now and then
 // mistakes.c: PLAN_MISTAKE, and what of it is not undone yet; NULL: nothing.
 void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n);
 const char *run_mistake_open(struct run *r);

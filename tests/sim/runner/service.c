@@ -182,7 +182,7 @@ static mono_us coordinators_since(struct run *r)
     return plan_has_transactions(p) ? later(since, topic_since(r, PLAN_TXN_TOPIC_NAME, -1)) : since;
 }
 
-// What a lost record or a mirror does to transactions and share groups.
+// What a mirror does to transactions, and a lost record to share groups.
 static bool is_held_up(struct run *r, const struct sim_note *n)
 {
     if (r->sim.mirror && (r->sim.mirror->failing_back || sim_is_copying(&r->sim)))
@@ -190,8 +190,7 @@ static bool is_held_up(struct run *r, const struct sim_note *n)
     const struct image_topic *t = image_topic_named(sim_committed(&r->sim), SLICE_LIT(PLAN_TXN_TOPIC_NAME));
     if (!n->topic || !t || n->partition >= topic_partition_count(t))
         return false;
-    return run_may_hang(r, sim_ledger_add(sim_checks_ledger(r->sim.checks), t, n->partition)) ||
-           (plan_has_share_group(r->sim.plan) && sim_share_state_is_lost(&r->sim, n->partition));
+    return plan_has_share_group(r->sim.plan) && sim_share_state_is_lost(&r->sim, n->partition);
 }
 
 // Of a topic, or with NULL of all.

@@ -200,7 +200,6 @@ static void on_tick(struct run *r, void *data, uint64_t number)
     if (!run_pauses_strike(r) && (r->faults_over || !r->sim.plan->latency_ms))
         run_repair_tick(r);
     run_damage_tick(r);
-    run_abort_hanging(r);
     run_after(r, TICK_MS, on_tick, NULL, 0);
 }
 

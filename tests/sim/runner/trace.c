@@ -145,7 +145,6 @@ static const char *const admin_words[] = {
     [ADMIN_CONFIRM_LOSSES] = "confirm-losses",
     [ADMIN_CONFIRM_RESTORES] = "confirm-restores",
     [ADMIN_RETRY_LOG_DIRS] = "retry-log-dirs",
-    [ADMIN_ABORT_TRANSACTION] = "abort-transaction",
     [ADMIN_DEMOTE] = "demote",
 };
 

@@ -140,16 +140,6 @@ static bool listed(struct run *r, bool (*counts)(struct run *r, const struct fin
     return len > 0;
 }
 
-// Each leader times a hanging transaction anew.
-static bool may_hang_unlisted(struct run *r, const struct sim_note *n)
-{
-    const struct image_topic *t =
-        n->topic ? image_topic_named(sim_committed(&r->sim), slice_str(n->topic)) : NULL;
-    const struct ledger_partition *p =
-        t ? sim_ledger_find(sim_checks_ledger(r->sim.checks), topic_id(t), n->partition) : NULL;
-    return p && world_now(r->sim.world) < p->replicas.led_since + STUCK_US && run_may_hang(r, p);
-}
-
 // A copy refuses its writers, also while the operator still waits for the other partitions of a failback.
 static bool needs_a_copy(struct run *r, const struct sim_note *n)
 {
@@ -182,7 +172,7 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     if ((n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n) ||
         depends_on_a_problem(r, n))
         n->effort->named_us = now;
-    if (now < n->effort->named_us + run_client_timeout_us(r, n->client) + STUCK_US || may_hang_unlisted(r, n))
+    if (now < n->effort->named_us + run_client_timeout_us(r, n->client) + STUCK_US)
         return;
     char partition[48] = "";
     if (n->topic)
@@ -424,6 +414,9 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
     if (sim_ledger_lost_from(p, 0) != INT64_MAX || was_listed_during_its_undo(r, p) ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
         return true;
+    if (slice_equal_str(loss->cause, LOSS_UNKNOWN_OUTCOME)) // the partition itself has lost nothing
+        return sim_ledger_topic_loss_during(sim_checks_ledger(r->sim.checks), SIM_TXN_STATE_TOPIC, 0,
+                                            UINT64_MAX);
     bool was_cut = strstr(r->cut_logs, name) != NULL; // its intact batches show where it has ended
     // The last leader's log is empty below its checkpoint, so a replica that was out of sync has taken over.
     bool was_gone = slice_equal_str(loss->cause, LOSS_LOG_LOST) && strstr(r->gone_logs, name);

@@ -159,6 +159,21 @@ static void a_loss_excuses_no_batch_in_another_partition(void **state)
     assert_caught(&f, check_note(&f, &(struct sim_note){.kind = NOTE_TXN, .txn = &other}));
 }
 
+static void a_lost_marker_excuses_its_batch_only_if_the_outcome_is_reported_as_unknown(void **state)
+{
+    f.plan.transaction_version = 1;
+    struct ledger_partition *p = commit_records(add_topic(&f), 3);
+    commit(1, 1);
+    lose(p);
+    p->losses->from = p->losses->missing_from = 2;
+    const struct sim_transactions *all = sim_checks_transactions(f.sim.checks);
+    assert_false(sim_transaction_is_torn(all, &all->list[0]));
+    const char *line =
+        "aborting a transaction whose outcome no coordinator knows log=" PLAN_TXN_TOPIC_NAME "-0";
+    check_note(&f, &(struct sim_note){.kind = NOTE_LOG, .text = line});
+    assert_true(sim_transaction_is_torn(all, &all->list[0]));
+}
+
 static void an_election_that_loses_nothing_excuses_nothing(void **state)
 {
     commit(1, 1);
@@ -224,6 +239,7 @@ TEST_GROUP("check_transactions")
         TEST(a_lost_offset_excuses_no_record_and_only_until_the_next_commit),
         TEST(a_loss_excuses_the_other_site_only_for_what_that_lacks),
         TEST(a_loss_excuses_no_batch_in_another_partition),
+        TEST(a_lost_marker_excuses_its_batch_only_if_the_outcome_is_reported_as_unknown),
         TEST(an_election_that_loses_nothing_excuses_nothing),
         TEST(a_plan_that_keeps_the_promises_excuses_no_loss),
         TEST(a_drill_excuses_its_own_readers_and_nobody_after_its_discard),

@@ -21,6 +21,8 @@ static const struct {
      "a crash took records that the broker had not synced, and no other replica has them"},
     {LOSS_LOG_LOST, "the broker's log is gone or shorter, and no other replica has all of its records"},
     {LOSS_TRUNCATED, "the broker has set aside committed records that its leader lacks"},
+    {LOSS_UNKNOWN_OUTCOME,
+     "a transaction was aborted because no coordinator knows its outcome; read_uncommitted still shows it"},
     {LOSS_GIVEN_UP, "damaged records were given up; the replicas keep what was left of them in cutoff files"},
 };
 

@@ -10,6 +10,7 @@
 #include "core/server/api/group/group_api.h"
 #include "core/server/coordinator/txn_verify.h"
 #include "core/server/broker/preload.h"
+#include "core/server/partition/partition_unresolved.h"
 
 #define LOADING_FROM 2 // older clients do not retry COORDINATOR_LOAD_IN_PROGRESS
 #define ABORTABLE_FROM 4
@@ -30,14 +31,11 @@ struct txn_commit {
     producer_guard guard;
 };
 
-static int16_t admit(const struct producer_states *producers, void *state)
+static int16_t admit(struct partition *p, void *state)
 {
     const struct txn_commit *c = state;
-    enum producer_verdict verdict =
-        producer_states_check_guard(producers, c->in->producer_id, c->in->producer_epoch, c->guard);
-    if (verdict == PRODUCER_FENCED)
-        return KE_INVALID_PRODUCER_EPOCH;
-    return verdict == PRODUCER_OK ? KE_NONE : KE_COORDINATOR_NOT_AVAILABLE; // the retry verifies again
+    int16_t error = partition_admit_txn_batch(p, c->in->producer_id, c->in->producer_epoch, c->guard);
+    return (int16_t)(error == KE_NOT_ENOUGH_REPLICAS ? KE_COORDINATOR_NOT_AVAILABLE : error); // it is retried
 }
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)

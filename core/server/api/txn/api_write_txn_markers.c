@@ -2,6 +2,7 @@
 // WriteTxnMarkers: a coordinator ends transactions in our partitions, or an operator aborts a hanging one.
 #include "core/protocol/gen/write_txn_markers_request.h"
 #include "core/protocol/gen/write_txn_markers_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
@@ -19,7 +20,15 @@ struct writes {
     } items[];
 };
 
-static marker_result result_of(struct arena *arena, const asked_marker *asked, const struct txn_partition *p)
+static void add_span(struct kp_unknown_tags *tags, const struct txn_span *span, struct arena *arena)
+{
+    uint8_t *bytes = arena_alloc(arena, TXN_SPAN_BYTES);
+    txn_span_encode(span, bytes);
+    kp_tag_add(tags, KP_TAG_TXN_SPAN, slice_of(bytes, TXN_SPAN_BYTES), arena);
+}
+
+static marker_result result_of(struct arena *arena, const asked_marker *asked, const struct txn_partition *p,
+                               bool with_spans)
 {
     marker_result out = {.producer_id = asked->producer_id, .topics_count = asked->topics_count};
     out.topics = arena_zalloc(arena, (size_t)out.topics_count * sizeof *out.topics);
@@ -31,6 +40,8 @@ static marker_result result_of(struct arena *arena, const asked_marker *asked, c
         for (int32_t j = 0; j < t->partitions_count; j++, p++) {
             t->partitions[j].partition_index = p->index;
             t->partitions[j].error_code = p->error;
+            if (with_spans && p->error == KE_NONE)
+                add_span(&t->partitions[j].unknown_tags, &p->span, arena);
         }
     }
     return out;
@@ -42,7 +53,8 @@ static void reply(struct request *rq)
     struct kp_write_txn_markers_response out = {.markers_count = all->in->markers_count};
     out.markers = arena_alloc(&rq->arena, (size_t)out.markers_count * sizeof *out.markers);
     for (int32_t i = 0; i < out.markers_count; i++)
-        out.markers[i] = result_of(&rq->arena, &all->in->markers[i], all->items[i].base.partitions.items);
+        out.markers[i] = result_of(&rq->arena, &all->in->markers[i], all->items[i].base.partitions.items,
+                                   kp_tag_has(&all->in->unknown_tags, KP_TAG_WANTS_SPANS));
     REQUEST_REPLY(rq, write_txn_markers_response, &out);
 }
 

@@ -8,5 +8,6 @@ server_sources += files(
   'api_hold_commits.c',
   'api_init_producer_id.c',
   'api_list_transactions.c',
+  'api_resolve_transactions.c',
   'api_write_txn_markers.c',
 )

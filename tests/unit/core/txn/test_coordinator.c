@@ -8,6 +8,8 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
+#include "core/txn/outcomes.h"
+#include "core/txn/resolve.h"
 #include "core/txn/txn.h"
 #include "tests/sim/check/shard_model.h"
 #include "tests/unit/core/metadata/history.h"
@@ -29,6 +31,7 @@ struct fixture {
     struct shard_call call;   // the last one
     struct txn_marker marker; // the last one
     int64_t last_id;
+    struct txn_span span; // what the leaders tell of their markers
 };
 
 static void check_against_replay(struct fixture *f)
@@ -123,6 +126,7 @@ static unsigned answer_markers(struct fixture *f, unsigned failing, int16_t erro
     for (struct txn_partition *p = a->partitions.items; p < a->partitions.items + a->partitions.count; p++) {
         tried |= 1U << p->index;
         p->error = (int16_t)(failing >> p->index & 1 ? error : KE_NONE);
+        p->span = f->span;
     }
     f->marker = a->marker;
     list_remove(&a->base.link);
@@ -198,6 +202,110 @@ static struct txn_producer start_at_last_epoch(struct fixture *f)
         assert_int_equal(new_producer(f).epoch, epoch);
     return start(f, true);
 }
+
+// ---- questions of leaders
+
+#define TOPIC_ID(f) topic_id(image_topic_named((f)->metadata.img, SLICE_LIT("t")))
+
+// A whole transaction in partition 0, whose only batch has this offset.
+static void transact(struct fixture *f, struct txn_producer *p, log_offset offset, bool commit)
+{
+    f->span = (struct txn_span){TOPIC_ID(f), {0, offset}, {0, offset + 1}};
+    assert_int_equal(add(f, p, 0), KE_NONE);
+    assert_int_equal(end(f, p, commit), KE_NONE);
+    write_markers(f, 0);
+}
+
+static int verdict_at(struct fixture *f, struct txn_producer p, struct log_position batch, leader_epoch asker)
+{
+    struct kp_resolve_transactions_request_transaction q = {.producer_id = p.id,
+                                                            .producer_epoch = p.epoch,
+                                                            .topic = SLICE_LIT("t"),
+                                                            .topic_id = TOPIC_ID(f),
+                                                            .leader_epoch = asker,
+                                                            .batch_epoch = batch.epoch,
+                                                            .batch_offset = batch.offset};
+    struct kp_resolve_transactions_request in = {.transactions = &q, .transactions_count = 1};
+    int8_t result = -1;
+    txn_resolve(f->shard, new_call(f), &in, &result);
+    (void)outcome(f, KE_NONE);
+    return result;
+}
+
+static int verdict(struct fixture *f, struct txn_producer p, log_offset offset)
+{
+    return verdict_at(f, p, (struct log_position){0, offset}, 5);
+}
+
+static void each_transaction_of_one_epoch_keeps_its_outcome_across_coordinators(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    static const bool commits[] = {true, true, false, true, false, false};
+    for (int i = 0; i < 6; i++)
+        transact(f, &p, 2 * i, commits[i]);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    reload(f);
+    for (int i = 0; i < 6; i++)
+        assert_int_equal(verdict(f, p, 2 * i), commits[i] ? VERDICT_COMMIT : VERDICT_ABORT);
+    assert_int_equal(verdict(f, p, 12), VERDICT_ONGOING);
+    assert_int_equal(verdict_at(f, p, (struct log_position){1, 0}, 5), VERDICT_ONGOING); // a reused offset
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_int_equal(verdict(f, p, 12), VERDICT_ENDING);
+    write_markers(f, 0);
+}
+
+static void a_batch_behind_the_last_marker_does_not_share_its_commit(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f), stranger = {.id = 999};
+    transact(f, &p, 0, true);
+    uint64_t before = f->shard->journal.position;
+    assert_int_equal(verdict(f, stranger, 2), VERDICT_NONE);
+    assert_int_equal(f->shard->journal.position, before);
+    assert_int_equal(verdict(f, p, 2), VERDICT_UNKNOWN);
+    assert_true(f->call.position > before);
+    assert_int_equal(verdict_at(f, p, (struct log_position){0, 2}, -1), VERDICT_DEPOSED);
+}
+
+static void no_run_grows_across_a_marker_whose_place_was_not_told(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    transact(f, &p, 0, true);
+    f->span = (struct txn_span){0};
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    assert_int_equal(end(f, &p, false), KE_NONE);
+    write_markers(f, 0);
+    reload(f);
+    transact(f, &p, 4, true);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    assert_int_equal(verdict(f, p, 2), VERDICT_UNKNOWN);
+    assert_int_equal(verdict(f, p, 4), VERDICT_COMMIT);
+}
+
+static void only_the_last_runs_of_a_partition_are_kept(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    for (int i = 0; i <= TXN_RUNS_PER_PARTITION; i++)
+        transact(f, &p, 2 * i, i % 2);
+    assert_int_equal(verdict(f, p, 0), VERDICT_UNKNOWN);
+    assert_int_equal(verdict(f, p, 2), VERDICT_COMMIT);
+}
+
+static void the_last_commit_of_version_2_is_known_by_its_epoch(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true), writer = p;
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    write_markers(f, 0);
+    assert_int_equal(verdict(f, writer, 0), VERDICT_COMMIT);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    assert_int_equal(verdict(f, writer, 0), VERDICT_UNKNOWN);
+}
+
+// ---- producers
 
 static void markers_follow_the_decision_and_precede_the_completion(void **state)
 {
@@ -622,6 +730,11 @@ static void a_hold_that_nobody_ends_lets_commits_go_on_within_a_second(void **st
 TEST_GROUP("coordinator")
 {
     const struct CMUnitTest tests[] = {
+        TXN_TEST(each_transaction_of_one_epoch_keeps_its_outcome_across_coordinators),
+        TXN_TEST(a_batch_behind_the_last_marker_does_not_share_its_commit),
+        TXN_TEST(no_run_grows_across_a_marker_whose_place_was_not_told),
+        TXN_TEST(only_the_last_runs_of_a_partition_are_kept),
+        TXN_TEST(the_last_commit_of_version_2_is_known_by_its_epoch),
         TXN_TEST(markers_follow_the_decision_and_precede_the_completion),
         TXN_TEST(markers_are_retried_until_written_or_the_topic_is_gone),
         TXN_TEST(a_partition_with_a_later_epoch_does_not_block_the_transactional_id),
