@@ -8,7 +8,8 @@
 #include "core/metadata/min_isr.h"
 #include "core/protocol/gen/errors.h"
 
-#define DEFAULT_LAG_MS 30000 // replica.lag.time.max.ms
+#define DEFAULT_LAG_MS 30000      // replica.lag.time.max.ms
+#define RECENT_FETCHES_PER_LAG 10 // a fetch is recent for 3 s by default
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
 {
@@ -396,6 +397,26 @@ bool partition_state_set_min_isr(struct partition_state *s, int32_t min_isr, tim
     return advance_high_watermark(s, now);
 }
 
+// The backlog is what a follower must copy beyond the high watermark before it is in sync: the records that
+// were acknowledged with acks=1, and the whole log while the minimum keeps the high watermark from moving.
+// Appends that wait for acks=all are no part of it, since there may always be more of them than a fetch
+// holds.
+static log_offset backlog_end(const struct partition_state *s)
+{
+    return partition_state_under_min_isr(s) || s->lease.early_end > s->log_end ? s->log_end
+                                                                               : s->lease.early_end;
+}
+
+// Under steady load the backlog grows between any two fetches, and a follower would never reach its end. So
+// it is enough to have what was there at the fetch before, if that was recent.
+static bool has_backlog(const struct partition_state *s, const struct replica_progress *o, log_offset offset,
+                        time_ms now)
+{
+    bool recent =
+        o->leader_end_at_fetch >= 0 && now - o->last_fetch_ms <= s->lag_ms_max / RECENT_FETCHES_PER_LAG;
+    return offset >= backlog_end(s) || (recent && offset >= o->backlog_at_fetch);
+}
+
 bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epoch epoch, log_offset offset,
                              log_offset follower_log_start, time_ms now)
 {
@@ -416,6 +437,8 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
     }
     copy_timer_reached(&o->timer, offset, s->log_end, now);
     o->disk_full = o->disk_full && offset == o->log_end;
+    o->lacks_backlog = !has_backlog(s, o, offset, now);
+    o->backlog_at_fetch = backlog_end(s);
     o->epoch = epoch;
     o->log_end = offset;
     o->log_start = follower_log_start;
@@ -510,7 +533,8 @@ bool partition_state_may_expand(const struct partition_state *s, broker_id id)
     return s->role == REPLICA_LEADER && o != NULL && s->isr_change == ISR_SETTLED &&
            !partition_state_in_isr(s, id) && o->eligible && !is_kept_out(s, o) &&
            (o->epoch == -1 || o->epoch == o->registered_epoch) && o->log_end >= s->high_watermark &&
-           o->log_end >= s->epoch_start && (o->log_start < 0 || o->log_start >= s->log_start);
+           o->log_end >= s->epoch_start && !o->lacks_backlog &&
+           (o->log_start < 0 || o->log_start >= s->log_start);
 }
 
 int32_t partition_state_shrunk_isr(const struct partition_state *s, time_ms now, int64_t lag_ms,

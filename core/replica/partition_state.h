@@ -31,11 +31,13 @@ struct replica_progress {
     bool eligible;                  // unfenced and not in controlled shutdown, by the newest image
     bool kept_pace;                 // the follower has caught up since it was last fenced or restarted
     bool disk_full;                 // the follower could not write what follows `log_end`
+    bool lacks_backlog;             // at its last fetch
     broker_epoch epoch;             // broker epoch in its last fetch; -1 unknown
     broker_epoch registered_epoch;  // broker epoch in the newest image; -1 unknown
     log_offset log_end;             // offset of its last fetch; -1 unknown
     log_offset log_start;           // log start in its last fetch; -1 unknown
     log_offset leader_end_at_fetch; // our log end when it last fetched
+    log_offset backlog_at_fetch;    // where our backlog ended then
     time_ms last_fetch_ms;          // when it last fetched; 0 never in this epoch
     time_ms caught_up_ms; // last time it had all that was there at its fetch before; 0 never in this epoch
     struct follower_standing standing;      // by the failure detector
@@ -171,8 +173,9 @@ void partition_state_committed(struct partition_state *s, log_offset offset);
 bool partition_state_log_start(struct partition_state *s, log_offset log_start);
 
 // May this replica be proposed for the ISR now? (not in it, no proposal under way, eligible, epoch as
-// registered, log end at or past both the high watermark and the start of this leader epoch, log start not
-// below ours, not silent or full, not demoted or waiting after a removal for silence unless the ISR needs it)
+// registered, log end at or past both the high watermark and the start of this leader epoch, has the backlog,
+// log start not below ours, not silent or full, not demoted or waiting after a removal for silence unless the
+// ISR needs it)
 bool partition_state_may_expand(const struct partition_state *s, broker_id id);
 // Writes to `out` (room for isr_count) the ISR without those that have not caught up within lag_ms; answers
 // how many are left, isr_count when nobody is to go or a proposal is under way.

@@ -163,6 +163,7 @@ BUGS = [
     Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
+    Bug('joins-without-the-backlog', STATE, '!o->lacks_backlog &&', '', REPLICA_STATE),
     Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'p->env->settings->ack_lease.period_ms == 0', 'true', HALF_WORKING),
     Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', SILENT_BROKERS),
     Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),

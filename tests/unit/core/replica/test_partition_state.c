@@ -183,6 +183,52 @@ static void a_replica_below_the_high_watermark_may_not_join(void **unused)
     partition_state_fini(&s);
 }
 
+// The leader alone, below a minimum of 2, with a backlog from 100 to 1000.
+static struct partition_state leader_with_backlog(void)
+{
+    struct partition_state s = leader_with(all, 1);
+    (void)partition_state_set_min_isr(&s, 2, 1000);
+    (void)partition_state_appended(&s, 1000, 1001);
+    return s;
+}
+
+static void a_replica_joins_below_the_minimum_only_with_the_backlog(void **unused)
+{
+    struct partition_state s = leader_with_backlog();
+    (void)fetched(&s, 2, 100, 1002);
+    assert_false(partition_state_may_expand(&s, 2));
+    (void)fetched(&s, 2, 999, 1003);
+    assert_false(partition_state_may_expand(&s, 2));
+    (void)fetched(&s, 2, 1000, 1004);
+    assert_true(partition_state_may_expand(&s, 2));
+    partition_state_fini(&s);
+}
+
+static void a_replica_that_keeps_pace_joins_although_the_backlog_grows(void **unused)
+{
+    struct partition_state s = leader_with_backlog();
+    (void)fetched(&s, 2, 100, 1002);
+    (void)fetched(&s, 3, 100, 1002);
+    (void)partition_state_appended(&s, 1100, 1003);
+    (void)fetched(&s, 2, 1000, 1004);
+    assert_true(partition_state_may_expand(&s, 2));
+    (void)fetched(&s, 3, 1000, 1004 + LAG_MS / 2);
+    assert_false(partition_state_may_expand(&s, 3));
+    partition_state_fini(&s);
+}
+
+static void above_the_minimum_only_acknowledged_records_are_a_backlog(void **unused)
+{
+    struct partition_state s = leader_with(all, 2);
+    (void)partition_state_appended(&s, 1000, 1001);
+    s.lease.early_end = 500;
+    (void)fetched(&s, 3, 400, 1002);
+    assert_false(partition_state_may_expand(&s, 3));
+    (void)fetched(&s, 3, 500, 1003);
+    assert_true(partition_state_may_expand(&s, 3));
+    partition_state_fini(&s);
+}
+
 static void a_pending_shrink_keeps_the_committed_isr(void **unused)
 {
     (void)unused;
@@ -410,6 +456,9 @@ TEST_GROUP("partition_state")
         cmocka_unit_test(a_fenced_replica_outside_the_isr_does_not_hold_the_high_watermark),
         cmocka_unit_test(a_pending_expansion_counts_before_it_is_committed),
         cmocka_unit_test(a_replica_below_the_high_watermark_may_not_join),
+        cmocka_unit_test(a_replica_joins_below_the_minimum_only_with_the_backlog),
+        cmocka_unit_test(a_replica_that_keeps_pace_joins_although_the_backlog_grows),
+        cmocka_unit_test(above_the_minimum_only_acknowledged_records_are_a_backlog),
         cmocka_unit_test(a_pending_shrink_keeps_the_committed_isr),
         cmocka_unit_test(a_committed_shrink_lets_the_high_watermark_go_on),
         cmocka_unit_test(a_follower_that_keeps_pace_under_load_is_not_dropped),
