@@ -208,6 +208,9 @@ void controller_alter_partition(struct controller *c, const struct kp_alter_part
 // answered.
 void controller_elect_leaders(struct controller *c, const struct kp_elect_leaders_request *in,
                               struct kp_elect_leaders_response *out, struct record_list *records);
+// Whether a preferred election that `out` reports as a success still waits for its hand-over. One that has
+// failed becomes a refusal, and so do those that wait if they are `overdue`.
+bool controller_await_elections(struct controller *c, struct kp_elect_leaders_response *out, bool overdue);
 // Moves leaders back to the preferred replicas of brokers that are out of balance by more than the limit, at
 // most CONTROLLER_ELECTIONS_MAX. True: there is more to do, call again soon.
 bool controller_balance_leaders(struct controller *c, struct record_list *records);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
+#include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/moves/reassignment.h"
@@ -45,7 +46,7 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
     return leader;
 }
 
-// A leader that has a damaged log names another in-sync replica to lead.
+// A leader that gives way names another in-sync replica to lead.
 static bool is_hand_over(const struct image_partition *p, const proposal *in, const struct proposed *isr)
 {
     return kp_tag_get_proposal_flags(&in->unknown_tags).hand_over && isr->count == 1 &&
@@ -60,14 +61,15 @@ static bool eligible(const struct controller *c, const struct image_partition *p
            image_broker_dir_online(b, partition_directory_of(p, id));
 }
 
-// A successor with a greater handicap would only hand the partition back. Leaders of release 0.2.0 also ask
-// when their followers are silent; their heartbeats say the same, and leader_fitness.h decides.
+// A successor with a greater handicap would only hand the partition back, unless we have named it. Leaders of
+// release 0.2.0 also ask when their followers are silent; their heartbeats say the same, and leader_fitness.h
+// decides.
 static bool may_take_over(struct controller *c, const struct image_topic *t, const proposal *in, broker_id id)
 {
     struct partition_change b;
     partition_change__init(&b, c, t, in->partition_index, topic_partition(t, in->partition_index));
     return !kp_tag_get_proposal_flags(&in->unknown_tags).heard_within &&
-           leader_fitness_handicap(&b, id) <= leader_fitness_handicap(&b, b.p->leader);
+           (id == b.successor || leader_fitness_handicap(&b, id) <= leader_fitness_handicap(&b, b.p->leader));
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,
@@ -136,6 +138,21 @@ static void take_intact_report(struct controller *c, broker_id sender, const str
     (void)partition_change__finish(&b, records);
 }
 
+// Keeps the replicas outside the new ISR out of the ELR.
+static void disqualify_others(struct partition_change *b)
+{
+    struct broker_list others = broker_list_minus(b->c->arena, BROKER_LIST(b, replicas), BROKER_LIST(b, isr));
+    BROKER_LIST_STORE(b, unclean, others);
+}
+
+static void note_take_over(struct controller *c, broker_id id, const struct record_list *records)
+{
+    struct controller_session *session =
+        controller_session_of(c->sessions, id, image_broker(c->image, id)->epoch);
+    session->took_over_offset = c->next_offset + records->count - 1;
+    session->took_over = c->now;
+}
+
 static void alter(struct controller *c, broker_id leader, const struct image_topic *t, const proposal *in,
                   int16_t version, verdict *out, struct record_list *records)
 {
@@ -155,17 +172,18 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
     out->error_code = (int16_t)err;
     if (err != KE_NONE)
         return;
-    if (is_hand_over(p, in, &isr)) {
-        partition_change__set_leader(c, partition_change__add_record(c, t, in->partition_index, records),
-                                     isr.ids[0]);
-        out->error_code = KE_NEW_LEADER_ELECTED;
-        return;
-    }
     struct partition_change b;
     partition_change__init(&b, c, t, in->partition_index, p);
-    partition_change__set_isr(&b, isr.ids, isr.count);
+    if (is_hand_over(p, in, &isr))
+        b.takes_over = isr.ids[0];
+    else
+        partition_change__set_isr(&b, isr.ids, isr.count);
+    if (kp_tag_get_proposal_flags(&in->unknown_tags).disqualifies)
+        disqualify_others(&b);
     b.recovery = in->leader_recovery_state;
     bool changed = partition_change__finish(&b, records);
+    if (b.takes_over != LEADER_NONE)
+        note_take_over(c, b.takes_over, records);
     answer(c, p, changed ? &records->items[records->count - 1].body.partition_change : NULL, out);
     // The change is made, but the asker does not lead any more and must not act on it.
     if (out->leader_id != leader)

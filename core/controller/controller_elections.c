@@ -111,7 +111,7 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
             c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
             "The preferred replica %d is demoted, or has a full disk or a broken link to the others.",
             partition_preferred(p));
-    if (!partition_change__finish(&b, records))
+    if (!partition_change__finish(&b, records) && b.successor != partition_preferred(p))
         return controller__refuse(c, KE_ELIGIBLE_LEADERS_NOT_AVAILABLE, "No replica is available to lead.");
     return NO_REFUSAL;
 }
@@ -248,6 +248,41 @@ void controller_elect_leaders(struct controller *c, const struct kp_elect_leader
         elect_list(c, in, out, records);
     else
         elect_all(c, in->election_type, out, records);
+}
+
+static struct refusal election_outcome(struct controller *c, const struct image_partition *p, bool overdue)
+{
+    if (!p)
+        return controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION, "There is no such topic or partition.");
+    broker_id preferred = partition_preferred(p);
+    if (p->leader == preferred || (partition_successor(p) == preferred && !overdue))
+        return NO_REFUSAL;
+    if (partition_successor(p) == preferred)
+        return controller__refuse(
+            c, KE_REQUEST_TIMED_OUT,
+            "The preferred replica %d will lead once it has copied all acknowledged records.", preferred);
+    return controller__refuse(c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
+                              "The preferred replica %d is not in sync or not available.", preferred);
+}
+
+bool controller_await_elections(struct controller *c, struct kp_elect_leaders_response *out, bool overdue)
+{
+    bool waits = false;
+    for (int32_t i = 0; i < out->replica_election_results_count; i++) {
+        const topic_result *topic = &out->replica_election_results[i];
+        const struct image_topic *t = image_topic_named(c->image, topic->topic);
+        for (int32_t k = 0; k < topic->partition_result_count; k++) {
+            partition_result *r = &topic->partition_result[k];
+            if (r->error_code != KE_NONE)
+                continue;
+            const struct image_partition *p = t ? topic_partition(t, r->partition_id) : NULL;
+            struct refusal no = election_outcome(c, p, overdue);
+            r->error_code = (int16_t)no.code;
+            r->error_message = no.text;
+            waits |= no.code == KE_NONE && p->leader != partition_preferred(p);
+        }
+    }
+    return waits;
 }
 
 // ---- periodic

@@ -23,6 +23,8 @@
 #define EXPIRY_RECORDS                                                                                       \
     4000 // further brokers wait for the next tick, so that a lost zone does not pause the loop
 
+#define TAKE_OVER_US 2000000 // for a stopping broker to learn of a hand-over to it
+
 enum state { FENCED, UNFENCED, CONTROLLED_SHUTDOWN, SHUTDOWN_NOW };
 
 static enum state state_of(const struct image_broker *b)
@@ -45,6 +47,14 @@ static log_offset lowest_active_offset(struct controller *c)
     return lowest;
 }
 
+// When two brokers stop together, one may hand a partition to the other after that one has reviewed its
+// leaders. Moving it on at once could elect a replica that lacks acknowledged records.
+static bool has_missed_a_hand_over(const struct controller *c, const struct controller_session *session)
+{
+    return session->took_over != 0 && c->now < session->took_over + TAKE_OVER_US &&
+           session->metadata_offset < session->took_over_offset;
+}
+
 static enum state next_state(struct controller *c, const struct image_broker *b,
                              const struct kp_broker_heartbeat_request *in,
                              const struct controller_session *session)
@@ -61,7 +71,7 @@ static enum state next_state(struct controller *c, const struct image_broker *b,
     case UNFENCED:
         if (in->want_fence)
             return in->want_shut_down ? SHUTDOWN_NOW : FENCED;
-        if (!in->want_shut_down)
+        if (!in->want_shut_down || has_missed_a_hand_over(c, session))
             return UNFENCED;
         return leads ? CONTROLLED_SHUTDOWN : SHUTDOWN_NOW;
     case CONTROLLED_SHUTDOWN:

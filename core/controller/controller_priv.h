@@ -92,7 +92,7 @@ struct refusal controller__check_factor(struct controller *c, int32_t factor);
 // ----------------------------------------------------------------------
 enum election {
     ELECTION_ONLINE,    // any replica that is in sync
-    ELECTION_PREFERRED, // the preferred one if it is in sync, else leave it
+    ELECTION_PREFERRED, // the preferred one if it is in sync, else leave it; by a hand-over if possible
     ELECTION_UNCLEAN    // any in sync, else any that is alive
 };
 struct placed_copy {
@@ -114,6 +114,8 @@ struct partition_change {
     broker_id removed;               // broker that must not lead now; -1 none
     broker_id added;                 // broker that may lead although the image does not say so; -1 none
     broker_id candidate;             // the election's choice before a comparison of logs; -1 none
+    broker_id successor;             // target: whom the leader is asked to hand over to; -1 none
+    broker_id takes_over;            // a member of the ISR that leads with this change; -1 none
     broker_id *unclean;              // brokers that may have lost records: kept out of the ELR
     int32_t unclean_count;           // of them
     broker_id *replicas, *isr, *elr, *last_elr, *removing, *adding; // targets, in the arena
@@ -132,6 +134,8 @@ void partition_change__set_directory(struct partition_change *b, broker_id id, s
 // Whether the broker may lead the partition: registered, unfenced, not shutting down, directory online, not
 // `removed`.
 bool partition_change__acceptable(const struct partition_change *b, broker_id id);
+// Whether a planned change of leader only names a successor, and leaves the rest to the leader.
+bool partition_change__asks_leader(const struct partition_change *b);
 // Adds a change that only raises the partition epoch so far.
 struct kp_partition_change_record *partition_change__add_record(struct controller *c,
                                                                 const struct image_topic *t,

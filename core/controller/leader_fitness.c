@@ -71,12 +71,24 @@ static bool may_succeed(struct controller *c, const struct image_walk *w, const 
            silent_brokers_is_responsive(c, b);
 }
 
+// A leader with a fault is replaced at once, and a demoted one takes part (core/replica/hand_over.h). A slow
+// one may learn of that request late, so it is not asked if it has lately acknowledged nothing early.
+// Before release 0.7.0 that holds for every demoted leader, and the others give way unasked.
+static bool is_replaced_at_once(struct controller *c, broker_id leader, enum handicap handicap)
+{
+    if (handicap >= HANDICAP_CANNOT_DIAL)
+        return true;
+    return demotion_may_hand_over(&session_of(c, image_broker(c->image, leader))->pace) &&
+           (handicap == (enum handicap)DEMOTION_SLOW ||
+            !release_cluster_can(c->image, CAPABILITY_HAND_OVER, NULL));
+}
+
 static broker_id find_successor(struct controller *c, const struct image_walk *w)
 {
     const struct image_partition *p = w->partition;
     enum handicap least = handicap_of(c, w->topic, p, p->leader, LEADER_NONE);
-    if (least > HANDICAP_NONE && least < HANDICAP_CANNOT_DIAL &&
-        !demotion_may_hand_over(&session_of(c, image_broker(c->image, p->leader))->pace))
+    if (least > HANDICAP_NONE && !is_replaced_at_once(c, p->leader, least) &&
+        (partition_successor(p) != LEADER_NONE || !release_cluster_can(c->image, CAPABILITY_HAND_OVER, NULL)))
         return LEADER_NONE;
     broker_id successor = LEADER_NONE;
     for (int32_t i = 0; i < p->replicas_count && least > HANDICAP_NONE; i++) {
@@ -200,8 +212,14 @@ void leader_fitness_hand_over(struct controller *c, broker_id id, struct record_
     struct image_walk w = {0};
     while (records->count < CONTROLLER_RECORDS_MAX && image_walk_next(c->image, IMAGE_SET_LEADER, id, &w)) {
         broker_id successor = find_successor(c, &w);
-        if (successor != LEADER_NONE)
-            partition_change__set_leader(c, partition_change__add_record(c, w.topic, w.index, records),
-                                         successor);
+        if (successor == LEADER_NONE)
+            continue;
+        struct partition_change b;
+        partition_change__init(&b, c, w.topic, w.index, w.partition);
+        if (is_replaced_at_once(c, id, leader_fitness_handicap(&b, id)))
+            b.takes_over = successor;
+        else
+            b.successor = successor;
+        (void)partition_change__finish(&b, records);
     }
 }

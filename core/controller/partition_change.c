@@ -10,6 +10,9 @@
 // in an unclean election. Where no replica is known to hold every record, a comparison of the logs
 // (best_log.h) may overrule or delay all this, and the election is stored as a loss (losses.h). After a power
 // cut, that comparison may also put a longer log in the place of an eligible one.
+//
+// A preferred election, and the end of a move that removes the leader, only name a successor (successor.h).
+// The leader's proposal then brings the change.
 #include <limits.h>
 
 #include "core/base/broker_list.h"
@@ -24,6 +27,7 @@
 #include "core/controller/predecessor.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
+#include "core/metadata/successor.h"
 #include "core/metadata/unclean_epoch.h"
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
@@ -52,7 +56,8 @@ void partition_change__init(struct partition_change *b, struct controller *c, co
                             partition_id index, const struct image_partition *p)
 {
     *b = (struct partition_change){.c = c, .topic = t, .p = p, .index = index, .recovery = p->recovery};
-    b->removed = b->added = b->candidate = LEADER_NONE;
+    b->removed = b->added = b->candidate = b->takes_over = LEADER_NONE;
+    b->successor = partition_successor(p);
     b->zk_epoch_bump = controller__mv(c)->level < METADATA_VERSION_NO_EPOCH_BUMP_ON_SHRINK;
     b->election = controller__unclean_allowed(c, t) ? ELECTION_UNCLEAN : ELECTION_ONLINE;
     b->replicas = list_copy(b, partition_replicas(p), b->replicas_count = p->replicas_count);
@@ -259,14 +264,29 @@ static broker_id last_resort(const struct partition_change *b)
     return LEADER_NONE;
 }
 
+bool partition_change__asks_leader(const struct partition_change *b)
+{
+    return release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL);
+}
+
+static broker_id elect_preferred(struct partition_change *b)
+{
+    if (!valid_leader(b, b->p->leader) || !partition_change__asks_leader(b))
+        return b->replicas[0];
+    b->successor = b->replicas[0];
+    return b->p->leader;
+}
+
 // The leader among the replicas that hold every committed record. False: none of them can lead.
 static bool elect_whole(struct partition_change *b, broker_id *out)
 {
     if (b->deposes)
         *out = LEADER_NONE;
+    else if (contains(b->isr, b->isr_count, b->takes_over))
+        *out = b->takes_over;
     else if (b->election == ELECTION_PREFERRED && b->p->leader != LEADER_NONE &&
              fittest_valid(b) == b->replicas[0])
-        *out = b->replicas[0];
+        *out = elect_preferred(b);
     else if (valid_leader(b, b->p->leader))
         *out = b->p->leader;
     else if ((b->candidate = fittest_valid(b)) != LEADER_NONE)
@@ -387,6 +407,18 @@ static bool needs_a_removed_replica(const struct partition_change *b, int32_t st
     return has_records && staying < controller__min_isr(b->c, b->topic);
 }
 
+// Names a successor among the replicas that stay, if the reassignment removes a leader that can hand over.
+static bool awaits_hand_over(struct partition_change *b, const struct partition_change *completed)
+{
+    broker_id leader = b->takes_over != LEADER_NONE ? b->takes_over : b->p->leader;
+    if (b->deposes || !contains(b->removing, b->removing_count, leader) || !valid_leader(b, leader) ||
+        !partition_change__asks_leader(b))
+        return false;
+    if (!valid_leader(completed, b->successor))
+        b->successor = fittest_valid(completed);
+    return b->successor != LEADER_NONE;
+}
+
 // Done when every new target replica is in the ISR and at least one target replica is. All of them must be if
 // the number of replicas shrinks, or if a cancellation would take away one that is needed. A new replica has
 // just copied and checked every batch. Without one, a replica that stays must have verified its log, or the
@@ -416,11 +448,14 @@ static void complete_reassignment(struct partition_change *b)
             return;
     if (!copies && !b->intact && release_cluster_can(b->c->image, CAPABILITY_SHRINK_CHECK, NULL))
         return;
-    b->isr = isr;
-    b->isr_count = isr_count;
-    b->replicas = replicas;
-    b->replicas_count = replicas_count;
-    b->removing_count = b->adding_count = 0;
+    struct partition_change completed = *b;
+    completed.isr = isr;
+    completed.isr_count = isr_count;
+    completed.replicas = replicas;
+    completed.replicas_count = replicas_count;
+    completed.removing_count = completed.adding_count = 0;
+    if (!awaits_hand_over(b, &completed))
+        *b = completed;
 }
 
 static bool lost_a_replica(const struct partition_change *b)
@@ -501,6 +536,22 @@ static void write_lists(struct partition_change *b, struct kp_partition_change_r
     write_directories(b, r, replicas);
 }
 
+// A request to hand over ends with the leader that it was made to, and when the successor may not lead. Only
+// a leader that a reassignment is to remove gets one with its election. True: the record changes it.
+static bool write_successor(struct partition_change *b, struct kp_partition_change_record *r,
+                            broker_id elected)
+{
+    broker_id leader = elected == LEADER_NO_CHANGE ? b->p->leader : elected;
+    bool stays = leader == b->p->leader;
+    if (b->successor == leader || !valid_leader(b, b->successor) ||
+        !(stays || contains(b->removing, b->removing_count, leader)))
+        b->successor = LEADER_NONE;
+    if (b->successor == (stays ? partition_successor(b->p) : LEADER_NONE))
+        return false;
+    successor_add(&r->unknown_tags, b->successor, b->c->arena);
+    return true;
+}
+
 // Nobody checks a single replica for losses, so it is in doubt when it gets its first follower.
 static bool may_lack_records(const struct partition_change *b, broker_id leader)
 {
@@ -572,13 +623,14 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     // A new leader epoch would void the marks of lost logs.
     if (leader == LEADER_NO_CHANGE && bump && !log_marks_exist(b->c->image, b->topic, b->index))
         leader = b->p->leader;
+    bool asks = write_successor(b, r, leader);
     partition_change__set_leader(b->c, r, leader);
     write_lists(b, r);
     bool replaced = replaces_isr(b);
     if ((replaced || may_lack_records(b, r->leader)) && autopilot_keeps_notes(b->c->image))
         unclean_epoch_add(&r->unknown_tags, b->p->epoch + (replaced || r->leader != LEADER_NO_CHANGE),
                           b->c->arena);
-    bool changes = r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||
+    bool changes = asks || r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||
                    r->adding_replicas || r->eligible_leader_replicas || r->last_known_elr || r->directories ||
                    r->leader_recovery_state != -1;
     if (!changes)

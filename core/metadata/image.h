@@ -121,6 +121,7 @@ struct image_partition {
     uint16_t adding_count;   // replicas that a reassignment brings
     uint16_t elr_count;      // eligible leader replicas
     uint16_t last_elr_count; // last known eligible leader replicas
+    uint16_t successor;      // its place among the replicas, from 1; 0 none. See partition_successor
     int8_t recovery;         // RECOVERY_RECOVERED or RECOVERY_RECOVERING
     uint8_t dirs;            // enum partition_dirs
     broker_id ids[];         // see above
@@ -129,6 +130,11 @@ struct image_partition {
 static inline const broker_id *partition_replicas(const struct image_partition *p)
 {
     return p->ids;
+}
+// The replica that the leader is asked to hand over to (successor.h), or LEADER_NONE.
+static inline broker_id partition_successor(const struct image_partition *p)
+{
+    return p->successor > 0 ? p->ids[p->successor - 1] : LEADER_NONE;
 }
 static inline const broker_id *partition_isr(const struct image_partition *p)
 {

@@ -129,6 +129,14 @@ static uint16_t count_of(int32_t count)
     return count > 0 ? (uint16_t)count : 0;
 }
 
+static uint16_t place_of_successor(const struct partition_draft *d)
+{
+    for (int32_t i = 0; i < d->replicas_count; i++)
+        if (d->replicas[i] == d->successor && d->successor != d->leader)
+            return (uint16_t)(i + 1);
+    return 0;
+}
+
 int partition__build(const struct partition_draft *d, struct image_partition **out, struct errmsg *msg)
 {
     int err = check(d, msg);
@@ -146,6 +154,7 @@ int partition__build(const struct partition_draft *d, struct image_partition **o
         .adding_count = count_of(d->adding_count),
         .elr_count = count_of(d->elr_count),
         .last_elr_count = count_of(d->last_elr_count),
+        .successor = place_of_successor(d),
         .recovery = d->recovery,
         .dirs = (uint8_t)dirs_kind(d),
     };

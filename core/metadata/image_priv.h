@@ -120,7 +120,8 @@ struct partition_draft {
     int32_t replicas_count, isr_count, removing_count, adding_count, elr_count, last_elr_count,
         directories_count;
     broker_id leader;           // as in image_partition
-    leader_epoch epoch;         // "
+    broker_id successor;        // an id; one that is no follower counts as none
+    leader_epoch epoch;         // as in image_partition
     int32_t partition_epoch;    // "
     leader_epoch unclean_epoch; // "
     leader_epoch vouched_after; // "

@@ -71,6 +71,7 @@ enum capability {
     CAPABILITY_AUTOPILOT_NOTES, // stored absences, healing in any plan or broker; stock nodes lack it too
     CAPABILITY_LARGE_CLUSTERS,  // a broker names all that it misses, keeps its own plots; stock nodes lack it
     CAPABILITY_DEMOTION,        // leaders time their followers, and obey demotions; stock nodes lack it too
+    CAPABILITY_HAND_OVER,       // a leader gives way to a named successor; stock nodes lack it too
     CAPABILITY_HISTORY,         // what is deleted is kept for an undo; stock nodes lack it too
     CAPABILITY_LINKED_SEEDS,    // seeds keep their epochs; keepers tell expiry and worth; stock nodes lack it
                                 // too

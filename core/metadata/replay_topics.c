@@ -4,6 +4,7 @@
 #include "core/metadata/mirror/mirrors.h"
 
 #include "core/base/mem.h"
+#include "core/metadata/successor.h"
 #include "core/metadata/unclean_epoch.h"
 
 int replay__topic(struct image *img, const struct kp_topic_record *r, struct errmsg *msg)
@@ -111,6 +112,7 @@ int replay__partition(struct image *img, const struct kp_partition_record *r, in
         .last_elr_count = known_leaders(r->last_known_elr, r->last_known_elr_count),
         .directories_count = r->directories_count,
         .leader = r->leader,
+        .successor = successor_of(&r->unknown_tags, LEADER_NONE),
         .epoch = r->leader_epoch,
         .partition_epoch = r->partition_epoch,
         .unclean_epoch = unclean_epoch_of(&r->unknown_tags, -1),
@@ -142,6 +144,7 @@ static void draft_of(const struct image_partition *p, struct partition_draft *d)
         .elr_count = p->elr_count,
         .last_elr_count = p->last_elr_count,
         .leader = p->leader,
+        .successor = partition_successor(p),
         .epoch = p->epoch,
         .partition_epoch = p->partition_epoch,
         .unclean_epoch = p->unclean_epoch,
@@ -193,6 +196,8 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
     set_list(&d.last_elr, &d.last_elr_count, r->last_known_elr,
              known_leaders(r->last_known_elr, r->last_known_elr_count));
     if (r->leader != LEADER_NO_CHANGE) {
+        if (r->leader != d.leader)
+            d.successor = LEADER_NONE;
         d.leader = r->leader;
         d.epoch++;
         if (!kp_tag_has(&r->unknown_tags, KP_TAG_VOUCHED))
@@ -201,6 +206,7 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
     if (r->leader_recovery_state != -1)
         d.recovery = r->leader_recovery_state;
     d.unclean_epoch = unclean_epoch_of(&r->unknown_tags, d.unclean_epoch);
+    d.successor = successor_of(&r->unknown_tags, d.successor);
     d.partition_epoch++;
     struct uuid *kept = NULL;
     if (r->directories_count > 0) {

@@ -13,6 +13,7 @@
 #include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/successor.h"
 #include "core/metadata/unclean_epoch.h"
 
 enum phase {
@@ -306,6 +307,8 @@ static bool next_topic(struct image_snapshot *s, struct arena *arena, struct met
         const struct image_partition *p = imap_next(&t->partitions, (uint64_t)(s->inner - 1), &index);
         if (p) {
             metadata_record_init(out, METADATA_PARTITION, s->mv->partition);
+            if (partition_successor(p) != LEADER_NONE)
+                successor_add(&out->body.partition.unknown_tags, partition_successor(p), arena);
             vouched_after_add(&out->body.partition.unknown_tags, p->vouched_after, p->epoch, arena);
             image_partition_record(t, (partition_id)index, s->mv->partition, arena, &out->body.partition);
             s->inner = (int64_t)index + 2;

@@ -215,14 +215,16 @@ log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags)
     return value.len < sizeof(log_offset) ? 0 : (log_offset)bytes_load_be64(value.data);
 }
 
-// KP_TAG_INTACT, KP_TAG_HAND_OVER and KP_TAG_REPEATED_PROPOSAL. Each is set whatever its value, and so is
-// KP_TAG_HEARD_WITHIN, in which release 0.2.0 sends an int32.
+// KP_TAG_DISQUALIFIES, KP_TAG_INTACT, KP_TAG_HAND_OVER and KP_TAG_REPEATED_PROPOSAL. Each is set whatever its
+// value, and so is KP_TAG_HEARD_WITHIN, in which release 0.2.0 sends an int32.
 //   0  int8  1
 #define PROPOSAL_FLAG SLICE_LIT("\1")
 
 void kp_tag_add_proposal_flags(struct kp_unknown_tags *tags, struct kp_proposal_flags flags,
                                struct arena *arena)
 {
+    if (flags.disqualifies)
+        kp_tag_add(tags, KP_TAG_DISQUALIFIES, PROPOSAL_FLAG, arena);
     if (flags.intact)
         kp_tag_add(tags, KP_TAG_INTACT, PROPOSAL_FLAG, arena);
     if (flags.hand_over)
@@ -236,7 +238,8 @@ struct kp_proposal_flags kp_tag_get_proposal_flags(const struct kp_unknown_tags 
     return (struct kp_proposal_flags){.repeated = kp_tag_has(tags, KP_TAG_REPEATED_PROPOSAL),
                                       .hand_over = kp_tag_has(tags, KP_TAG_HAND_OVER),
                                       .heard_within = kp_tag_has(tags, KP_TAG_HEARD_WITHIN),
-                                      .intact = kp_tag_has(tags, KP_TAG_INTACT)};
+                                      .intact = kp_tag_has(tags, KP_TAG_INTACT),
+                                      .disqualifies = kp_tag_has(tags, KP_TAG_DISQUALIFIES)};
 }
 
 // KP_TAG_CLEAN_MARKS, a list that is written even if it is empty:

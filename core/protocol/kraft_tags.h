@@ -172,11 +172,13 @@ log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags); // 0 if i
 #define KP_TAG_HAND_OVER 10002
 #define KP_TAG_HEARD_WITHIN 10003
 #define KP_TAG_INTACT 10020
+#define KP_TAG_DISQUALIFIES 10110
 struct kp_proposal_flags {
     bool repeated;     // an earlier copy of this proposal may still arrive
     bool hand_over;    // the one member of the proposed ISR is to lead, and the ISR stays as it is
     bool heard_within; // the hand-over is for silent followers; only release 0.2.0 writes it
     bool intact; // from any replica, with an empty ISR: it has verified its log, so a move may remove others
+    bool disqualifies; // replicas outside the new ISR lack acknowledged records, and must not be eligible
 };
 void kp_tag_add_proposal_flags(struct kp_unknown_tags *tags, struct kp_proposal_flags flags,
                                struct arena *arena);
@@ -286,6 +288,8 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 // PartitionRecord and PartitionChangeRecord: core/metadata/unclean_epoch.h.
 #define KP_TAG_UNCLEAN_EPOCH 10000
 #define KP_TAG_VOUCHED 10001
+// The same records: core/metadata/successor.h.
+#define KP_TAG_SUCCESSOR 10111
 
 // DescribeLogDirs response, per directory: one byte, the percentage to which moves fill its disk.
 #define KP_TAG_FILL_PERCENT 10014

@@ -11,9 +11,16 @@ log_offset ack_lease_replicated(const struct partition_state *s)
 {
     log_offset end = s->log_end;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
-        if (o->log_end < end && !o->standing.absent && partition_state_in_maximal_isr(s, o->id))
+        if (o->log_end < end &&
+            ((!o->standing.absent && partition_state_in_maximal_isr(s, o->id)) || hand_over_waits_for(s, o)))
             end = o->log_end;
     return end;
+}
+
+void ack_lease_acknowledged(struct partition_state *s, log_offset end)
+{
+    if (end > s->high_watermark && end > s->lease.early_end)
+        s->lease.early_end = end;
 }
 
 bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, time_ms now)

@@ -11,7 +11,7 @@
 //  - A doubt ends after a broker session, when Kafka's timeouts would replace the leader too. The detector
 //    counts that time for each peer, so all partitions wait it out together. If it still misses the peer,
 //    that is absent, and nothing waits for it.
-// A demoted leader gets no lease while a better follower is in sync, since that one is about to take over.
+// A leader that is about to give way gets no lease (hand_over.h).
 //
 // Pure. The clock may jump in either direction; that ends the lease.
 #ifndef KRAFT_REPLICA_ACK_LEASE_H
@@ -41,9 +41,11 @@ static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)
     return times.period_ms / 5;
 }
 
-// The offset below which every member of the ISR that is not absent has the records. Unlike the high
-// watermark, it also moves below min.insync.replicas.
+// The offset below which every member of the ISR that is not absent has the records, and so has each
+// replica that a hand-over waits for. Unlike the high watermark, it also moves below min.insync.replicas.
 log_offset ack_lease_replicated(const struct partition_state *s);
+// Records that acks=1 was answered for the records below `end`.
+void ack_lease_acknowledged(struct partition_state *s, log_offset end);
 // Whether the records up to the log end may be acknowledged. Call it after each append with acks=1.
 bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, time_ms now);
 // Grants the lease if the followers are slow. The followers' standings must be current.

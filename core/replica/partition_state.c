@@ -81,6 +81,7 @@ void partition_state_init(struct partition_state *s, broker_id self, log_offset 
                                   .epoch = -1,
                                   .partition_epoch = -1,
                                   .min_isr = 1,
+                                  .hand_over.successor = -1,
                                   .lag_ms_max = DEFAULT_LAG_MS,
                                   .epoch_start = -1,
                                   .log_start = log_start,
@@ -292,6 +293,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     if (!lead) {
         s->role = REPLICA_FOLLOWER;
         s->lease.early_end = 0;
+        s->hand_over.successor = -1;
         s->epoch_start = -1;
         mem_free(s->others);
         s->others = NULL;
@@ -408,13 +410,14 @@ static log_offset backlog_end(const struct partition_state *s)
 }
 
 // Under steady load the backlog grows between any two fetches, and a follower would never reach its end. So
-// it is enough to have what was there at the fetch before, if that was recent.
+// it is enough to have what was there at the fetch before, if that was recent. A stopping leader
+// makes no such allowance, since the controller may elect a new member at any moment.
 static bool has_backlog(const struct partition_state *s, const struct replica_progress *o, log_offset offset,
                         time_ms now)
 {
     bool recent =
         o->leader_end_at_fetch >= 0 && now - o->last_fetch_ms <= s->lag_ms_max / RECENT_FETCHES_PER_LAG;
-    return offset >= backlog_end(s) || (recent && offset >= o->backlog_at_fetch);
+    return offset >= backlog_end(s) || (recent && offset >= o->backlog_at_fetch && !s->hand_over.stopping);
 }
 
 bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epoch epoch, log_offset offset,

@@ -14,6 +14,7 @@
 #include "core/base/uuid.h"
 #include "core/replica/ack_lease.h"
 #include "core/replica/copy_timer.h"
+#include "core/replica/hand_over.h"
 #include "core/replica/isr_removal.h"
 
 #define PARTITION_STATE_REPLICAS_MAX                                                                         \
@@ -75,16 +76,17 @@ struct partition_state {
     int32_t pending_isr_count;
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
     int32_t others_count;
-    int32_t min_isr;              // min.insync.replicas of the topic
-    int32_t uncounted;            // replicas that do not count towards it (core/metadata/min_isr.h)
-    struct ack_lease lease;       // for acks=1
-    struct copy_timer sync_timer; // of our own disk, if the high watermark waits for it
-    log_offset epoch_start;       // log end when we became leader of `epoch`; -1 as follower
-    log_offset log_start;         // first offset that may be read
-    log_offset unchecked_start;   // the log start that was read from disk, until a leader confirms it; or 0
-    log_offset log_end;           // next offset to be written
-    log_offset unsynced_from;     // as leader: the high watermark waits there for our own disk; or INT64_MAX
-    log_offset high_watermark;    // what consumers may see ends here
+    int32_t min_isr;                   // min.insync.replicas of the topic
+    int32_t uncounted;                 // replicas that do not count towards it (core/metadata/min_isr.h)
+    struct ack_lease lease;            // for acks=1
+    struct leader_hand_over hand_over; // a planned change of leader
+    struct copy_timer sync_timer;      // of our own disk, if the high watermark waits for it
+    log_offset epoch_start;            // log end when we became leader of `epoch`; -1 as follower
+    log_offset log_start;              // first offset that may be read
+    log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
+    log_offset log_end;         // next offset to be written
+    log_offset unsynced_from;   // as leader: the high watermark waits there for our own disk; or INT64_MAX
+    log_offset high_watermark;  // what consumers may see ends here
 };
 
 // A member of a proposed ISR.

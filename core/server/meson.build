@@ -7,6 +7,7 @@ server_sources = files(
   'server_controller.c',
   'server_copies.c',
   'server_failover.c',
+  'server_hand_over.c',
   'server_identity.c',
   'server_isolation.c',
   'server_metadata.c',

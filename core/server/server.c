@@ -565,6 +565,7 @@ void server_free(struct server *s)
     controller_channel_free(s->isr_changes);
     pace_meter_free(s->pace);
     isr_proposals_free(s->proposals);
+    mem_free(s->stop_review);
     server_failover_free(s);
     log_reports_free(s->log_reports);
     load_reports_free(s->load_reports);

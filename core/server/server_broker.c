@@ -731,6 +731,7 @@ void server_broker_start(struct server *s)
                                       .list_full_dirs = list_full_dirs,
                                       .tag_pace = server_pace_tag,
                                       .answered = server_pace_answered,
+                                      .review_leaders = server_review_leaders,
                                       .stopped = on_left,
                                       .data = s};
     s->lifecycle = broker_lifecycle_start(&o);

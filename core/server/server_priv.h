@@ -109,6 +109,8 @@ struct server {
     struct pace_meter *pace;                                     // of the partitions it leads
     bool was_slow;                                               // by the last pace report
     struct isr_proposals *proposals;                             // of the partitions it leads
+    struct node_job stop_job;                                    // reviews its leaders while it stops
+    struct stop_review *stop_review;                             // owned; NULL before the first
     struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats
     struct metadata_follower *follower; // without the controller role, or while `cut_off` or `under_kafka`
@@ -192,6 +194,9 @@ uint32_t server_quotas_accept_delay(void *listener, unsigned pending); // for no
 // neither break the quorum nor block its own correction.
 void server_quotas_update(struct server *s, const struct image *image);
 void server_quotas_fini(struct server_quotas *q);
+
+// server_hand_over.c; on the broker loop
+void server_review_leaders(void *server, int64_t waited_ms); // broker_lifecycle_opts.review_leaders
 
 // server_pace.c; on the broker loop
 void server_pace_measured(void *server);

@@ -50,6 +50,7 @@ MISTAKES = 'tests/sim/runner/sim_run --quiet --jobs 1 --mistakes --faults-ms 300
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
+PLANNED = 'tests/sim/runner/sim_run --plan tests/sim/corpus/planned-changes-of-leader.plan'
 HALF_WORKING = 'tests/sim/runner/sim_run --plan tests/sim/corpus/leaders-that-half-work.plan'
 PAUSES = 'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 28 --seeds 13'
 SLOW = 'tests/sim/runner/sim_run --quiet --jobs 1 --slow --seed {}'  # modulo 11, the seed is a scenario of plan_slow.c
@@ -163,8 +164,11 @@ BUGS = [
     Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
+    Bug('election-without-hand-over', 'core/controller/partition_change.c', 'release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL)', 'false', PLANNED),
+    Bug('stop-without-hand-over', 'core/replica/hand_over.c', 'if (!any_is_behind)', 'if (true)', PLANNED),
+    Bug('hand-over-answers-early', 'core/server/partition/partition_isr.c', 'if (hand_over_holds_acks(s, now)) {', 'if (false) {', PLANNED),
     Bug('joins-without-the-backlog', STATE, '!o->lacks_backlog &&', '', REPLICA_STATE),
-    Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'p->env->settings->ack_lease.period_ms == 0', 'true', HALF_WORKING),
+    Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'times.period_ms == 0 ||', 'true ||', HALF_WORKING),
     Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', SILENT_BROKERS),
     Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),
     Bug('full-leader-stays', 'core/controller/leader_fitness.c', '|| is_on_full_disk(session, self, p)', '', HALF_WORKING),

@@ -88,6 +88,7 @@ void reassignment__start_sized(struct controller *c, const struct image_topic *t
     struct partition_change b;
     partition_change__init(&b, c, t, index, p);
     b.election = ELECTION_ONLINE;
+    b.successor = LEADER_NONE; // it was chosen for another assignment
     BROKER_LIST_STORE(&b, replicas, replicas);
     BROKER_LIST_STORE(&b, isr, broker_list_minus(c->arena, PARTITION_LIST(p, isr), dropped));
     BROKER_LIST_STORE(&b, adding, adding);

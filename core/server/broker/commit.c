@@ -7,6 +7,7 @@
 #include "core/server/partition/partition_query.h"
 
 #define LINGER_MS 20           // for a heartbeat and a commit of the controllers
+#define HOLD_TERM_MS 50        // without leases, when only a hand-over holds acks=1
 #define HOLD_TERMS_MIN 20      // Kafka ignores the timeout of acks=1, so a short one must not end a hold
 #define FILES_WAIT_MS_MIN 5000 // nor the wait for a disk that is merely busy
 
@@ -25,7 +26,8 @@ static void note_new_leader(struct commit_part *part)
 
 static uint32_t lease_term_ms(const struct commit *c)
 {
-    return ack_lease_term_ms(data_plane_of(&c->waiter)->loop->broker->settings.ack_lease);
+    struct ack_lease_times times = data_plane_of(&c->waiter)->loop->broker->settings.ack_lease;
+    return times.period_ms > 0 ? ack_lease_term_ms(times) : HOLD_TERM_MS;
 }
 
 static void lease_cb(struct node_timer *t)

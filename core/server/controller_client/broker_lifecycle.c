@@ -29,7 +29,18 @@
 #define SHUTDOWN_SILENCE_MS 3000 // a stopping broker that nobody answers goes by itself
 #define SHUTDOWN_MS_MAX 60000    // longest controlled shutdown
 
-enum lifecycle_state { LC_STARTING, LC_CATCHING_UP, LC_RUNNING, LC_STOPPING, LC_STOPPED };
+#define LAST_STEP_MS 5000 // for one review of the leaders, and for their proposals at the time limit
+
+enum lifecycle_state { LC_STARTING, LC_CATCHING_UP, LC_RUNNING, LC_HANDING_OVER, LC_STOPPING, LC_STOPPED };
+
+// The reviews of a stopping broker's leaders.
+struct leader_reviews {
+    struct node_timer timer;     // starts the next one
+    mono_us began;               // the one under way; 0 none
+    log_offset offset;           // `replayed` when the last one began
+    log_offset ready_offset;     // the leaders of this image are ready; INT64_MAX: no further review is made
+    enum stop_progress progress; // by the last one
+};
 
 struct broker_lifecycle {
     struct broker_lifecycle_opts opts;     // as given
@@ -51,6 +62,7 @@ struct broker_lifecycle {
     mono_us shutdown_started;              // for SHUTDOWN_MS_MAX
     mono_us heard;                         // last answer while stopping
     struct node_timer shutdown_timer;      // looks at the two
+    struct leader_reviews reviews;         // while stopping
     struct uuid offline[OFFLINE_DIRS_MAX]; // log directories that failed
     uint32_t offline_count;                // of them
     struct uuid *cordoned;                 // log directories; NULL before the first image
@@ -236,7 +248,9 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct a
     kp_broker_heartbeat_request_init(&q);
     q.broker_id = lc->opts.id;
     q.broker_epoch = lc->epoch;
-    q.current_metadata_offset = lc->replayed;
+    // The controller waits with the shutdown until this offset covers the hand-overs to this broker.
+    bool is_unreviewed = lc->state == LC_STOPPING && lc->reviews.ready_offset < lc->replayed;
+    q.current_metadata_offset = is_unreviewed ? lc->reviews.ready_offset : lc->replayed;
     q.want_fence = lc->wants_fence || lc->replayed < lc->epoch ||
                    (lc->state == LC_CATCHING_UP && !lc->opts.may_unfence(lc->opts.data));
     q.want_shut_down = lc->state == LC_STOPPING;
@@ -259,10 +273,33 @@ static void finish_shutdown(struct broker_lifecycle *lc)
     lc->state = LC_STOPPED;
     node_timer_stop(lc->opts.loop, &lc->timer);
     node_timer_stop(lc->opts.loop, &lc->shutdown_timer);
+    node_timer_stop(lc->opts.loop, &lc->reviews.timer);
     if (lc->in_flight)
         controller_channel_cancel(lc->opts.channel, &lc->request);
     lc->in_flight = false;
     lc->opts.stopped(lc->opts.data);
+}
+
+static void review_leaders(struct broker_lifecycle *lc)
+{
+    if (lc->reviews.began != 0)
+        return;
+    lc->reviews.began = node_now(lc->opts.loop);
+    lc->reviews.offset = lc->replayed;
+    lc->opts.review_leaders(lc->opts.data, (int64_t)(lc->reviews.began - lc->shutdown_started) / 1000);
+}
+
+static void ask_to_shut_down(struct broker_lifecycle *lc, log_offset ready_offset)
+{
+    lc->reviews.ready_offset = ready_offset;
+    if (lc->state == LC_STOPPING)
+        return;
+    lc->state = LC_STOPPING;
+    node_timer_stop(lc->opts.loop, &lc->reviews.timer);
+    if (lc->in_flight)
+        controller_channel_cancel(lc->opts.channel, &lc->request);
+    lc->in_flight = false;
+    next_request(lc);
 }
 
 static void note_served(struct broker_lifecycle *lc)
@@ -278,11 +315,22 @@ static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_hea
 {
     lc->heard = node_now(lc->opts.loop);
     lc->opts.answered(lc->opts.data, &a->unknown_tags);
+    if (lc->state >= LC_HANDING_OVER && a->should_shut_down) {
+        finish_shutdown(lc);
+        return;
+    }
+    if (lc->state == LC_HANDING_OVER && a->is_fenced) {
+        ask_to_shut_down(lc, INT64_MAX);
+        return;
+    }
+    if (lc->state == LC_HANDING_OVER) {
+        later(lc, lc->again ? 0 : RETRY_MS);
+        return;
+    }
     if (lc->state == LC_STOPPING) {
-        if (a->should_shut_down)
-            finish_shutdown(lc);
-        else
-            later(lc, STOPPING_MS);
+        if (lc->reviews.ready_offset < lc->replayed)
+            review_leaders(lc);
+        later(lc, STOPPING_MS);
         return;
     }
     if (a->is_fenced) {
@@ -309,12 +357,12 @@ static void heartbeat_refused(struct broker_lifecycle *lc, int16_t error)
 {
     log_warn(lc->opts.log, "lifecycle", "heartbeat was refused", "broker=%d epoch=%lld error=%s", lc->opts.id,
              (long long)lc->epoch, kafka_error_name(error));
-    if (lc->state == LC_STOPPING &&
+    if (lc->state >= LC_HANDING_OVER &&
         (error == KE_BROKER_ID_NOT_REGISTERED || error == KE_STALE_BROKER_EPOCH)) {
         finish_shutdown(lc);
         return;
     }
-    if (lc->state != LC_STOPPING && (error == KE_BROKER_ID_NOT_REGISTERED || error == KE_STALE_BROKER_EPOCH))
+    if (error == KE_BROKER_ID_NOT_REGISTERED || error == KE_STALE_BROKER_EPOCH)
         lc->state = LC_STARTING; // unregistered, or somebody else took the id meanwhile: register anew
     later(lc, RETRY_MS);
 }
@@ -370,14 +418,35 @@ static void timer_cb(struct node_timer *t)
     next_request(FROM(t, timer));
 }
 
+static void review_timer_cb(struct node_timer *t)
+{
+    review_leaders(FROM(t, reviews.timer));
+}
+
+static bool hand_over_is_overdue(const struct broker_lifecycle *lc, mono_us now)
+{
+    return now - lc->shutdown_started >= (mono_us)(HAND_OVER_STOP_MS + LAST_STEP_MS) * 1000 ||
+           (lc->reviews.began != 0 && now - lc->reviews.began >= (mono_us)LAST_STEP_MS * 1000);
+}
+
 // A stopping broker does not wait for ever: nobody answers (the last controller may be stopping too), or it
-// takes too long.
+// takes too long. Followers that are copying need no controller.
 static void shutdown_timer_cb(struct node_timer *t)
 {
     struct broker_lifecycle *lc = FROM(t, shutdown_timer);
     mono_us now = node_now(lc->opts.loop);
-    if (now - lc->heard >= (mono_us)SHUTDOWN_SILENCE_MS * 1000 ||
-        now - lc->shutdown_started >= (mono_us)SHUTDOWN_MS_MAX * 1000) {
+    bool hands_over = lc->state == LC_HANDING_OVER;
+    bool gives_up = (now - lc->heard >= (mono_us)SHUTDOWN_SILENCE_MS * 1000 &&
+                     !(hands_over && lc->reviews.progress == STOP_PROGRESS_COPYING)) ||
+                    now - lc->shutdown_started >= (mono_us)SHUTDOWN_MS_MAX * 1000;
+    if (hands_over && (gives_up || hand_over_is_overdue(lc, now))) {
+        log_warn(lc->opts.log, "lifecycle",
+                 "records that were written with acks=1 may be lost with this stop", "broker=%d",
+                 lc->opts.id);
+        if (!gives_up)
+            ask_to_shut_down(lc, INT64_MAX);
+    }
+    if (gives_up) {
         log_warn(lc->opts.log, "lifecycle", "stopping without a completed controlled shutdown", "broker=%d",
                  lc->opts.id);
         finish_shutdown(lc);
@@ -395,6 +464,7 @@ struct broker_lifecycle *broker_lifecycle_start(const struct broker_lifecycle_op
     lc->epoch = lc->replayed = -1;
     lc->timer.fire = timer_cb;
     lc->shutdown_timer.fire = shutdown_timer_cb;
+    lc->reviews.timer.fire = review_timer_cb;
     lc->started = node_now(opts->loop);
     next_request(lc);
     return lc;
@@ -410,7 +480,7 @@ void broker_lifecycle_replayed(struct broker_lifecycle *lc, log_offset offset)
 
 void broker_lifecycle_hurry(struct broker_lifecycle *lc)
 {
-    if (lc->state == LC_RUNNING || lc->state == LC_CATCHING_UP)
+    if (lc->state == LC_RUNNING || lc->state == LC_CATCHING_UP || lc->state == LC_HANDING_OVER)
         next_request(lc);
 }
 
@@ -461,18 +531,36 @@ bool broker_lifecycle_in_doubt(const struct broker_lifecycle *lc)
 
 void broker_lifecycle_shut_down(struct broker_lifecycle *lc)
 {
-    MUST(lc->state != LC_STOPPING && lc->state != LC_STOPPED);
+    MUST(lc->state < LC_HANDING_OVER);
     lc->heard = lc->shutdown_started = node_now(lc->opts.loop);
     if (lc->epoch < 0 || !lc->opts.controlled_shutdown) { // never registered: nothing to hand over
         finish_shutdown(lc);
         return;
     }
-    lc->state = LC_STOPPING;
-    if (lc->in_flight)
-        controller_channel_cancel(lc->opts.channel, &lc->request);
-    lc->in_flight = false;
-    next_request(lc);
+    if (lc->state == LC_RUNNING) {
+        lc->state = LC_HANDING_OVER;
+        review_leaders(lc);
+        later(lc, RETRY_MS);
+    } else {
+        ask_to_shut_down(lc, INT64_MAX);
+    }
     node_timer_start(lc->opts.loop, &lc->shutdown_timer, RETRY_MS);
+}
+
+// A review visits every partition, so the pauses between them grow with the wait.
+void broker_lifecycle_leaders_reviewed(struct broker_lifecycle *lc, enum stop_progress progress)
+{
+    lc->reviews.began = 0;
+    lc->reviews.progress = progress;
+    if (lc->state == LC_STOPPED || lc->reviews.ready_offset == INT64_MAX)
+        return;
+    if (progress == STOP_PROGRESS_DONE) {
+        ask_to_shut_down(lc, lc->reviews.offset);
+        return;
+    }
+    lc->state = LC_HANDING_OVER;
+    uint64_t pause_ms = 1 + (node_now(lc->opts.loop) - lc->shutdown_started) / 1000 / 8;
+    node_timer_start(lc->opts.loop, &lc->reviews.timer, pause_ms < RETRY_MS ? pause_ms : RETRY_MS);
 }
 
 void broker_lifecycle_free(struct broker_lifecycle *lc)
@@ -481,6 +569,7 @@ void broker_lifecycle_free(struct broker_lifecycle *lc)
         controller_channel_cancel(lc->opts.channel, &lc->request);
     node_timer_stop(lc->opts.loop, &lc->timer);
     node_timer_stop(lc->opts.loop, &lc->shutdown_timer);
+    node_timer_stop(lc->opts.loop, &lc->reviews.timer);
     mem_free(lc->cordoned);
     mem_free(lc);
 }

@@ -7,6 +7,9 @@
 //      +--- not registered any more (unregistered, or another epoch) ------------------------------+
 //   any --broker_lifecycle_shut_down--> STOPPING --controller lets go, or the time is over--> STOPPED
 //
+// A running broker gets there through HANDING_OVER, in which its leaders see to it that their successors have
+// all acknowledged records (core/replica/hand_over.h). It returns there if it is given a partition meanwhile.
+//
 // Belongs to the broker loop, so that a busy data path never looks dead. Failures of the line are the
 // channel's business; a registration that never succeeds ends the node
 // (initial.broker.registration.timeout.ms).
@@ -18,6 +21,7 @@
 #include "core/base/node.h"
 #include "core/base/uuid.h"
 #include "core/config/endpoint.h"
+#include "core/replica/hand_over.h"
 
 struct broker_lifecycle;
 struct controller_channel;
@@ -55,6 +59,8 @@ struct broker_lifecycle_opts {
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
     void (*stopped)(void *data);                        // controlled shutdown is over
+    // Starts a review of a stopping broker's leaders, which ends with broker_lifecycle_leaders_reviewed.
+    void (*review_leaders)(void *data, int64_t waited_ms);
     // A heartbeat has succeeded. One controller has accepted them all since that time.
     void (*served)(void *data, mono_us since);
     // Another process keeps the id, `for_good` even after it has stopped. May end the node.
@@ -83,6 +89,7 @@ broker_epoch broker_lifecycle_epoch(const struct broker_lifecycle *lc); // -1 be
 bool broker_lifecycle_in_doubt(const struct broker_lifecycle *lc);
 // Hands over leaderships and leaves; `stopped` comes once, also when nobody answers for a while.
 void broker_lifecycle_shut_down(struct broker_lifecycle *lc);
+void broker_lifecycle_leaders_reviewed(struct broker_lifecycle *lc, enum stop_progress progress);
 void broker_lifecycle_free(struct broker_lifecycle *lc); // after `stopped`, or with a failed node
 // The directories that heartbeats report as cordoned from now on (KIP-1066). Takes over `dirs` (mem_alloc).
 void broker_lifecycle_cordon(struct broker_lifecycle *lc, struct uuid *dirs, uint32_t count);

@@ -226,6 +226,8 @@ bool partition_hold_ack(struct partition *p, struct partition_ack *ack)
     if (waits) {
         ack->error = PARTITION_ACK_PENDING;
         list_add_tail(&p->held, &ack->link);
+    } else if (ack->error == KE_NONE) {
+        ack_lease_acknowledged(&p->state, ack->last_offset + 1);
     }
     mutex_unlock(&p->lock);
     return waits;
@@ -238,6 +240,7 @@ void partition_release_held_locked(struct partition *p, log_offset below, struct
     {
         struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
         if (ack->last_offset < below) {
+            ack_lease_acknowledged(&p->state, ack->last_offset + 1);
             end_ack(ack, KE_NONE, wl);
         }
     }

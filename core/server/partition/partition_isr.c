@@ -6,6 +6,8 @@
 #include "core/metadata/image.h"
 #include "core/server/partition/partition_priv.h"
 
+#define STOP_LOCK_WAIT_MS 1000
+
 static void send_proposal(struct partition *p)
 {
     const struct broker_env *env = p->env;
@@ -48,6 +50,25 @@ static void shrink(struct partition *p, const broker_id *isr, int32_t count, enu
     send_proposal(p);
 }
 
+// A hand-over is a proposal to shrink the ISR to the successor, so the high watermark waits for all members.
+static bool propose_successor(struct partition *p, broker_id successor)
+{
+    struct partition_state *s = &p->state;
+    if (s->isr_change != ISR_SETTLED || successor == s->self || !partition_state_in_isr(s, successor))
+        return false;
+    partition_state_propose_shrink(s, &successor, 1);
+    send_proposal(p);
+    return true;
+}
+
+// Nobody can copy from a leader that may not serve, so it has nothing to wait for.
+static void give_way_if_asked(struct partition *p)
+{
+    const struct partition_state *s = &p->state;
+    if (s->hand_over.successor >= 0)
+        (void)propose_successor(p, leads_others(p) ? hand_over_named_successor(s) : s->hand_over.successor);
+}
+
 static void remove_stuck(struct partition *p, time_ms now)
 {
     broker_id isr[PARTITION_STATE_REPLICAS_MAX];
@@ -78,6 +99,7 @@ static void reconsider(struct partition *p, time_ms now, struct wake_list *wl)
     update_standings(p);
     if (partition_state_refresh(s, now))
         partition_high_watermark_moved_locked(p, 0, wl);
+    give_way_if_asked(p);
     remove_stuck(p, now);
     for (int32_t i = 0; i < s->others_count; i++) {
         if (s->others[i].eligible && !partition_state_in_maximal_isr(s, s->others[i].id)) {
@@ -104,6 +126,7 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
         remove_stuck(p, now);
     if (!list_is_empty(&p->held))
         partition_release_held_locked(p, ack_lease_replicated(s), wl);
+    give_way_if_asked(p);
     if (partition_state_may_expand(s, args->replica)) {
         partition_state_propose_expand(s, args->replica);
         send_proposal(p);
@@ -115,8 +138,10 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
 {
     mutex_lock(&p->lock);
     const struct image_partition *assigned =
-        leads_others(p) || p->tier_resyncing ? image_partition(image, p->topic_id, p->index) : NULL;
-    if (assigned != NULL) {
+        p->state.others_count > 0 || p->tier_resyncing ? image_partition(image, p->topic_id, p->index) : NULL;
+    if (assigned != NULL && p->state.role == REPLICA_LEADER)
+        hand_over_ask(&p->state, partition_successor(assigned), now);
+    if (assigned != NULL && (leads_others(p) || p->tier_resyncing)) {
         const struct image_broker *self = image_broker(image, p->state.self);
         p->state.demotion = (uint8_t)demotion_of_replica(image, assigned, p->state.self);
         for (int32_t i = 0; i < p->state.others_count; i++) {
@@ -132,6 +157,7 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
         }
         reconsider(p, now, wl);
     }
+    give_way_if_asked(p);
     report_recovery(p);
     mutex_unlock(&p->lock);
 }
@@ -148,15 +174,6 @@ void partition_follower_is_full(struct partition *p, broker_id id, time_ms now, 
     mutex_unlock(&p->lock);
 }
 
-static bool is_handing_over(const struct partition_state *s)
-{
-    for (const struct replica_progress *o = s->others;
-         s->demotion != DEMOTION_NONE && o < s->others + s->others_count; o++)
-        if (o->demotion < s->demotion && partition_state_in_isr(s, o->id))
-            return true;
-    return false;
-}
-
 void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl)
 {
     struct partition_state *s = &p->state;
@@ -165,7 +182,7 @@ void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl
     if (leads_others(p)) {
         reconsider(p, now, wl);
         // A demoted leader is the likely reason of the lag, and needs a successor.
-        int64_t lag_ms = (int64_t)s->lag_ms_max * (is_handing_over(s) ? 2 : 1);
+        int64_t lag_ms = (int64_t)s->lag_ms_max * (hand_over_is_due_to_demotion(s) ? 2 : 1);
         shrink(p, isr, partition_state_shrunk_isr(s, now, lag_ms, isr), ISR_REMOVAL_LAG, now);
     }
     report_recovery(p);
@@ -175,11 +192,13 @@ void partition_review_isr(struct partition *p, time_ms now, struct wake_list *wl
 static bool has_lease(struct partition *p, struct ack_lease_times times, time_ms now)
 {
     struct partition_state *s = &p->state;
-    if (!has_suspect_follower(s) && !is_handing_over(s) && ack_lease_covers(s, times, now))
+    if (hand_over_holds_acks(s, now)) {
+        update_standings(p);
+        return ack_lease_replicated(s) == s->log_end;
+    }
+    if (times.period_ms == 0 || (!has_suspect_follower(s) && ack_lease_covers(s, times, now)))
         return true;
     update_standings(p);
-    if (is_handing_over(s))
-        return ack_lease_replicated(s) == s->log_end;
     return ack_lease_covers(s, times, now) || ack_lease_excuse(s, times, now);
 }
 
@@ -187,7 +206,7 @@ bool partition_may_ack_locked(struct partition *p, time_ms now)
 {
     MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
-    if (s->others_count == 0 || p->env == NULL || p->env->settings->ack_lease.period_ms == 0)
+    if (s->others_count == 0 || p->env == NULL)
         return true;
     bool may = has_lease(p, p->env->settings->ack_lease, now);
     if (may)
@@ -204,30 +223,70 @@ void partition_review_held(struct partition *p, time_ms now, struct wake_list *w
     mutex_unlock(&p->lock);
 }
 
-// A handover is a proposal to shrink the ISR to the successor, so the high watermark waits for all members.
 bool partition_hand_over_locked(struct partition *p, broker_id successor)
 {
     MUST_HOLD(&p->lock);
-    struct partition_state *s = &p->state;
-    if (!leads_others(p) || s->isr_change != ISR_SETTLED || successor == s->self ||
-        !partition_state_in_isr(s, successor))
-        return false;
-    partition_state_propose_shrink(s, &successor, 1);
-    send_proposal(p);
-    return true;
+    return leads_others(p) && propose_successor(p, successor);
 }
 
 void partition_leave_demoted_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    const struct partition_state *s = &p->state;
-    const struct replica_progress *best = NULL;
-    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
-        if (o->demotion < (best ? best->demotion : s->demotion) && o->log_end >= s->lease.early_end &&
-            !o->standing.silent && !o->disk_full && partition_state_in_isr(s, o->id))
-            best = o;
-    if (best)
-        (void)partition_hand_over_locked(p, best->id);
+    (void)partition_hand_over_locked(p, hand_over_better_successor(&p->state));
+}
+
+static void step_towards_stop(struct partition *p, struct stop_review *review)
+{
+    struct partition_state *s = &p->state;
+    broker_id ids[PARTITION_STATE_REPLICAS_MAX];
+    int32_t count;
+    update_standings(p);
+    switch (hand_over_stop_step(s, review->waited_ms, ids, &count)) {
+    case STOP_READY:
+        return;
+    case STOP_WAIT:
+        break;
+    case STOP_HAND_OVER:
+        (void)propose_successor(p, ids[0]);
+        break;
+    case STOP_DISQUALIFY:
+        if (!review->may_disqualify) {
+            review->at_risk++;
+            return;
+        }
+        review->alone += count == 1;
+        partition_state_propose_shrink(s, ids, count);
+        send_proposal(p);
+        break;
+    }
+    enum stop_progress progress = hand_over_stop_progress(s, node_wall(p->env->node));
+    if (progress > review->progress)
+        review->progress = progress;
+}
+
+// A hung disk holds the locks of its partitions, and must not hold up the stop.
+static bool lock_for_stop(struct partition *p, struct stop_review *review)
+{
+    if (mutex_try_lock(&p->lock))
+        return true;
+    if (review->lock_deadline == 0)
+        review->lock_deadline = node_wall(p->env->node) + STOP_LOCK_WAIT_MS;
+    if (!mutex_lock_until(&p->lock, review->lock_deadline))
+        return false;
+    review->lock_deadline = 0;
+    return true;
+}
+
+void partition_prepare_stop(struct partition *p, struct stop_review *review)
+{
+    if (!lock_for_stop(p, review)) {
+        review->at_risk++;
+        return;
+    }
+    p->state.hand_over.stopping = true;
+    if (leads_others(p) && partition_state_in_isr(&p->state, p->state.self))
+        step_towards_stop(p, review);
+    mutex_unlock(&p->lock);
 }
 
 void partition_isr_refused(struct partition *p, int32_t partition_epoch, time_ms now, struct wake_list *wl)

@@ -41,6 +41,7 @@ struct proposal {
     int32_t partition_epoch;        // when it was made
     bool expands;                   // else it shrinks
     bool hands_over;                // its one member is to lead
+    bool disqualifies;              // see hand_over_disqualifies
     bool repeated;                  // it was sent before
     int32_t count;                  // of members; 0: it only reports that the log is intact
     int32_t removed_count;          // of followers that leave
@@ -75,8 +76,10 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
-    struct kp_proposal_flags flags = {
-        .repeated = p->repeated, .hand_over = p->hands_over, .intact = p->count == 0};
+    struct kp_proposal_flags flags = {.repeated = p->repeated,
+                                      .hand_over = p->hands_over,
+                                      .intact = p->count == 0,
+                                      .disqualifies = p->disqualifies};
     kp_tag_add_proposal_flags(&out->unknown_tags, flags, arena);
     out->new_isr = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr);
     out->new_isr_with_epochs = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr_with_epochs);
@@ -294,6 +297,7 @@ void isr_proposals_add(struct isr_proposals *q, struct partition *p)
     copy->expands = s->isr_change == ISR_EXPANDING;
     copy->count = partition_state_proposed_isr(s, atomic_load(&q->broker->epoch), copy->members);
     copy->hands_over = copy->count == 1 && copy->members[0].id != s->self;
+    copy->disqualifies = hand_over_disqualifies(s);
     copy_reason(copy, s);
     node_loop_post(q->loop, &copy->arrival);
 }

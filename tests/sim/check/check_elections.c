@@ -4,6 +4,7 @@
 // must win. The ledger learns from here what an election may lose.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
@@ -21,7 +22,8 @@
 
 struct elections {
     struct sim *sim;
-    size_t seen; // committed batches that were looked at
+    size_t seen;               // committed batches that were looked at
+    const struct image *after; // the batch that is being followed
 
     broker_epoch diskless[REPLICA_SET_IDS]; // the registration whose disk was replaced; 0: none
 };
@@ -104,6 +106,18 @@ static void look_before_rot(struct elections *e, const struct sim_node *n)
     }
 }
 
+// Whether the last leader has lost its place by a fault, and not by a stop, an election or a move. A broker
+// is fenced after it has left its partitions, so the end of the batch tells that.
+static bool has_failed(const struct elections *e, broker_id leader, const struct image_partition *now)
+{
+    const struct image_broker *b = image_broker(e->after, leader);
+    if (!b || b->fenced)
+        return !b || b->fence_reason != FENCE_SHUTDOWN;
+    bool is_ousted =
+        now->leader < 0 || (partition_has_replica(now, leader) && !partition_in_isr(now, leader));
+    return is_ousted && !b->in_controlled_shutdown;
+}
+
 static void follow(struct elections *e, const struct image *img, struct uuid topic, partition_id index)
 {
     struct sim_ledger *ledger = sim_checks_ledger(e->sim->checks);
@@ -124,6 +138,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         p->replicas.leaderless_at = world_now(e->sim->world);
     if (now->leader != p->replicas.leader)
         p->replicas.led_since = world_now(e->sim->world);
+    if (p->replicas.leader > 0 && has_failed(e, p->replicas.leader, now))
+        p->unplanned_epoch = now->epoch;
     uint32_t old_isr = p->replicas.isr;
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
     if (replica_set_awaits_kept_logs(img, topic))
@@ -146,6 +162,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
                  now->epoch, v.unsafe);
     if (!was_led && now->leader >= 0 && (v.by_logs || (v.loss == DAMAGE_UNFLUSHED && !is_whole)))
         check_comparison(e, img, p, now);
+    if (v.by_logs || v.loss != DAMAGE_NONE)
+        p->unplanned_epoch = now->epoch;
     if (v.by_logs)
         p->compared_ms = world_now(e->sim->world) / 1000;
     p->was_leaderless |= now->leader < 0 || v.by_logs || v.loss != DAMAGE_NONE || now->replicas_count == 1;
@@ -175,6 +193,7 @@ static void follow_batch(struct elections *e, const struct image *before, const 
     struct arena arena;
     struct record_iter it;
     struct record rec;
+    e->after = b->after;
     arena_init(&arena);
     record_iter_init(&it, b->bytes, NULL, NULL);
     while (record_iter_next(&it, &rec, NULL) == 0) {

@@ -38,7 +38,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_ACKS_1] =
         {
             .name = "acks-1",
-            .cause = "the leader changes before a write with acks=1 is committed",
+            .cause = "a leader fails before a write with acks=1 is committed; or a mirror runs, or a fault "
+                     "other than a crash, a stop or a delay has struck",
             .scope = "that batch",
             .ends = "when it is committed",
             .row = "`acks=0` or `acks=1`",

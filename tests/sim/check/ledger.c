@@ -272,6 +272,13 @@ static void fill_acked(struct sim_ledger *l, struct ledger_partition *p, const s
     }
 }
 
+// Whether every change of leader since this answer to acks=1 was planned. A mirror's cut takes records too.
+static bool is_promised(const struct sim_ledger *l, const struct ledger_partition *p,
+                        const struct sim_note *answer)
+{
+    return !l->has_hidden_fault && !l->sim->plan->mirror && p->unplanned_epoch <= answer->asked_epoch;
+}
+
 void ledger__settle_acks(struct sim_ledger *l, struct ledger_partition *p)
 {
     for (struct ledger_early_ack **at = &p->early_acks, *ack; (ack = *at) != NULL;) {
@@ -280,7 +287,8 @@ void ledger__settle_acks(struct sim_ledger *l, struct ledger_partition *p)
             at = &ack->next;
             continue;
         }
-        if (p->commits[n->offset].epoch == n->asked_epoch && !sim_ledger_outdated_by(p, n))
+        if ((p->commits[n->offset].epoch == n->asked_epoch || is_promised(l, p, n)) &&
+            !sim_ledger_outdated_by(p, n))
             fill_acked(l, p, n, ack->since_ms);
         else
             sim_count(l->sim, SUBJECT_RECORDS, EXCUSE_ACKS_1, n->count);
@@ -322,8 +330,14 @@ void sim_ledger_count_records(struct sim_ledger *l, const struct ledger_partitio
         if (p->slots[at].flags & SLOT_ACKED)
             sim_count(l->sim, SUBJECT_RECORDS, why != EXCUSE_NONE ? why : otherwise, 1);
     }
-    for (const struct ledger_early_ack *ack = p->early_acks; ack; ack = ack->next)
+    for (const struct ledger_early_ack *ack = p->early_acks; ack; ack = ack->next) {
+        if (otherwise == EXCUSE_NONE && is_promised(l, p, &ack->answer))
+            sim_fail(
+                l->sim, "acked-is-durable",
+                "%s-%d offset %lld was acknowledged with acks=1 and is gone, although no leader has failed",
+                p->topic, p->partition, (long long)ack->answer.offset);
         sim_count(l->sim, SUBJECT_RECORDS, EXCUSE_ACKS_1, ack->answer.count);
+    }
 }
 
 static bool was_sent_to(const struct ledger_partition *p, const struct sim_record *r)
@@ -472,8 +486,17 @@ static void records_deleted(struct sim_ledger *l, const struct sim_note *n)
     }
 }
 
+// The metadata shows which leaders a crash has deposed, and a stop or a delay may cost nothing. Any other
+// fault can make the controller replace a leader that stays in sync, as for a full disk or a broken link.
+static bool is_hidden_fault(enum plan_kind k)
+{
+    return plan_kind_is_fault(k) && k != PLAN_CRASH && k != PLAN_POWER && k != PLAN_CRASH_AT_CALL &&
+           k != PLAN_STOP && k != PLAN_LINK_DELAY && k != PLAN_SLOW_DISK;
+}
+
 void sim_ledger_note(struct sim_ledger *l, const struct sim_note *n)
 {
+    l->has_hidden_fault |= n->kind == NOTE_FAULT && n->event && is_hidden_fault(n->event->kind);
     switch (n->kind) {
     case NOTE_PRODUCE_SENT:
         sent(l, n);

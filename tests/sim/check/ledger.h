@@ -3,8 +3,9 @@
 // what may have been lost since.
 //
 // A slot is filled by an answer to Produce or by a read. A write with acks=1 to a replicated partition fills
-// it once its leader has committed it. A fault may take the end of a log (struct ledger_loss); then other
-// records come to stand there, of a newer leader epoch, and the old ones from there on are gone for good.
+// it once its offset is committed, unless a leader has failed meanwhile. A fault may take the end of a log
+// (struct ledger_loss); then other records come to stand there, of a newer leader epoch, and the old ones
+// from there on are gone for good.
 #ifndef KRAFT_SIM_LEDGER_H
 #define KRAFT_SIM_LEDGER_H
 
@@ -94,6 +95,7 @@ struct ledger_partition {
     log_offset committed_start;          // the log start of the newest leader
     leader_epoch committed_in;           // its epoch
     struct ledger_early_ack *early_acks; // answers to acks=1 that are not committed yet
+    leader_epoch unplanned_epoch;        // the last one that began because a leader had failed; 0: none
     struct ledger_loss *losses;          // oldest first
 
     uint64_t lost_ms;        // of the records that are gone, the newest was there by then; 0: none is gone

@@ -12,6 +12,7 @@ struct sim_ledger {
     struct hmap by_id;             // topic id with the index folded in
     struct hmap sent_ms;           // when a batch was sent, by client, partition and first number (boxed)
     bool has_losses;               // in any partition
+    bool has_hidden_fault;         // one has struck for which a leader may be replaced as if by plan
     uint64_t leads[SIM_NODES_MAX]; // a sum that changes with what each node has committed as a leader
 };
 

@@ -6,14 +6,23 @@
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 
-#define ANSWERS_WAIT_MS_MAX 10000 // for the replicas to describe their logs; well below a forwarder's timeout
+#define ANSWERS_WAIT_MS_MAX 10000 // for the replicas to do their part; well below a forwarder's timeout
 #define ANSWERS_POLL_MS 100
 
-// The `out` of the operation. An unclean election is decided again until the logs can be compared.
+#define ELECT_PREFERRED 0
+
+enum stage {
+    STAGE_COMPARING,    // an unclean election waits until the logs can be compared
+    STAGE_DECIDED,      // its records are under way
+    STAGE_HANDING_OVER, // a preferred election waits until the leaders have given way
+};
+
+// The `out` of the operation, which is decided again while it waits.
 struct election {
     struct kp_elect_leaders_response response; // first member
     mono_us deadline;                          // of that wait; 0 before the first decision
-    bool waits;                                // nothing was decided
+    enum stage stage;                          // how far it is
+    bool waits;                                // nothing is answered yet
     struct controller_op *op;                  // whose
     struct controller_waiter waiter;           // resumes it
 };
@@ -29,6 +38,10 @@ static void decide(struct controller_op *op, struct controller *c, struct record
         wait_ms = ANSWERS_WAIT_MS_MAX;
     if (e->deadline == 0)
         e->deadline = c->now + (mono_us)wait_ms * 1000;
+    if (e->stage == STAGE_HANDING_OVER) {
+        e->waits = controller_await_elections(c, &e->response, c->now >= e->deadline);
+        return;
+    }
     struct arena scratch; // the request's arena would grow with every attempt
     arena_init(&scratch);
     struct controller probe = *c;
@@ -36,6 +49,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     e->waits = c->now < e->deadline && controller_prepare_elections(&probe, in);
     arena_fini(&scratch);
     op->type = e->waits ? &waiting_type : &op_type;
+    e->stage = e->waits ? STAGE_COMPARING : STAGE_DECIDED;
     if (!e->waits)
         controller_elect_leaders(c, in, &e->response, records);
 }
@@ -50,6 +64,13 @@ static void resume(struct controller_waiter *w)
 static void reply(struct controller_op *op)
 {
     struct election *e = op->out;
+    const struct kp_elect_leaders_request *in = op->in;
+    if (e->stage == STAGE_DECIDED && op->committed && in->election_type == ELECT_PREFERRED) {
+        e->stage = STAGE_HANDING_OVER;
+        op->type = &waiting_type;
+        controller_node_submit(op->node, op);
+        return;
+    }
     if (e->waits && op->committed) {
         e->op = op;
         e->waiter.wake = resume;

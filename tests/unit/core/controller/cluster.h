@@ -276,6 +276,40 @@ cluster_alter(struct cluster *k, const struct kp_alter_partition_request *in)
     return out.topics[0].partitions[0];
 }
 
+// The leader of the partition proposes the successor that it was asked to hand over to.
+static inline void cluster_give_way(struct cluster *k, const struct image_topic *t, partition_id index)
+{
+    const struct image_partition *p = topic_partition(t, index);
+    struct kp_alter_partition_request_broker_state successor = {.broker_id = partition_successor(p),
+                                                                .broker_epoch = -1};
+    struct kp_alter_partition_request_partition_data data = {.partition_index = index,
+                                                             .leader_epoch = p->epoch,
+                                                             .partition_epoch = p->partition_epoch,
+                                                             .new_isr_with_epochs = &successor,
+                                                             .new_isr_with_epochs_count = 1};
+    kp_tag_add_proposal_flags(&data.unknown_tags, (struct kp_proposal_flags){.hand_over = true}, &k->arena);
+    struct kp_alter_partition_request_topic_data topic = {
+        .topic_id = topic_id(t), .partitions = &data, .partitions_count = 1};
+    struct kp_alter_partition_request in = {.broker_id = p->leader,
+                                            .broker_epoch = image_broker(k->img, p->leader)->epoch,
+                                            .topics = &topic,
+                                            .topics_count = 1};
+    assert_int_equal(cluster_alter(k, &in).error_code, KE_NEW_LEADER_ELECTED);
+}
+
+// Every leader that was asked to hand over does so. `records` stays that of the operation before.
+static inline void cluster_hand_over(struct cluster *k)
+{
+    struct record_list records = k->records;
+    struct image *asked = image_ref(k->img);
+    for (const struct image_topic *t = NULL; (t = image_topic_next(asked, t)) != NULL;)
+        for (partition_id i = 0; i < topic_partition_count(t); i++)
+            if (topic_partition(t, i) && partition_successor(topic_partition(t, i)) != LEADER_NONE)
+                cluster_give_way(k, t, i);
+    image_unref(asked);
+    k->records = records;
+}
+
 static inline void cluster_feature(struct cluster *k, const char *name, int16_t level)
 {
     (void)cluster_op(k);
@@ -318,11 +352,15 @@ static inline void cluster_report_intact(struct cluster *k, broker_id id, const 
     cluster_commit(k);
 }
 
-// The same from the first replica of partition 0, now.
+// The same from the first replica of partition 0, now. It reports again if the leader has to give way first.
 static inline void cluster_verify(struct cluster *k, const char *name)
 {
     const struct image_partition *p = cluster_part(k, name, 0);
     cluster_report_intact(k, partition_replicas(p)[0], name, 0, p->partition_epoch);
+    if (partition_successor(cluster_part(k, name, 0)) != LEADER_NONE) {
+        cluster_hand_over(k);
+        cluster_verify(k, name);
+    }
 }
 
 #endif

@@ -208,6 +208,7 @@ static inline void flight_leap(struct flight *f, int64_t seconds)
         if (!image_broker_active(image_broker(f->k.img, id)))
             continue;
         flight_replicate(f, id, seconds);
+        cluster_hand_over(&f->k);
         if (seconds == 1 && f->seconds % 10 == id && !f->brokers[id].mute)
             assert_int_equal(flight_send(f, flight_report(f, id)).error_code, KE_NONE);
     }
@@ -222,6 +223,7 @@ static inline void flight_leap(struct flight *f, int64_t seconds)
         controller_step_plan(&f->k.c, &cursor, &f->k.records);
     if (f->k.records.count > 0)
         cluster_commit(&f->k);
+    cluster_hand_over(&f->k);
 }
 
 static inline void fly(struct flight *f, int64_t seconds)

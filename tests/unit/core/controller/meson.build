@@ -16,6 +16,7 @@ groups = [
   'leader_fitness',
   'lockout',
   'given_up',
+  'hand_over',
   'losses',
   'promises',
   'min_isr',

@@ -202,6 +202,7 @@ static void a_broker_gets_its_leaders_back_only_after_the_grace_time(void **stat
         k->c.now += 1000000;
         (void)controller_balance_leaders(cluster_op(k), &k->records);
         cluster_commit(k);
+        cluster_hand_over(k);
     }
     assert_int_equal(leader(k), 1);
 }

@@ -134,6 +134,7 @@ static void the_fittest_replica_leads_after_one_move_at_most(void **state)
         report(&k, (struct reports){{"", "", ""}});
         assert_false(leader_fitness_is_in_question(cluster_op(&k)));
         (void)elect_preferred(&k);
+        cluster_hand_over(&k);
         assert_int_equal(partition(&k)->leader, 1);
         cluster_fini(&k);
     }

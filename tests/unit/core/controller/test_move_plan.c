@@ -66,7 +66,9 @@ static void steer(struct cluster *k, enum move_plan_action action, int64_t throt
 static void catch_up(struct cluster *k, const char *topic)
 {
     set_isr(k, topic, PARTITION_LIST(cluster_part(k, topic, 0), replicas));
+    cluster_hand_over(k);
     run(k);
+    cluster_hand_over(k);
 }
 
 static struct kp_describe_move_plan_response status(struct cluster *k)
@@ -256,6 +258,8 @@ static void a_plan_of_many_chunks_runs_to_its_end(void **state)
     for (struct image_walk w = {0}; image_walk_reassigning(k->img, &w); w = (struct image_walk){0}) {
         const struct image_partition *p = topic_partition(w.topic, w.index);
         cluster_report_intact(k, partition_replicas(p)[0], "big", w.index, p->partition_epoch);
+        if (partition_successor(cluster_part(k, "big", w.index)) != LEADER_NONE)
+            cluster_give_way(k, image_topic_named(k->img, SLICE_LIT("big")), w.index);
         if (image_reassigning_count(k->img) == 0)
             run(k);
     }

@@ -140,6 +140,7 @@ static void the_preferred_leader_is_elected_only_from_the_isr(void **state)
     struct kp_elect_leaders_response out = elect(k, 0, NULL, NULL);
     assert_int_equal(out.replica_election_results_count, 1);
     assert_int_equal(out.replica_election_results[0].partition_result[0].error_code, KE_NONE);
+    cluster_hand_over(k);
     assert_int_equal(a0(k)->leader, 1);
     assert_int_equal(elect(k, 0, NULL, NULL).replica_election_results_count, 0);
     assert_int_equal(elect(k, 7, NULL, NULL).error_code, KE_INVALID_REQUEST);
@@ -379,7 +380,8 @@ static void a_leader_that_is_moved_away_is_told_so(void **state)
     reassign(k, four, 4, out_one, 1, in_four, 1);
     struct kp_alter_partition_response_partition_data v =
         cluster_alter(k, cluster_proposal(k, "a", with_four, 4));
-    assert_int_equal(v.error_code, KE_NEW_LEADER_ELECTED);
+    assert_int_equal(v.error_code, KE_NONE);
+    assert_int_equal(hand_over(k, 4, true), KE_NEW_LEADER_ELECTED);
     assert_int_equal(a0(k)->leader, 4);
     assert_int_equal(a0(k)->epoch, 1);
 }
@@ -548,6 +550,7 @@ static void leaders_go_home_when_a_broker_is_out_of_balance(void **state)
     assert_false(controller_balance_leaders(cluster_op(k), &k->records));
     assert_int_equal(k->records.count, 19);
     cluster_commit(k);
+    cluster_hand_over(k);
     assert_int_equal(cluster_part(k, "t7", 0)->leader, 1);
     // One of twenty is left: below ten percent.
     cluster_alter(k, cluster_proposal(k, "a", all, 3));

@@ -182,6 +182,9 @@ static void step(struct cluster *k)
     case 12:
         propose_isr(k);
         break;
+    case 13:
+        cluster_hand_over(k);
+        break;
     default:
         for (broker_id b = 1; b <= BROKERS; b++)
             beat(k, b);

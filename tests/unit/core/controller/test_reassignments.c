@@ -14,7 +14,8 @@ static void a_reassignment_completes_when_its_new_replicas_are_in_sync(void **st
     assert_int_equal(reassign(k, "a", ON(4, 3), false), KE_NONE);
     assert_int_equal(set_isr(k, "a", ON(1, 2, 3)), KE_NONE);
     assert_list(k, "a", replicas, ON(4, 3, 1, 2));
-    assert_int_equal(set_isr(k, "a", ON(1, 2, 3, 4)), KE_NEW_LEADER_ELECTED);
+    assert_int_equal(set_isr(k, "a", ON(1, 2, 3, 4)), KE_NONE);
+    cluster_hand_over(k);
     assert_list(k, "a", replicas, ON(4, 3));
     assert_int_equal(cluster_part(k, "a", 0)->leader, 4);
 }
@@ -29,6 +30,8 @@ static void replicas_are_only_dropped_once_one_that_stays_is_intact(void **state
     cluster_report_intact(k, 2, "a", 0, epoch - 1); // from before the reassignment
     assert_list(k, "a", removing, ON(1));
     cluster_report_intact(k, 2, "a", 0, epoch);
+    cluster_hand_over(k);
+    cluster_verify(k, "a");
     assert_list(k, "a", replicas, ON(2));
     assert_int_equal(cluster_part(k, "a", 0)->leader, 2);
 }
@@ -100,6 +103,7 @@ static void the_only_in_sync_replica_survives_cancel_and_replacement(void **stat
     assert_list(k, "a", isr, ON(3));
     assert_list(k, "a", removing, ON(1, 3, 4));
     set_isr(k, "a", ON(3, 2, 5));
+    cluster_hand_over(k);
     assert_list(k, "a", replicas, ON(2, 5));
 }
 

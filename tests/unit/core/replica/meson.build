@@ -3,6 +3,7 @@ groups = [
   'fetcher_load',
   'follower',
   'follower_purge',
+  'hand_over',
   'isr_removal',
   'liveness',
   'log_comparison',
