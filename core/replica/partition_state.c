@@ -319,10 +319,17 @@ enum partition_change partition_state_apply(struct partition_state *s, const str
     return change;
 }
 
-bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch)
+// A follower that restarts after a crash leaves the ISR and the ELR. A leader that has not heard so would
+// still commit records with its fetches, although no election waits for that copy. So the new process has to
+// ask again.
+bool partition_state_refuses_fetch(const struct partition_state *s, broker_id id, broker_epoch epoch)
 {
     const struct replica_progress *o = find_other(s, id);
-    return o != NULL && epoch >= 0 && epoch < o->registered_epoch;
+    if (o == NULL || epoch < 0 || o->registered_epoch < 0) {
+        return false;
+    }
+    return epoch < o->registered_epoch ||
+           (epoch > o->registered_epoch && partition_state_in_maximal_isr(s, id));
 }
 
 // Producers must not wait for a returning follower only because it was in sync shortly before it left.

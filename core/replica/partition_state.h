@@ -144,8 +144,9 @@ void partition_state_set_standing(struct partition_state *s, broker_id id, struc
 // Records that a follower has no room for the next records, until it fetches at another offset.
 void partition_state_set_disk_full(struct partition_state *s, broker_id id);
 
-// Whether a fetch with this broker epoch comes from a process that has since been replaced.
-bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch);
+// Whether a fetch with this broker epoch comes from a process that has since been replaced, or from a new
+// process of an ISR member that our metadata does not have yet.
+bool partition_state_refuses_fetch(const struct partition_state *s, broker_id id, broker_epoch epoch);
 
 // The five below answer whether the high watermark moved.
 bool partition_state_synced(struct partition_state *s, log_offset unsynced_from, time_ms now);

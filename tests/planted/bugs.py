@@ -159,6 +159,7 @@ BUGS = [
     Bug('joining-replica-not-awaited', STATE, '|| (s->isr_change == ISR_EXPANDING && s->pending_member == id)', '', REPLICA_STATE),
     Bug('isr-entry-below-high-watermark', STATE, 'o->log_end >= s->high_watermark &&', '', REPLICA_STATE),
     Bug('isr-entry-below-epoch-start', STATE, 'o->log_end >= s->epoch_start &&', '', REPLICA_STATE),
+    Bug('unknown-process-commits', STATE, 'epoch > o->registered_epoch &&', 'false &&', REPLICA_STATE),
     Bug('old-assignment-applied', STATE, '|| a->partition_epoch <= s->partition_epoch', '', REPLICA_STATE),
     Bug('end-offset-before-epoch-start', STATE, 's->high_watermark >= s->epoch_start', 'true', REPLICAS),
     Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),

@@ -114,7 +114,7 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
 {
     MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
-    if (partition_state_is_stale_broker(s, args->replica, args->replica_epoch))
+    if (partition_state_refuses_fetch(s, args->replica, args->replica_epoch))
         return KE_NOT_LEADER_OR_FOLLOWER;
     bool has_suspect = has_suspect_follower(s);
     if (has_suspect)

@@ -305,6 +305,20 @@ static void a_replica_with_an_old_broker_epoch_may_not_join(void **unused)
     partition_state_fini(&s);
 }
 
+static void a_restarted_member_of_the_isr_counts_only_once_the_leader_has_heard_of_it(void **unused)
+{
+    (void)unused;
+    const broker_id isr[] = {1, 2};
+    struct partition_state s = leader_with(isr, 2);
+    assert_false(partition_state_refuses_fetch(&s, 2, 12));
+    assert_true(partition_state_refuses_fetch(&s, 2, 99));
+    assert_false(partition_state_refuses_fetch(&s, 3, 99)); // no commit depends on it, so it may copy
+    partition_state_set_broker(&s, 2, false, 99);
+    assert_false(partition_state_refuses_fetch(&s, 2, 99));
+    assert_true(partition_state_refuses_fetch(&s, 2, 12));
+    partition_state_fini(&s);
+}
+
 static void an_uncleanly_elected_leader_may_grow_its_isr(void **unused)
 {
     (void)unused;
@@ -464,6 +478,7 @@ TEST_GROUP("partition_state")
         cmocka_unit_test(a_follower_that_keeps_pace_under_load_is_not_dropped),
         cmocka_unit_test(a_replica_joins_only_past_high_watermark_and_epoch_start),
         cmocka_unit_test(a_replica_with_an_old_broker_epoch_may_not_join),
+        cmocka_unit_test(a_restarted_member_of_the_isr_counts_only_once_the_leader_has_heard_of_it),
         cmocka_unit_test(an_uncleanly_elected_leader_may_grow_its_isr),
         cmocka_unit_test(producers_do_not_wait_for_a_follower_that_returns_behind),
         cmocka_unit_test(the_lag_of_an_idle_follower_starts_at_the_next_append),
