@@ -42,11 +42,20 @@ static bool is_electable(const struct partition_state *s, broker_id id)
     return partition_state_in_maximal_isr(s, id) || partition_state_in_elr(s, id);
 }
 
-// Whether its election could lose acknowledged records. A follower that is away is not blamed for inherited
-// records: it is usually the leader that they came from, and the partition would wait for us without need.
+// A follower that is away cannot show that it has the inherited records, and to disqualify it without need
+// would make the partition wait for us. The leader that they came from has them. So has every eligible
+// replica after a time without a leader, because the last one saw to that when it stopped. But a hand-over
+// waits only for the successor, so any other follower may have stopped before it had copied them.
+static bool is_trusted_with_inherited(const struct partition_state *s, const struct replica_progress *o)
+{
+    return !can_copy(o) && (s->hand_over.predecessor < 0 || s->hand_over.predecessor == o->id);
+}
+
+// Whether its election could lose acknowledged records.
 static bool is_behind(const struct partition_state *s, const struct replica_progress *o)
 {
-    return is_electable(s, o->id) && !has_reached(s, o, can_copy(o) ? needed_end(s) : acknowledged_end(s));
+    return is_electable(s, o->id) &&
+           !has_reached(s, o, is_trusted_with_inherited(s, o) ? acknowledged_end(s) : needed_end(s));
 }
 
 static broker_id least_demoted_successor(const struct partition_state *s, uint8_t below)

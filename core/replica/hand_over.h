@@ -30,9 +30,10 @@ struct partition_state;
 struct replica_progress;
 
 struct leader_hand_over {
-    broker_id successor; // that the metadata names; -1 none
-    bool stopping;       // the broker stops; it outlasts every change of role
-    time_ms asked;       // when the leader learned of `successor`
+    broker_id successor;   // that the metadata names; -1 none
+    broker_id predecessor; // the leader that this one has directly taken over from; -1 none
+    bool stopping;         // the broker stops; it outlasts every change of role
+    time_ms asked;         // when the leader learned of `successor`
 };
 
 // Takes the successor from the newest image; -1 none.

@@ -81,7 +81,7 @@ void partition_state_init(struct partition_state *s, broker_id self, log_offset 
                                   .epoch = -1,
                                   .partition_epoch = -1,
                                   .min_isr = 1,
-                                  .hand_over.successor = -1,
+                                  .hand_over = {.successor = -1, .predecessor = -1},
                                   .lag_ms_max = DEFAULT_LAG_MS,
                                   .epoch_start = -1,
                                   .log_start = log_start,
@@ -278,6 +278,9 @@ static enum partition_change assign(struct partition_state *s, const struct part
     s->uncounted = a->uncounted;
     set_isr(s, a);
     partition_state_drop_proposal(s);
+    if (lead && s->leader != s->self) {
+        s->hand_over.predecessor = s->leader;
+    }
     s->leader = a->leader;
     s->epoch = a->epoch;
     s->partition_epoch = a->partition_epoch;

@@ -158,6 +158,24 @@ static void a_follower_that_is_away_stays_eligible_beside_inherited_records(void
     assert_int_equal(stop(0), STOP_READY);
 }
 
+// Broker 2 has handed over while broker 3 lagged, and both have stopped since.
+static void only_the_predecessor_is_trusted_with_inherited_records(void **unused)
+{
+    partition_state_init(&s, 1, 0, 200, 100);
+    struct partition_assignment a = {
+        .leader = 2, .replicas = all, .replicas_count = 3, .isr = all, .isr_count = 3};
+    s.min_isr = 2;
+    (void)partition_state_apply(&s, &a, NOW);
+    a.leader = a.epoch = a.partition_epoch = a.isr_count = a.elr_count = 1;
+    a.elr = &all[2];
+    (void)partition_state_apply(&s, &a, NOW);
+    assert_int_equal(stop(0), STOP_DISQUALIFY);
+    a.partition_epoch++;
+    a.elr = &all[1];
+    (void)partition_state_apply(&s, &a, NOW);
+    assert_int_equal(stop(0), STOP_READY);
+}
+
 TEST_GROUP("hand_over")
 {
 #define T(test) cmocka_unit_test_teardown(test, tear_down)
@@ -171,6 +189,7 @@ TEST_GROUP("hand_over")
         T(a_stop_waits_for_an_eligible_follower_until_its_time_limit),
         T(a_stop_disqualifies_at_once_if_no_follower_runs),
         T(a_follower_that_is_away_stays_eligible_beside_inherited_records),
+        T(only_the_predecessor_is_trusted_with_inherited_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
