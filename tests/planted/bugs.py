@@ -190,6 +190,13 @@ BUGS = [
     Bug('leader-commits-alone', STATE, '|| partition_state_under_min_isr(s)', '', SEARCH.format('one-record')),
     Bug('crashed-replica-stays-eligible', 'core/controller/partition_change.c', 'b->unclean_count = unclean ? 1 : 0;', '',
         SEARCH.format('power-cut')),
+    Bug('eligible-beside-a-leader-that-commits', 'core/controller/partition_change.c', 'populate_elr(b); end_elr(b);', 'populate_elr(b);',
+        SEARCH.format('min-isr 14')),
+    Bug('raised-minimum-forgets-the-eligible', 'core/controller/elr.c', 'p->isr_count < minimum ? p->elr_count : 0', '0', SEARCH.format('min-isr 14')),
+    Bug('leaderless-isr-shrinks', 'core/controller/partition_change.c', 'keep_in_isr(b);', ';', SEARCH.format('synced-without-elr 12')),
+    Bug('successor-lacks-acknowledged-records', 'core/replica/hand_over.c', '&& has_reached(s, o, needed_end(s));', ';',
+        SEARCH.format('planned 14')),
+    Bug('any-absent-follower-is-trusted', 'core/replica/hand_over.c', 's->hand_over.predecessor < 0 ||', 'true ||', SEARCH.format('planned 18')),
     Bug('new-leader-tells-an-old-end', STATE, 's->high_watermark >= s->epoch_start', 'true', SEARCH.format('one-record')),
 
     # Damage

@@ -22,6 +22,7 @@ struct bound {
     int lost_logs;       // restarts with an empty log
     int steps;           // the longest way that is searched; 0: until no new state is left
     bool synced;         // the topic syncs each append
+    bool planned;        // nothing fails, brokers stop in order, and producers use acks=1
     bool without_elr;    // the cluster lacks the feature
     bool late_flushes;   // a power cut can undo a truncation
     bool stale_answers;  // the controller keeps what an earlier process has said about its log

@@ -49,6 +49,8 @@ static void set_sessions(const struct metadata *m, const struct request *r, stru
         session->unfenced = session->answered = when.waits == WAITS_OVER ? LONG_AGO_US : NOW_US;
         session->contacted = when.has_heard;
         session->gone = false;
+        session->took_over = m->took_over && id == m->leader ? NOW_US : 0;
+        session->took_over_offset = HEARTBEAT_OFFSET + 1;
     }
     log_surveys_clear(&sessions->surveys);
     if (!m->has_survey)
@@ -135,25 +137,26 @@ static broker_set running_after(const struct metadata *m, const struct request *
     broker_set running = set_minus(set_of_all(), m->fenced);
     if (r->kind == REQUEST_UNFENCE)
         return running | set_of(r->broker);
-    if (r->kind == REQUEST_REGISTER || r->kind == REQUEST_EXPIRE_SESSION)
+    if (r->kind == REQUEST_REGISTER || r->kind == REQUEST_EXPIRE_SESSION || r->kind == REQUEST_SHUT_DOWN)
         return set_minus(running, set_of(r->broker));
     return running;
 }
 
 // The order of the replicas only chooses among running candidates, so each of those comes first once. It has
-// played no part if the leader stays.
+// played no part if the leader stays, unless it gets a successor.
 static void decide_in_each_order(const struct metadata *m, const struct request *r, struct circumstances when,
                                  struct distinct *all)
 {
     broker_set running = running_after(m, r);
-    bool asks_for_order = r->kind == REQUEST_ELECT_PREFERRED;
+    bool names_successor = r->kind == REQUEST_ELECT_PREFERRED ||
+                           (bound.planned && (m->removing != 0 || r->kind == REQUEST_MOVE));
     FOR_EACH_BROKER (first) {
         if (running != 0 && !set_has(running, first))
             continue;
         when.first = first;
         struct decision d = decide(m, r, when);
         add_distinct(all, &d);
-        if (running == 0 || (!asks_for_order && m->leader != NOBODY && d.metadata.leader == m->leader))
+        if (running == 0 || (!names_successor && m->leader != NOBODY && d.metadata.leader == m->leader))
             return;
     }
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // core_search: visits every state of one partition within a bound, on the real deciders.
 //
-// Read state.h, steps.c, properties.c and search.c first. The files real_*, request and decisions connect the
-// steps to the product's code.
+// Read state.h, steps*.c, properties.c and search.c first. The files real_*, request and decisions connect
+// the steps to the product's code.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -26,6 +26,13 @@ static bool leader_lacks_records(const struct state *s)
     return leader != NOBODY && state_serves(s, leader) && !is_whole(s, leader);
 }
 
+static bool leader_lacks_acknowledged(const struct state *s)
+{
+    broker_id leader = s->metadata.leader;
+    return leader != NOBODY && state_serves(s, leader) &&
+           (s->history.acknowledged & ~log_copy_records(s->replicas[leader].log)) != 0;
+}
+
 static bool end_goes_back(const struct state *s)
 {
     broker_id leader = s->metadata.leader;
@@ -42,12 +49,21 @@ static bool replicas_disagree(const struct state *s)
 }
 
 // ---- a partition gets a leader ----------------------------------------------------------------------------
-// Whether a running broker still has something to tell the controller, or an absent one is still in the ISR.
+static bool can_change_metadata(const struct state *s, struct request r)
+{
+    const struct decisions *all = decisions_of(s, r);
+    for (size_t i = 0; i < all->count; i++)
+        if (memcmp(&all->items[i].metadata, &s->metadata, sizeof s->metadata) != 0)
+            return true;
+    return false;
+}
+
+// Whether a running broker still has something to tell the controller, or an absent one's session matters.
 static bool awaits_broker(const struct state *s, broker_id id)
 {
     const struct metadata *m = &s->metadata;
     if (set_has(m->fenced, id))
-        return state_session_can_expire(s, id);
+        return can_change_metadata(s, request_of(REQUEST_EXPIRE_SESSION, id));
     bool owes_answer = m->has_survey && m->notes[id].answer.source != ANSWER_OF_THIS_PROCESS;
     return set_has(m->replicas, id) && (s->replicas[id].must_report_loss || owes_answer);
 }
@@ -57,19 +73,14 @@ static bool is_at_rest(const struct state *s)
     FOR_EACH_BROKER (id)
         if (awaits_broker(s, id))
             return false;
-    const struct decisions *all = decisions_of(s, (struct request){.kind = REQUEST_LAST_TICK});
-    for (size_t i = 0; i < all->count; i++)
-        if (memcmp(&all->items[i].metadata, &s->metadata, sizeof s->metadata) != 0)
-            return false;
-    return true;
+    return !can_change_metadata(s, (struct request){.kind = REQUEST_LAST_TICK});
 }
 
 // The controller must wait for an absent replica that may have the only copy of a record. That is so after a
-// storage fault of another one, and after it has led alone. Without the ELR, the controller does not know who
-// else has a copy.
+// storage fault of another one, after it has led alone, and where producers use acks=1.
 static int tolerated_absences(const struct state *s)
 {
-    return storage_faults(s) > 0 || s->history.has_led_alone || bound.without_elr ? 0 : 1;
+    return storage_faults(s) > 0 || s->history.has_led_alone || bound.planned ? 0 : 1;
 }
 
 static bool stays_leaderless(const struct state *s)
@@ -95,6 +106,8 @@ const char *properties_violation(const struct state *s)
     if (leader_lacks_records(s))
         return s->history.loss_is_listed ? "The leader lacks a committed record that need not have been lost."
                                          : "The leader lacks a committed record, and no loss is listed.";
+    if (leader_lacks_acknowledged(s))
+        return "The leader lacks a record that was acknowledged with acks=1, although nothing has failed.";
     if (end_goes_back(s))
         return "The leader tells readers that the log ends before a committed record.";
     if (replicas_disagree(s))

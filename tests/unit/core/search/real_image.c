@@ -11,16 +11,15 @@
 #include "core/base/assert.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/controller/predecessor.h"
 #include "core/metadata/min_isr.h"
+#include "core/metadata/successor.h"
 #include "tests/unit/core/controller/cluster.h"
-
-#define FIRST_OFFSET 2000 // above all broker epochs, which are offsets too
 
 static struct cluster cluster;
 static const struct image_topic *topic;
 static struct metadata_record registration_records[BROKERS_MAX];
 static const struct kp_broker_registration_request *registration_requests[BROKERS_MAX];
-static struct image *images_by_fenced[1 << BROKERS_MAX];
 
 struct image *real_image_replay(const struct image *before, const struct record_list *records)
 {
@@ -35,8 +34,11 @@ struct image *real_image_replay(const struct image *before, const struct record_
     return image_builder_finish(builder);
 }
 
-static struct image *image_with_fenced(broker_set fenced)
+static const struct image *image_with_brokers(broker_set fenced, broker_set starting)
 {
+    static struct image *images[1 << BROKERS_MAX][1 << BROKERS_MAX];
+    if (images[fenced][starting] != NULL)
+        return images[fenced][starting];
     struct record_list records;
     record_list_init(&records, &cluster.arena);
     FOR_EACH_BROKER (id) {
@@ -46,9 +48,11 @@ static struct image *image_with_fenced(broker_set fenced)
         r->body.register_broker.broker_epoch = broker_epoch_now(id);
         r->body.register_broker.fenced = set_has(fenced, id);
         if (set_has(fenced, id))
-            fence_reason_write(FENCE_SESSION_EXPIRED, &r->body.register_broker.unknown_tags, &cluster.arena);
+            fence_reason_write(set_has(starting, id) ? FENCE_RESTARTED : FENCE_SESSION_EXPIRED,
+                               &r->body.register_broker.unknown_tags, &cluster.arena);
     }
-    return real_image_replay(cluster.img, &records);
+    images[fenced][starting] = real_image_replay(cluster.img, &records);
+    return images[fenced][starting];
 }
 
 struct controller real_image_start(void)
@@ -67,12 +71,10 @@ struct controller real_image_start(void)
     }
     cluster_create_on(k, TOPIC_NAME, (int32_t[]){0, 1, 2}, 3);
     struct image_builder *builder = image_builder_create(k->img);
-    image_replay_offset(builder, FIRST_OFFSET, 1);
+    image_replay_offset(builder, HEARTBEAT_OFFSET, 1);
     image_unref(k->img);
     k->img = image_builder_finish(builder);
     topic = image_topic_named(k->img, SLICE_LIT(TOPIC_NAME));
-    for (broker_set fenced = 0; fenced <= set_of_all(); fenced++)
-        images_by_fenced[fenced] = image_with_fenced(fenced);
     struct controller c = k->c;
     c.image = NULL;
     return c;
@@ -110,8 +112,9 @@ static void write_partition(const struct metadata *m, broker_id first, struct kp
     p->removing_replicas = list_of(m->removing, first, &p->removing_replicas_count, arena);
     p->isr = list_of(m->isr, first, &p->isr_count, arena);
     p->eligible_leader_replicas = list_of(m->elr, first, &p->eligible_leader_replicas_count, arena);
-    p->last_known_elr = list_of(m->last_leader == NOBODY ? 0 : set_of(m->last_leader), first,
-                                &p->last_known_elr_count, arena);
+    p->last_known_elr = list_of(set_of(m->last_leader), first, &p->last_known_elr_count, arena);
+    if (m->successor != 0)
+        successor_add(&p->unknown_tags, set_only(m->successor), arena);
     p->directories = arena_alloc(arena, BROKERS_MAX * sizeof *p->directories);
     p->directories_count = p->replicas_count;
     for (int32_t i = 0; i < p->replicas_count; i++)
@@ -142,7 +145,7 @@ struct image *real_image_build(const struct metadata *m, broker_id first, struct
     config_record_add(&records, CONFIG_RESOURCE_TOPIC, SLICE_LIT(TOPIC_NAME),
                       SLICE_LIT("min.insync.replicas"), min_isr_text(m->min_isr));
     write_marks(m, &records);
-    return real_image_replay(images_by_fenced[m->fenced], &records);
+    return real_image_replay(image_with_brokers(m->fenced, m->starting), &records);
 }
 
 struct log_answer real_image_answer(broker_id id, struct answer a, const uint8_t record_epochs[RECORDS_MAX])
@@ -200,14 +203,22 @@ struct metadata real_image_read(const struct controller *c)
                          .uncounted = (uint8_t)min_isr_uncounted_of(image, p)};
     FOR_EACH_BROKER (id) {
         const struct image_broker *broker = image_broker(image, id);
-        if (broker->fenced)
+        if (!image_broker_active(broker))
             m.fenced |= set_of(id);
+        if (bound.without_elr && broker_was_never_unfenced(broker))
+            m.starting |= set_of(id);
         if (log_is_unconfirmed(image, t, 0, id))
             m.unconfirmed |= set_of(id);
         m.notes[id] = (struct replica_notes){
             .mark = (uint8_t)log_mark_of(image, t, 0, id),
             .former_end = read_former_end(lost_log_former_end(image, t, 0, id)),
             .answer = read_answer(survey ? log_survey_answer(survey, id) : NULL, broker)};
+    }
+    if (bound.planned && m.leader != NOBODY) {
+        m.successor = set_of(partition_successor(p));
+        m.took_over =
+            controller_session_of(c->sessions, m.leader, image_broker(image, m.leader)->epoch)->took_over !=
+            0;
     }
     return m;
 }

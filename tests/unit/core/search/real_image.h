@@ -10,6 +10,8 @@
 // would send an older one is left out.
 #define IMAGE_LEADER_EPOCH 20
 #define IMAGE_PARTITION_EPOCH 10
+#define HEARTBEAT_OFFSET                                                                                     \
+    2000 // that brokers report; above all broker epochs, and below the offset of any image
 #define TOPIC_NAME "t"
 #define INCARNATION                                                                                          \
     9000 // of every new process; the controller takes it for its own node's, and does not wait

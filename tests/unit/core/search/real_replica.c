@@ -22,30 +22,30 @@ static broker_id *list_of(broker_set set, int32_t *count)
 
 static void load_proposal(const struct leadership *l, struct partition_state *p)
 {
-    broker_id joining[BROKERS_MAX];
-    if (set_to_list(set_minus(l->proposed, l->isr), 0, joining) > 0) {
+    broker_id joining = set_only(set_minus(l->proposed, l->isr));
+    if (joining != NOBODY) {
         p->isr_change = ISR_EXPANDING;
-        p->pending_member = joining[0];
+        p->pending_member = joining;
     } else if (l->proposed != 0) {
         p->isr_change = ISR_SHRINKING;
         p->pending_isr = list_of(l->proposed, &p->pending_isr_count);
     }
 }
 
-// Any follower passes for eligible, since the leader may have missed its fencing. A leader that is not
-// current proposes nobody: the controller would refuse, and meanwhile the proposal would only delay commits.
+// Outside planned bounds any follower passes for eligible, since the leader may have missed its fencing. Each
+// has just fetched while there was no backlog, so it joins the ISR as early as it ever can.
 static void load_followers(const struct leadership *l, struct partition_state *p)
 {
     p->others = mem_alloc(BROKERS_MAX * sizeof *p->others);
     FOR_EACH_BROKER (id)
         if (id != p->self && set_has(l->replicas, id))
             p->others[p->others_count++] = (struct replica_progress){.id = id,
-                                                                     .eligible = l->is_current,
+                                                                     .eligible = !set_has(l->fenced, id),
                                                                      .epoch = BROKER_EPOCH,
                                                                      .registered_epoch = BROKER_EPOCH,
                                                                      .log_end = l->follower_ends[id],
                                                                      .log_start = -1,
-                                                                     .leader_end_at_fetch = -1};
+                                                                     .last_fetch_ms = NOW_MS};
 }
 
 static void load(const struct state *s, broker_id id, struct partition_state *p)
@@ -55,6 +55,7 @@ static void load(const struct state *s, broker_id id, struct partition_state *p)
     partition_state_init(p, id, 0, r->log.end, r->high_watermark);
     if (bound.synced)
         p->unsynced_from = r->synced_end;
+    p->leader = set_only(r->followed);
     if (!l->leads)
         return;
     p->role = REPLICA_LEADER;
@@ -67,6 +68,12 @@ static void load(const struct state *s, broker_id id, struct partition_state *p)
     p->epoch_start = l->epoch_start;
     p->replicas = list_of(l->replicas, &p->replicas_count);
     p->isr = list_of(l->isr, &p->isr_count);
+    if (l->elr != 0)
+        p->elr = list_of(l->elr, &p->elr_count);
+    p->lease.early_end = l->early_end;
+    p->hand_over = (struct leader_hand_over){.successor = set_only(l->successor),
+                                             .predecessor = set_only(r->followed),
+                                             .stopping = r->phase != PHASE_RUNNING};
     load_proposal(l, p);
     load_followers(l, p);
 }
@@ -90,6 +97,7 @@ static void store_leader(struct state *s, struct partition_state *p)
     struct replica *r = &s->replicas[p->self];
     struct leadership *l = &r->leadership;
     r->high_watermark = (uint8_t)p->high_watermark;
+    r->followed = set_of(p->hand_over.predecessor);
     *l = (struct leadership){.leads = true,
                              .is_current = l->is_current,
                              .recovering = p->recovering,
@@ -99,7 +107,14 @@ static void store_leader(struct state *s, struct partition_state *p)
                              .replicas = set_of_list(p->replicas, p->replicas_count),
                              .isr = set_of_list(p->isr, p->isr_count),
                              .proposed = proposed_isr(p),
-                             .restarted = p->isr_change == ISR_SETTLED ? 0 : l->restarted};
+                             .restarted = p->isr_change == ISR_SETTLED ? 0 : l->restarted,
+                             .elr = l->elr,
+                             .fenced = l->fenced,
+                             .successor = l->successor,
+                             .early_end = (uint8_t)p->lease.early_end,
+                             .disqualifies = l->proposed == 0
+                                                 ? hand_over_disqualifies(p)
+                                                 : l->disqualifies && p->isr_change != ISR_SETTLED};
     for (const struct replica_progress *o = p->others; o < p->others + p->others_count; o++)
         l->follower_ends[o->id] = o->log_end < 0 ? 0 : (uint8_t)o->log_end;
     partition_state_fini(p);
@@ -132,6 +147,11 @@ void leader_apply_metadata(struct state *s, broker_id id)
     (void)partition_state_set_min_isr(&p, m->min_isr, LATER_MS);
     r->epoch = s->epoch;
     r->leadership.is_current = true;
+    if (bound.planned) {
+        r->leadership.elr = m->elr;
+        r->leadership.fenced = m->fenced & m->replicas;
+        r->leadership.successor = m->successor;
+    }
     store_leader(s, &p);
 }
 
@@ -166,11 +186,12 @@ void leader_propose_shrink(struct state *s, broker_id id, broker_set isr)
     store_leader(s, &p);
 }
 
-// A leader acts on its committed ISR while it shrinks it, so only an expansion needs to stay under way.
+// A leader commits by its old ISR while it shrinks it, so a shrink needs to stay under way only for acks=1.
 void leader_take_verdict(struct state *s, broker_id id, int16_t error)
 {
     struct leadership *l = &s->replicas[id].leadership;
-    if (partition_state_outcome(error) != ISR_OUTCOME_REFUSED && set_minus(l->proposed, l->isr) != 0)
+    bool matters = bound.planned || set_minus(l->proposed, l->isr) != 0;
+    if (matters && partition_state_outcome(error) != ISR_OUTCOME_REFUSED)
         return;
     struct partition_state p;
     load(s, id, &p);
@@ -185,6 +206,51 @@ bool leader_tells_end(const struct state *s, broker_id id)
     bool tells = partition_state_knows_end(&p);
     partition_state_fini(&p);
     return tells;
+}
+
+// ---- a planned change of leader
+// ---------------------------------------------------------------------------- The time is one at which a
+// named successor alone holds no answers.
+void leader_acknowledge(struct state *s, broker_id id)
+{
+    const struct replica *r = &s->replicas[id];
+    struct partition_state p;
+    load(s, id, &p);
+    log_offset end = hand_over_holds_acks(&p, HAND_OVER_HOLD_MS) ? ack_lease_replicated(&p) : p.log_end;
+    for (log_offset offset = 0; offset < end; offset++) {
+        uint8_t record = r->log.records[offset];
+        if (s->record_epochs[record] == r->epoch) {
+            ack_lease_acknowledged(&p, offset + 1);
+            s->history.acknowledged |= (uint8_t)(1u << record);
+        }
+    }
+    store_leader(s, &p);
+}
+
+bool leader_propose_named_successor(struct state *s, broker_id id)
+{
+    struct partition_state p;
+    load(s, id, &p);
+    broker_id successor = p.isr_change == ISR_SETTLED ? hand_over_named_successor(&p) : NOBODY;
+    if (successor != NOBODY)
+        partition_state_propose_shrink(&p, &successor, 1);
+    store_leader(s, &p);
+    return successor != NOBODY;
+}
+
+bool leader_prepare_stop(struct state *s, broker_id id, enum stop_clock clock)
+{
+    struct partition_state p;
+    load(s, id, &p);
+    p.hand_over.stopping = true;
+    broker_id ids[BROKERS_MAX];
+    int32_t count;
+    int64_t waited_ms = clock == STOP_OVERDUE ? HAND_OVER_STOP_MS : HAND_OVER_STOP_MS - 1;
+    enum stop_step step = hand_over_stop_step(&p, waited_ms, ids, &count);
+    if (step == STOP_HAND_OVER || step == STOP_DISQUALIFY)
+        partition_state_propose_shrink(&p, ids, count);
+    store_leader(s, &p);
+    return step == STOP_READY;
 }
 
 // ---- a fetch ----------------------------------------------------------------------------------------------
@@ -223,6 +289,7 @@ enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader
 {
     struct replica *r = &s->replicas[id];
     r->epoch = s->replicas[leader].epoch;
+    r->followed = set_of(leader);
     if (bound.synced)
         r->synced_end = r->log.end;
     if (r->log.end > 0) {
@@ -236,7 +303,8 @@ enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader
     struct partition_state p;
     load(s, leader, &p);
     (void)partition_state_fetched(&p, id, BROKER_EPOCH, r->log.end, 0, NOW_MS);
-    if (partition_state_may_expand(&p, id))
+    // The controller would refuse an outdated proposal, and meanwhile that would only delay commits.
+    if (s->replicas[leader].leadership.is_current && partition_state_may_expand(&p, id))
         partition_state_propose_expand(&p, id);
     store_leader(s, &p);
     return FETCH_COUNTED;

@@ -16,6 +16,18 @@ void leader_take_verdict(struct state *s, broker_id id, int16_t error);
 // Whether the leader tells readers where the log ends.
 bool leader_tells_end(const struct state *s, broker_id id);
 
+// Answers the producers with acks=1 that may be answered now. The leader has a lease whenever it may have
+// one.
+void leader_acknowledge(struct state *s, broker_id id);
+// False if the metadata names none, or if that one may not take over yet.
+bool leader_propose_named_successor(struct state *s, broker_id id);
+
+enum stop_clock { STOP_IN_TIME, STOP_OVERDUE };
+
+// Makes the proposal that a stopping leader is due to make. True: it needs none, and the broker may shut
+// down.
+bool leader_prepare_stop(struct state *s, broker_id id, enum stop_clock clock);
+
 enum fetch_result {
     FETCH_COUNTED,   // the leader has noted the follower's position, and may have proposed it for the ISR
     FETCH_TRUNCATED, // the logs diverge, and the follower has cut its own

@@ -26,35 +26,38 @@ static void reduce_leader(struct state *s, broker_id id)
 {
     struct replica *r = &s->replicas[id];
     struct leadership *l = &r->leadership;
-    if (state_is_deposed(s, id))
+    if (state_is_deposed(s, id) && !bound.planned)
         reduce_deposed(s, id);
     if (!l->is_current) { // only a proposal would carry these, and it would be refused
         l->restarted = 0;
-        l->recovering = false;
+        l->recovering = l->disqualifies = false;
     }
     if (l->epoch_start <= r->high_watermark)
         l->epoch_start = 0;
+    if (l->early_end <= r->high_watermark)
+        l->early_end = 0;
     FOR_EACH_BROKER (follower)
-        if (l->follower_ends[follower] <= r->high_watermark || !set_has(l->isr | l->proposed, follower))
+        if (l->follower_ends[follower] <= r->high_watermark ||
+            !set_has(l->isr | l->proposed | l->elr, follower))
             l->follower_ends[follower] = 0;
 }
 
-// ---- leader epochs ----------------------------------------------------------------------------------------
-// The three below work on sets of records or of epochs, with one bit for each.
-static unsigned records_of(struct log_copy log)
+// A leader asks whom it has followed only to learn who has the uncommitted records that it has inherited.
+static void reduce_followed(struct replica *r)
 {
-    unsigned records = 0;
-    for (int i = 0; i < log.end; i++)
-        records |= 1u << log.records[i];
-    return records;
+    int inherited_end = r->leadership.leads ? r->leadership.epoch_start : r->log.end;
+    if (!bound.planned || inherited_end <= r->high_watermark)
+        r->followed = 0;
 }
 
+// ---- leader epochs ----------------------------------------------------------------------------------------
+// Sets of records and of epochs have one bit for each.
 static unsigned surviving_records(const struct state *s)
 {
     unsigned records = 0;
     FOR_EACH_BROKER (id)
-        records |= records_of(s->replicas[id].log) | records_of(s->replicas[id].untruncated) |
-                   records_of(s->metadata.notes[id].answer.log);
+        records |= log_copy_records(s->replicas[id].log) | log_copy_records(s->replicas[id].untruncated) |
+                   log_copy_records(s->metadata.notes[id].answer.log);
     return records;
 }
 
@@ -91,9 +94,11 @@ static void rank_epochs(struct state *s)
 
 void reduction_apply(struct state *s)
 {
-    FOR_EACH_BROKER (id)
+    FOR_EACH_BROKER (id) {
         if (s->replicas[id].leadership.leads)
             reduce_leader(s, id);
+        reduce_followed(&s->replicas[id]);
+    }
     rank_epochs(s);
 }
 
@@ -139,6 +144,8 @@ static void renumber_metadata(const struct metadata *from, const struct numberin
     to->isr = n->sets[from->isr];
     to->elr = n->sets[from->elr];
     to->fenced = n->sets[from->fenced];
+    to->starting = n->sets[from->starting];
+    to->successor = n->sets[from->successor];
     to->unconfirmed = n->sets[from->unconfirmed];
     FOR_EACH_BROKER (id)
         to->notes[n->new_ids[id]] = from->notes[id];
@@ -151,6 +158,9 @@ static void renumber_leadership(const struct leadership *from, const struct numb
     to->isr = n->sets[from->isr];
     to->proposed = n->sets[from->proposed];
     to->restarted = n->sets[from->restarted];
+    to->elr = n->sets[from->elr];
+    to->fenced = n->sets[from->fenced];
+    to->successor = n->sets[from->successor];
     FOR_EACH_BROKER (id)
         to->follower_ends[n->new_ids[id]] = from->follower_ends[id];
 }
@@ -162,6 +172,7 @@ static uint64_t hash_renumbered(const struct state *s, const struct numbering *n
     FOR_EACH_BROKER (id) {
         struct replica *to = &renumbered.replicas[n->new_ids[id]];
         *to = s->replicas[id];
+        to->followed = n->sets[to->followed];
         if (to->leadership.leads)
             renumber_leadership(&s->replicas[id].leadership, n, &to->leadership);
     }

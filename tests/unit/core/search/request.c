@@ -45,9 +45,10 @@ static void heartbeat(struct controller *c, const struct request *r, struct reco
     kp_broker_heartbeat_request_init(&in);
     in.broker_id = r->broker;
     in.broker_epoch = broker_epoch_now(r->broker);
-    in.current_metadata_offset = image_offset(c->image);
+    in.current_metadata_offset = HEARTBEAT_OFFSET;
+    in.want_shut_down = r->kind == REQUEST_SHUT_DOWN;
     controller_broker_heartbeat(c, &in, &out, records);
-    MUST(!out.is_fenced);
+    MUST(in.want_shut_down || !out.is_fenced);
 }
 
 static void report_logs(struct controller *c, const struct request *r, struct record_list *records)
@@ -90,6 +91,7 @@ static int16_t alter_partition(struct controller *c, const struct request *r, st
                 .broker_id = id,
                 .broker_epoch = set_has(r->restarted, id) ? broker_epoch_before(id) : broker_epoch_now(id)};
     struct kp_proposal_flags flags = {.repeated = r->repeated,
+                                      .disqualifies = r->disqualifies,
                                       .intact = r->kind == REQUEST_REPORT_INTACT,
                                       .hand_over = r->brokers != 0 && !set_has(r->brokers, r->broker)};
     kp_tag_add_proposal_flags(&partition.unknown_tags, flags, c->arena);
@@ -144,6 +146,7 @@ int16_t request_run(struct controller *c, const struct request *r, broker_id fir
         register_broker(c, r, records);
         break;
     case REQUEST_UNFENCE:
+    case REQUEST_SHUT_DOWN:
         heartbeat(c, r, records);
         break;
     case REQUEST_EXPIRE_SESSION:

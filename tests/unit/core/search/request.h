@@ -11,13 +11,14 @@ struct record_list;
 enum request_kind {
     REQUEST_REGISTER, // with `stop`
     REQUEST_UNFENCE,
+    REQUEST_SHUT_DOWN,
     REQUEST_EXPIRE_SESSION,
     REQUEST_TICK,
     REQUEST_LAST_TICK,    // at which all waits are over
     REQUEST_DESCRIBE_LOG, // with `answer`
     REQUEST_REPORT_LOSS,  // with `answer.former_end`
     REQUEST_REPORT_INTACT,
-    REQUEST_ALTER_ISR, // with `brokers`, `restarted` and `repeated`; without the sender, it is a hand-over
+    REQUEST_ALTER_ISR, // with the four fields from `brokers` on; without the sender, it is a hand-over
     REQUEST_ELECT_PREFERRED,
     REQUEST_SET_MIN_ISR, // with `min_isr`
     REQUEST_MOVE,        // with `brokers`
@@ -40,9 +41,15 @@ struct request {
     broker_set brokers;
     broker_set restarted;
     bool repeated;
+    bool disqualifies;
     uint8_t min_isr;
     uint8_t record_epochs[RECORDS_MAX]; // set by decisions_of
 };
+
+static inline struct request request_of(enum request_kind kind, broker_id id)
+{
+    return (struct request){.kind = (uint8_t)kind, .broker = (int8_t)id};
+}
 
 // Appends the controller's records, and returns the error that it gives for the partition. A move lists its
 // target from `first` on.

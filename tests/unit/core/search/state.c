@@ -11,11 +11,6 @@ struct state state_initial(void)
         .metadata = {.leader = 0, .last_leader = NOBODY, .replicas = three, .isr = three, .min_isr = 2}};
 }
 
-bool state_session_can_expire(const struct state *s, broker_id id)
-{
-    return !set_has(s->metadata.fenced, id) || (!bound.without_elr && set_has(s->metadata.isr, id));
-}
-
 broker_set set_of_list(const broker_id *ids, int32_t count)
 {
     broker_set set = 0;
@@ -54,6 +49,14 @@ int log_copy_common_end(struct log_copy a, struct log_copy b)
     while (end < a.end && end < b.end && a.records[end] == b.records[end])
         end++;
     return end;
+}
+
+unsigned log_copy_records(struct log_copy log)
+{
+    unsigned records = 0;
+    for (int i = 0; i < log.end; i++)
+        records |= 1u << log.records[i];
+    return records;
 }
 
 const char *log_copy_name(struct log_copy log)

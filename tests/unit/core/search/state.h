@@ -48,7 +48,8 @@ struct metadata {
     int8_t leader;
     int8_t last_leader; // the last known ELR
     broker_set replicas, adding, removing, isr, elr;
-    broker_set fenced;
+    broker_set fenced;      // or shutting down
+    broker_set starting;    // fenced ones that have not been unfenced yet; only without the ELR
     broker_set unconfirmed; // see log_mark_unconfirmed
     bool recovering;
     bool uncompared; // see log_mark_uncompared
@@ -56,6 +57,10 @@ struct metadata {
     uint8_t min_isr;
     uint8_t uncounted; // replicas that do not count towards it
     struct replica_notes notes[BROKERS_MAX];
+
+    // Only in planned bounds. In the others a leader may hand over to anybody, and unasked.
+    broker_set successor; // that the leader is asked to hand over to
+    bool took_over;       // the leader has not heard yet of the hand-over to it
 };
 
 // A leader's struct partition_state.
@@ -70,7 +75,15 @@ struct leadership {
     broker_set proposed;  // the ISR of the proposal under way; empty if there is none
     broker_set restarted; // those that the proposal adds under the broker epoch of an earlier process
     uint8_t follower_ends[BROKERS_MAX]; // 0 also if unknown
+
+    // Only in planned bounds.
+    broker_set elr, fenced, successor; // as in the metadata that it has applied
+    uint8_t early_end;                 // of the records that it has acknowledged
+    bool disqualifies;                 // a flag of the proposal
 };
+
+// How far a broker is with an orderly stop.
+enum phase { PHASE_RUNNING, PHASE_HANDING_OVER, PHASE_READY_TO_STOP };
 
 struct replica {
     struct log_copy log;
@@ -80,15 +93,18 @@ struct replica {
     bool must_report_loss;       // it has found its log too short, and the controller does not know yet
     uint8_t former_end;          // where the log ended before that loss
     struct log_copy untruncated; // the log before a truncation that is not flushed yet
+    broker_set followed;         // in planned bounds, the last other leader that it has known
+    uint8_t phase;               // enum phase
     struct leadership leadership;
 };
 
 // What no node knows. The bound and the properties need it.
 struct history_of_partition {
     struct log_copy committed; // the records that any leader has had below its high watermark
+    uint8_t acknowledged;      // the records for which acks=1 was answered, with one bit for each
     uint8_t records, min_isr_changes, moves, power_cuts, lost_logs;
     bool loss_is_listed; // the controller has stored a loss or a doubt since the last whole leader began
-    bool has_led_alone;  // the ISR has been one broker under a minimum of 1, and has not grown since
+    bool has_led_alone;  // the ISR has been one broker with no ELR beside it, and has not grown since
 };
 
 struct state {
@@ -114,13 +130,10 @@ static inline bool state_is_deposed(const struct state *s, broker_id id)
     return s->replicas[id].leadership.leads && s->replicas[id].epoch != s->epoch;
 }
 
-// A broker that has registered anew is fenced, but may have kept its place in the ISR until then.
-bool state_session_can_expire(const struct state *s, broker_id id);
-
 // ---- sets of brokers --------------------------------------------------------------------------------------
 static inline broker_set set_of(broker_id id)
 {
-    return (broker_set)(1u << id);
+    return id == NOBODY ? 0 : (broker_set)(1u << id);
 }
 
 static inline broker_set set_of_all(void)
@@ -143,6 +156,12 @@ static inline int set_count(broker_set set)
     return (set & 1) + (set >> 1 & 1) + (set >> 2 & 1) + (set >> 3 & 1);
 }
 
+// The member of a set of one, or NOBODY.
+static inline broker_id set_only(broker_set set)
+{
+    return set == 0 ? NOBODY : __builtin_ctz(set);
+}
+
 broker_set set_of_list(const broker_id *ids, int32_t count);
 // Writes the members to `ids` in ascending order, going round from `first`, and returns their number.
 int32_t set_to_list(broker_set set, broker_id first, broker_id ids[BROKERS_MAX]);
@@ -157,6 +176,7 @@ static inline bool log_copy_begins_with(struct log_copy log, struct log_copy pre
     return log_copy_common_end(log, prefix) == prefix.end;
 }
 
+unsigned log_copy_records(struct log_copy log); // with one bit for each
 const char *log_copy_name(struct log_copy log); // such as "[a b]"
 
 #endif

@@ -28,6 +28,7 @@ static void describe_controller(const struct state *s, struct strbuf *line)
     add_set(line, "ELR", m->elr);
     add_set(line, "fenced", m->fenced);
     add_set(line, "replicas", bound.moves > 0 ? m->replicas : 0);
+    add_set(line, "successor", m->successor);
     add_set(line, "adding", m->adding);
     add_set(line, "removing", m->removing);
     strbuf_add_str(line, m->has_survey ? ", compares logs" : "");
@@ -38,6 +39,7 @@ static void describe_broker(const struct state *s, broker_id id, struct strbuf *
 {
     const struct replica *r = &s->replicas[id];
     strbuf_printf(line, "broker %d: log %s, high watermark %d", id, log_copy_name(r->log), r->high_watermark);
+    strbuf_add_str(line, r->phase != PHASE_RUNNING ? ", stops" : "");
     if (state_is_deposed(s, id)) {
         strbuf_add_str(line, ", still leads in an old epoch");
     } else {
