@@ -42,6 +42,7 @@ SILENT_BROKERS = 'tests/unit/core/controller/test_controller silent_brokers'
 REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
+LOST_MARKER = 'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-takes-a-marker.plan'
 LAST_EPOCHS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/epochs-run-out.plan'
 BACKFILLS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/backfills-over-failovers.plan'
 TXN_COORDINATOR = 'tests/unit/core/txn/test_txn coordinator'
@@ -259,6 +260,7 @@ BUGS = [
     Bug('last-outcome-is-presumed', 'core/txn/resolve.c', 'run && !position_is_before(batch, run->span.from)', 'run', TXN_COORDINATOR),
     Bug('outcomes-not-stored', 'core/txn/outcomes.c', 'if (tags)', 'if (false)', TXN_COORDINATOR),
     Bug('healthy-transaction-is-aborted', 'core/txn/resolve.c', '? VERDICT_ONGOING :', '? VERDICT_ABORT :', TRANSACTIONS),
+    Bug('lost-marker-stays-lost', 'core/server/partition/partition_unresolved.c', 'p->env->ops->resolve_txns != NULL', 'false', LOST_MARKER),
     Bug('every-family-pays', 'core/shard/families.c', '> (double)largest * kept', '> (double)largest * kept * 0', SIM),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 

@@ -13,7 +13,8 @@
 
 enum stage { STAGE_DUE, STAGE_ASKED, STAGE_ENDING, STAGE_CLEARED };
 
-// Of a producer's open transaction. An inherited one without an entry is due.
+// Of a producer's open transaction. An inherited one without an entry is due. The entries stay until the role
+// changes.
 struct standing {
     log_offset first_offset;
     enum stage stage;
@@ -65,15 +66,6 @@ void partition_forget_unresolved(struct partition *p)
     hmap_fini(all);
     mem_free(all);
     p->unresolved.standings = NULL;
-}
-
-static void drop_standing(struct partition *p, int64_t producer_id)
-{
-    if (!p->unresolved.standings)
-        return;
-    mem_free(hmap_remove_u64(p->unresolved.standings, (uint64_t)producer_id));
-    if (hmap_count(p->unresolved.standings) == 0)
-        partition_forget_unresolved(p);
 }
 
 static bool has_resolver(const struct partition *p)
@@ -186,9 +178,10 @@ bool partition_admits_marker_locked(struct partition *p, int64_t producer_id,
     const struct producer_entry *e = find_open(p, producer_id);
     if (resolves ? !is_unchanged(p, resolves) : e && stage_of(p, e) != STAGE_ENDING && must_wait(p, e))
         return false;
-    if (resolves && resolves->is_lost)
+    if (resolves && resolves->is_lost && stage_of(p, e) != STAGE_ENDING)
         report_lost_outcome(p, resolves);
-    drop_standing(p, producer_id);
+    if (resolves) // a marker that needs a new file is checked again
+        obtain_standing(p, e)->stage = STAGE_ENDING;
     if (span)
         *span = (struct txn_span){
             p->topic_id, position_of(p, e ? e->txn_first_offset : -1), {p->state.epoch, offset}};
