@@ -202,6 +202,10 @@ static enum mirror_step fetch(struct fetcher *f)
                            drills ? SLICE_LIT("A topic is not backed up during a drill.") : SLICE_NULL);
         return MIRROR_STEP_RETRY;
     }
+    if (p->error_code == KE_OFFSET_NOT_AVAILABLE) {
+        (void)err_set(&f->a->err, ERR_AGAIN, "%s", END_NOT_AVAILABLE);
+        return MIRROR_STEP_RETRY;
+    }
     struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
     struct mirror_response r = {.error = p->error_code,
                                 .diverging = p->diverging_epoch.epoch >= 0,
@@ -294,17 +298,6 @@ static void find_leader(struct fetcher *f, int64_t *since_ms)
     mirror_on_leader(&f->at, f->live->epoch);
 }
 
-static int report_stall(struct fetcher *f)
-{
-    int16_t error = KE_NONE;
-    log_offset end = -1, offset = mirror_fetch_offset(&f->at);
-    if (list_offset(f, OFFSET_LATEST, &error, &end) == 0 && error == KE_OFFSET_NOT_AVAILABLE)
-        return admin_refused(f->a, "%s at offset %lld: %s", subject_of(f), (long long)offset,
-                             END_NOT_AVAILABLE);
-    return admin_refused(f->a, "%s: the leader sends no records from offset %lld on", subject_of(f),
-                         (long long)offset);
-}
-
 static struct mirror_position position_of(const struct topic_backup *run, const struct series_partition *p)
 {
     struct mirror_position at = {.log_end = p->files_count > 0 ? p->next : 0,
@@ -352,7 +345,8 @@ int backup_fetch_partition(struct topic_backup *run, partition_id index)
             find_leader(&f, &since_ms);
         } else if (++stalls > 2 &&
                    !admin_retry(f.a, &since_ms)) { // the rules ask twice for a batch after a gap
-            return report_stall(&f);
+            return admin_refused(f.a, "%s: the leader sends no records from offset %lld on", subject_of(&f),
+                                 (long long)mirror_fetch_offset(&f.at));
         }
     }
     if (f.status == ADMIN_OK)

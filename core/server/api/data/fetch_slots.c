@@ -155,12 +155,14 @@ static void count_read(struct fetch_tally *t, const struct partition_read *r, in
 }
 
 // A new leader holds back what it cannot vouch for yet (tell_end in partition_read.c). A reader that does
-// not wait would get empty responses in a tight loop, and could not say why, so it gets an error.
-static bool would_spin(const struct fetch_op *op, const struct fetch_slot *s)
+// not wait would get empty responses in a tight loop, and could not say why. A mirror that compares two logs
+// would take an empty response for a gap, and miss where they differ. So both get an error.
+static bool must_learn_of_hold_back(const struct fetch_op *op, const struct fetch_slot *s)
 {
     const struct partition_read *r = &s->read;
     log_offset end = op->committed ? r->last_stable : r->high_watermark;
-    return op->in->max_wait_ms <= 0 && !reader_is_replica(op->reader) && r->error == KE_NONE &&
+    bool can_wait = op->in->max_wait_ms > 0 && op->reader != READER_MIRROR;
+    return !can_wait && !reader_is_replica(op->reader) && r->error == KE_NONE &&
            r->leader == op->broker->settings.id && s->item->offset >= r->bound && s->item->offset < end;
 }
 
@@ -186,7 +188,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .watch = &item->watch,
                                        .wakes_on = wakes_on(op, item)};
     partition_read(item->partition, &args, data_plane_wall(data_plane_of(&op->waiter)), &s->read, wl);
-    if (would_spin(op, s)) {
+    if (must_learn_of_hold_back(op, s)) {
         partition_read_release(&s->read);
         refuse(s, op->any_replica ? KE_OFFSET_NOT_AVAILABLE : KE_NOT_LEADER_OR_FOLLOWER, NULL);
     }

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/batch.h"
 #include "core/server/replicas/replica_internal.h"
@@ -394,6 +395,19 @@ static void a_new_leader_tells_no_consumer_that_the_log_ends_at_its_high_waterma
     assert_false(client_has_reply(consumer.client));
     (void)fetch_from(&follower, 5);
     assert_int_equal(batch_base_offset(response(&consumer)->records.bytes.data), 2);
+}
+
+// The comparison before a failback would take an empty response for a gap, and look past the records.
+static void a_new_leader_tells_a_mirror_that_it_holds_records_back(void **state)
+{
+    produce(0, 2);
+    (void)fetch_from(&follower, 2);
+    produce(0, 3);
+    fixture_change(&f, lead_again);
+    consumer.partitions[0].fetch_offset = 2;
+    kp_tag_add_flag(&consumer.request.unknown_tags, KP_TAG_MIRROR, &f.arena);
+    send_fetch(&consumer, 1, 1);
+    assert_int_equal(response(&consumer)->error_code, KE_OFFSET_NOT_AVAILABLE);
 }
 
 static void hand_over_and_leave_the_isr(struct record_list *l)
@@ -869,6 +883,7 @@ TEST_GROUP("broker_leader")
         LEADER_TEST(a_partition_that_moved_away_is_not_reported_as_unknown),
         LEADER_TEST(a_new_leader_hides_the_log_end_from_consumers_until_it_is_committed),
         LEADER_TEST(a_new_leader_tells_no_consumer_that_the_log_ends_at_its_high_watermark),
+        LEADER_TEST(a_new_leader_tells_a_mirror_that_it_holds_records_back),
         LEADER_TEST(a_follower_names_its_log_end_and_serves_nobody_once_it_is_out_of_sync),
         LEADER_TEST(list_offsets_refuses_a_partition_named_twice),
         LEADER_TEST(delete_records_waits_for_the_follower_and_survives_a_power_loss),
