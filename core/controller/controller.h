@@ -228,8 +228,8 @@ void controller_incremental_alter_configs(struct controller *c,
                                           const struct kp_incremental_alter_configs_request *in,
                                           struct kp_incremental_alter_configs_response *out,
                                           struct record_list *records);
-// With ELR on, keeps the cluster's min.insync.replicas at the highest value in the nodes' files, unless an
-// operator has set it. A periodic call.
+// Keeps the cluster's min.insync.replicas at the highest value in the nodes' files, unless an operator has
+// set it. A periodic call.
 void controller_follow_min_isr(struct controller *c, struct record_list *records);
 // AlterConfigs (33), converted to SET operations: what is not named goes back to its default.
 void controller_alter_configs(struct controller *c, const struct kp_incremental_alter_configs_request *in,

@@ -5,6 +5,10 @@
 // keep the files effective, nodes register the value of theirs (FEATURE_MIN_ISR), and the cluster's value
 // follows the highest of them until an operator sets another. The controller recognizes its own value by a
 // copy in its private state; no copy means 1.
+//
+// Without the ELR each leader applies its own file, so a new broker whose file lacks the line would
+// acknowledge records that only it has. The cluster then has a value for as long as a broker's file is below
+// the highest.
 #include "core/controller/controller_priv.h"
 #include "core/controller/elr.h"
 #include "core/metadata/private_state.h"
@@ -20,6 +24,12 @@ static struct slice cluster_value(const struct image *img)
 static int32_t derived_value(const struct image *img)
 {
     return controller__parse_count(private_state_get(img, PRIVATE_DERIVED_CONFIGS, MIN_ISR), 1);
+}
+
+static bool has_copy_of(const struct image *img, struct slice value)
+{
+    return !slice_is_null(value) &&
+           slice_equal(value, private_state_get(img, PRIVATE_DERIVED_CONFIGS, MIN_ISR));
 }
 
 static int32_t raised_by(int32_t value, const struct image_feature_range *features, int32_t count)
@@ -38,6 +48,16 @@ static int32_t highest_in_files(const struct controller *c)
     for (const struct image_controller *n = NULL; (n = image_controller_next(c->image, n)) != NULL;)
         value = raised_by(value, n->features, n->features_count);
     return value;
+}
+
+// Apache Kafka's brokers do not tell what their files have.
+static bool a_broker_has_less(const struct image *img, int32_t value)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
+        if (raised_by(1, b->features, b->features_count) < value &&
+            release_of(b->features, b->features_count) != RELEASE_STOCK)
+            return true;
+    return false;
 }
 
 static void write_derived(struct controller *c, int32_t value, struct record_list *records)
@@ -62,7 +82,7 @@ void controller__establish_min_isr(struct controller *c, struct record_list *rec
 {
     if (slice_is_null(cluster_value(c->image)))
         write_derived(c, highest_in_files(c), records);
-    else // an operator's value, which must not pass for a derived one
+    else if (!has_copy_of(c->image, cluster_value(c->image))) // an operator's must not pass for a derived one
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
     (void)image_config_each(c->image, drop_broker_value, records);
     elr_drop_leftovers(c, records);
@@ -82,10 +102,31 @@ void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *r
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
 }
 
+// A copy that outlasted the controller's own value would let an equal one of an operator pass for it.
+static void follow_without_elr(struct controller *c, struct record_list *records)
+{
+    struct slice now = cluster_value(c->image);
+    bool is_own = has_copy_of(c->image, now);
+    int32_t wanted = highest_in_files(c);
+    if ((is_own || slice_is_null(now)) && a_broker_has_less(c->image, wanted)) {
+        if (controller__parse_count(now, 0) != wanted)
+            write_derived(c, wanted, records);
+        return;
+    }
+    if (is_own)
+        config_record_add(records, CONFIG_RESOURCE_BROKER, ALL, MIN_ISR, SLICE_NULL);
+    if (!slice_is_null(private_state_get(c->image, PRIVATE_DERIVED_CONFIGS, MIN_ISR)))
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_NULL);
+}
+
 void controller_follow_min_isr(struct controller *c, struct record_list *records)
 {
-    if (!controller__elr_enabled(c->image) || records->count + 2 > CONTROLLER_RECORDS_MAX)
+    if (records->count + 2 > CONTROLLER_RECORDS_MAX)
         return;
+    if (!controller__elr_enabled(c->image)) {
+        follow_without_elr(c, records);
+        return;
+    }
     int32_t now = controller__parse_count(cluster_value(c->image), 0), wanted = highest_in_files(c);
     if (now == wanted || (now != 0 && now != derived_value(c->image)))
         return;

@@ -150,8 +150,12 @@ static void a_partition_starts_again_once_every_log_is_lost(void **state)
 static void restart_with_min_isr(struct cluster *k, broker_id id, int16_t min_isr)
 {
     struct kp_broker_registration_request *in = new_process(k, id);
-    in->features[in->features_count - 1].name = SLICE_LIT(FEATURE_MIN_ISR);
-    in->features[in->features_count - 1].max_supported_version = min_isr;
+    struct kp_broker_registration_request_feature *features =
+        arena_zalloc(&k->arena, ((size_t)in->features_count + 1) * sizeof *features);
+    memcpy(features, in->features, (size_t)in->features_count * sizeof *features);
+    features[in->features_count].name = SLICE_LIT(FEATURE_MIN_ISR);
+    features[in->features_count++].max_supported_version = min_isr;
+    in->features = features;
     join(k, in);
 }
 
@@ -175,6 +179,26 @@ static void min_isr_follows_the_highest_file_until_an_operator_sets_it(void **st
     cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "1");
     restart_with_min_isr(k, 3, 3);
     assert_true(min_isr_is(k, "1"));
+}
+
+static void without_the_elr_no_broker_leads_with_a_lower_min_isr_than_other_files_have(void **state)
+{
+    struct cluster *k = *state;
+    assert_true(min_isr_is(k, NULL));
+    for (broker_id id = 1; id <= image_broker_count(k->img); id++)
+        restart_with_min_isr(k, id, 2);
+    assert_true(min_isr_is(k, NULL));
+    restart_with_min_isr(k, 3, 1);
+    assert_true(min_isr_is(k, "2"));
+    restart_with_min_isr(k, 3, 2);
+    assert_true(min_isr_is(k, NULL));
+    restart_with_min_isr(k, 3, 1);
+    cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "1");
+    restart_with_min_isr(k, 3, 1);
+    assert_true(min_isr_is(k, "1"));
+    cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "2");
+    restart_with_min_isr(k, 3, 2);
+    assert_true(min_isr_is(k, "2"));
 }
 
 static void changing_min_isr_while_all_replicas_are_down_leaves_a_candidate(void **state)
@@ -316,6 +340,7 @@ TEST_GROUP("elections")
         T(an_empty_replica_leads_where_unclean_elections_are_allowed),
         T(a_partition_starts_again_once_every_log_is_lost),
         T(min_isr_follows_the_highest_file_until_an_operator_sets_it),
+        T(without_the_elr_no_broker_leads_with_a_lower_min_isr_than_other_files_have),
         T(changing_min_isr_while_all_replicas_are_down_leaves_a_candidate),
         T(a_broker_gets_its_leaders_back_only_after_the_grace_time),
         T(every_broker_of_equal_racks_gets_the_same_share),
