@@ -8,7 +8,7 @@
 //
 // Without the ELR each leader applies its own file, so a new broker whose file lacks the line would
 // acknowledge records that only it has. The cluster then has a value for as long as a broker's file is below
-// the highest.
+// another broker's. The files of separate controllers do not count here, because no leader has applied them.
 #include "core/controller/controller_priv.h"
 #include "core/controller/elr.h"
 #include "core/metadata/private_state.h"
@@ -40,11 +40,17 @@ static int32_t raised_by(int32_t value, const struct image_feature_range *featur
     return value;
 }
 
+static int32_t raised_by_brokers(int32_t value, const struct image *img)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
+        value = raised_by(value, b->features, b->features_count);
+    return value;
+}
+
 static int32_t highest_in_files(const struct controller *c)
 {
-    int32_t value = c->opts->min_insync_replicas > 0 ? c->opts->min_insync_replicas : 1;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
-        value = raised_by(value, b->features, b->features_count);
+    int32_t own = c->opts->min_insync_replicas > 0 ? c->opts->min_insync_replicas : 1;
+    int32_t value = raised_by_brokers(own, c->image);
     for (const struct image_controller *n = NULL; (n = image_controller_next(c->image, n)) != NULL;)
         value = raised_by(value, n->features, n->features_count);
     return value;
@@ -107,7 +113,7 @@ static void follow_without_elr(struct controller *c, struct record_list *records
 {
     struct slice now = cluster_value(c->image);
     bool is_own = has_copy_of(c->image, now);
-    int32_t wanted = highest_in_files(c);
+    int32_t wanted = raised_by_brokers(1, c->image);
     if ((is_own || slice_is_null(now)) && a_broker_has_less(c->image, wanted)) {
         if (controller__parse_count(now, 0) != wanted)
             write_derived(c, wanted, records);
