@@ -10,7 +10,7 @@ static const char *const without_excuse[] = {
     "All replicas lose power, and one stays away", // its cause is that of replicas-unsynced
     "After a crash, every copy has a bad block",
     "A [clock is ahead]",
-    "An idempotent producer's first two batches", // the producer's lanes are `careful`
+    "An idempotent producer retries",
     "Short-lived groups or transactional ids",
     "With four or more voters",
     "A controller or one of the partition's brokers runs",
