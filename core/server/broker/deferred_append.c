@@ -27,8 +27,7 @@ static void append_work(struct node_job *j)
 {
     struct deferred_appends *q = LIST_ENTRY(j, struct deferred_appends, job);
     struct wake_list wl = {.count = 0};
-    q->err =
-        partition_append_rest(q->partition, &q->batches.rest, node_wall(q->plane->loop->broker->node), &wl);
+    q->err = partition_append(q->partition, &q->batches.rest, node_wall(q->plane->loop->broker->node), &wl);
     wake_list_send(&wl);
 }
 

@@ -88,10 +88,9 @@ struct append_entry {
 // Appends a run of batches with one write. All fields `out` are set. Wakes what waits for the partition by
 // `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
 // refused. Blocks if the log needs a new file or a sync first: call it on partition_files_pool.
-int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl);
-// Like partition_append, for the batches from *rest on. It uses *rest only under the partition's lock, so
-// another thread may withdraw batches while it waits for the disk (append_queue.h).
-int partition_append_rest(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl);
+// The run begins at *rest, which is used only under the partition's lock, so another thread may withdraw
+// batches while this one waits for the disk (append_queue.h).
+int partition_append(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl);
 // Like partition_append, for a data loop. It stops at the first batch that would block and leaves that batch
 // in *first, which is NULL if every batch has its outcome.
 int partition_try_append(struct partition *p, struct append_entry **first, time_ms now, struct wake_list *wl);

@@ -476,7 +476,7 @@ static int prepare_and_append_locked(struct partition *p, struct append_entry **
     return *rest != NULL ? append_locked(p, rest, *rest == prepared, now, wl) : err;
 }
 
-int partition_append_rest(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl)
+int partition_append(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl)
 {
     mutex_lock(&p->lock);
     int err = *rest != NULL ? append_locked(p, rest, false, now, wl) : 0;
@@ -493,11 +493,6 @@ int partition_append_rest(struct partition *p, struct append_entry **rest, time_
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     return err;
-}
-
-int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)
-{
-    return partition_append_rest(p, &first, now, wl);
 }
 
 struct node_pool *partition_files_pool(const struct partition *p)

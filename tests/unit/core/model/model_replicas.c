@@ -212,7 +212,7 @@ static void produce(struct trial *t, struct replica *n)
     struct slice bytes = draw_batch(t);
     struct append_entry e = {
         .acks = pick(2) ? -1 : 1, .batch = (uint8_t *)(uintptr_t)bytes.data, .size = bytes.len};
-    (void)partition_append(n->p, &e, t->r.now, &t->r.woken);
+    (void)partition_append(n->p, &(struct append_entry *){&e}, t->r.now, &t->r.woken);
     lm_note(run, "an append at broker %d: error %d, offset %lld, epoch %d", n->id, e.error,
             (long long)e.last_offset, e.epoch);
     if (e.error != KE_NONE || e.acks != -1)

@@ -303,7 +303,8 @@ static void append(void *data)
     struct partition *p = share_replica(a->index);
     struct wake_list wl = {.count = 0};
     p->state.log_end += a->gap;
-    assert_int_equal(partition_append(p, &a->entry, world_host_wall(f.host), &wl), 0);
+    assert_int_equal(partition_append(p, &(struct append_entry *){&a->entry}, world_host_wall(f.host), &wl),
+                     0);
     assert_int_equal(a->entry.error, KE_NONE);
     wake_list_send(&wl);
 }

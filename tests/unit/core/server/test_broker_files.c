@@ -303,7 +303,7 @@ static void append_two_batches(void *data)
         .batch = (uint8_t *)(uintptr_t)one.data, .size = one.len, .deadline = 1, .next = &second};
     struct wake_list wl = {.count = 0};
     queue = (struct append_queue){.running = &first, .rest = &first, .last = &queue.queued};
-    assert_int_equal(partition_append_rest(watched, &queue.rest, batch_max_timestamp(one.data), &wl), 0);
+    assert_int_equal(partition_append(watched, &queue.rest, batch_max_timestamp(one.data), &wl), 0);
     wake_list_send(&wl);
     assert_ptr_equal(queue.running, &second);
 }

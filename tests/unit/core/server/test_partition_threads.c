@@ -76,7 +76,7 @@ static void *append(void *data)
         struct append_entry e = {.acks = -1};
         struct wake_list wl = {.count = 0};
         e.batch = make_batch(a->producer, i * RECORDS, &e.size);
-        (void)partition_append(a->s->p, &e, NOW, &wl);
+        (void)partition_append(a->s->p, &(struct append_entry *){&e}, NOW, &wl);
         if (e.error != KE_NONE || !e.acked || e.last_offset != e.base_offset + RECORDS - 1) {
             (void)atomic_fetch_add(&a->s->failures, 1);
         }
