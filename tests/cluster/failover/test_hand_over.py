@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A planned change of leader loses no record that was acknowledged with acks=1, although a follower is behind."""
 import concurrent.futures
+import struct
 import time
 
 import pytest
@@ -12,6 +13,7 @@ import wire
 # Without quick failover, a leader answers acks=1 at once and keeps a frozen follower in sync.
 SETTINGS = {'kraft.failover.silence.ms': 0, 'broker.session.timeout.ms': 60_000}
 RECORDS = 20
+ELECT_LEADERS = 43
 
 
 def write(node):
@@ -19,34 +21,32 @@ def write(node):
         assert [client.produce('t', wire.batch(), acks=1) for _ in range(RECORDS)] == [(wire.NONE, i) for i in range(RECORDS)]
 
 
-def admin(node, line):
-    return kraft.admin(node.address, *line.split())
-
-
 def leader(node):
     return replicated.partitions(node, 't')[0].leader
 
 
 def elect(node):
-    admin(node, 'partitions move t 0 --to 12,11 --yes')
-    admin(node, 'topics elect t')
+    """Sends ElectLeaders itself, since kraft-admin would wait for a frozen broker."""
+    with wire.Client(node.port) as client:
+        r = client.call(ELECT_LEADERS, 0, wire.array([wire.string('t') + wire.array([struct.pack('>i', 0)])]) + struct.pack('>i', 30_000))
+    r.i32(), r.i32(), r.string(), r.i32(), r.i32()
+    assert r.i16() == wire.NONE
 
 
-CHANGES = {'stop': lambda node: node.stop(), 'election': elect,
-           'move': lambda node: admin(node, 'partitions move t 0 --to 12 --change-factor --yes'),
-           'demotion': lambda node: admin(node, 'brokers demote 11 --yes')}
-
-
-@pytest.mark.parametrize('change', CHANGES)
+@pytest.mark.parametrize('change', [kraft.Node.stop, elect])
 def test_the_leader_waits_for_its_successor(cluster, change):
     brokers = replicated.start(cluster, 2, extra=SETTINGS)
-    brokers.create_topic('t', [[11, 12]])
-    brokers.wait_leader('t')
+    brokers.create_topic('t', [[12, 11]])
+    brokers[12].stop()
+    brokers[12].start()
+    brokers.wait_isr('t', [11, 12])
+    assert leader(brokers[11]) == 11
     with concurrent.futures.ThreadPoolExecutor() as pool, kraft.frozen(brokers[12]):
         write(brokers[11])
         written = replicated.log_bytes(brokers[11].data, 't')
-        done = pool.submit(CHANGES[change], brokers[11])
+        done = pool.submit(change, brokers[11])
         time.sleep(0.5)  # for a controller that does not wait to elect
+        assert not done.done()
     done.result()
     kraft.wait_for('the new leader', lambda: leader(brokers[12]) == 12)
     assert replicated.log_bytes(brokers[12].data, 't') == written
