@@ -145,6 +145,15 @@ static void disqualify_others(struct partition_change *b)
     BROKER_LIST_STORE(b, unclean, others);
 }
 
+// A move that only drops replicas may keep none but a demoted or full one. As the leader, that one would give
+// the partition back before it has repeated its report of an intact log, and the move would never end. Only a
+// move names a successor that is less fit than the leader, and only after that report, so it counts again.
+static bool repeats_intact_report(const struct partition_change *b)
+{
+    return b->takes_over != LEADER_NONE && b->takes_over == b->successor &&
+           leader_fitness_handicap(b, b->takes_over) > leader_fitness_handicap(b, b->p->leader);
+}
+
 static void note_take_over(struct controller *c, broker_id id, const struct record_list *records)
 {
     struct controller_session *session =
@@ -180,6 +189,7 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
         partition_change__set_isr(&b, isr.ids, isr.count);
     if (kp_tag_get_proposal_flags(&in->unknown_tags).disqualifies)
         disqualify_others(&b);
+    b.intact = repeats_intact_report(&b);
     b.recovery = in->leader_recovery_state;
     bool changed = partition_change__finish(&b, records);
     if (b.takes_over != LEADER_NONE)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The controller's part in a planned change of leader.
+#include "core/controller/leader_fitness.h"
+#include "core/metadata/demotion.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "tests/unit/core/controller/moves.h"
@@ -99,6 +101,39 @@ static void such_a_move_also_ends_when_the_leader_dies(void **state)
     assert_list(k, "a", replicas, ON(3, 2));
 }
 
+// The review of the demotions comes before the replica repeats its report.
+static void a_move_that_keeps_only_a_demoted_replica_ends(void **state)
+{
+    struct cluster *k = *state;
+    (void)cluster_op(k);
+    demotion_write(&k->records, 2, &(struct demotion){.state = DEMOTION_MAINTENANCE});
+    cluster_commit(k);
+    assert_int_equal(reassign(k, "a", ON(2), true), KE_NONE);
+    for (int second = 0; second < 3; second++) {
+        cluster_report_intact(k, 2, "a", 0, a0(k)->partition_epoch);
+        cluster_hand_over(k);
+        leader_fitness_hand_over(cluster_op(k), 2, &k->records);
+        cluster_commit(k);
+        cluster_hand_over(k);
+    }
+    assert_int_equal(a0(k)->leader, 2);
+    assert_list(k, "a", replicas, ON(2));
+}
+
+static void a_demotion_does_not_end_a_move_that_lacks_an_intact_replica(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(reassign(k, "a", ON(2), true), KE_NONE);
+    (void)cluster_op(k);
+    demotion_write(&k->records, 1, &(struct demotion){.state = DEMOTION_MAINTENANCE});
+    cluster_commit(k);
+    leader_fitness_hand_over(cluster_op(k), 1, &k->records);
+    cluster_commit(k);
+    cluster_hand_over(k);
+    assert_int_equal(a0(k)->leader, 2);
+    assert_list(k, "a", removing, ON(1));
+}
+
 static void a_cancellation_withdraws_the_successor(void **state)
 {
     struct cluster *k = *state;
@@ -151,6 +186,8 @@ TEST_GROUP("hand_over")
         moves_test(beside_an_older_node_the_controller_elects_at_once),
         moves_test(a_move_that_removes_the_leader_ends_with_its_hand_over),
         moves_test(such_a_move_also_ends_when_the_leader_dies),
+        moves_test(a_move_that_keeps_only_a_demoted_replica_ends),
+        moves_test(a_demotion_does_not_end_a_move_that_lacks_an_intact_replica),
         moves_test(a_cancellation_withdraws_the_successor),
         moves_test(a_disqualified_replica_does_not_lead_after_a_stop),
         moves_test(a_shutdown_waits_until_the_broker_has_seen_a_hand_over_to_it),
