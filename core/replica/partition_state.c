@@ -295,7 +295,10 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     if (!lead) {
         s->role = REPLICA_FOLLOWER;
-        s->lease.early_end = 0;
+        // A leader that was fenced may be elected again, and must then know what the others lack.
+        if (a->leader >= 0) {
+            s->lease.early_end = 0;
+        }
         s->hand_over.successor = -1;
         s->epoch_start = -1;
         mem_free(s->others);

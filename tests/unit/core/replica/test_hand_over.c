@@ -176,6 +176,27 @@ static void only_the_predecessor_is_trusted_with_inherited_records(void **unused
     assert_int_equal(stop(0), STOP_READY);
 }
 
+// Broker 1 is fenced for a moment while broker 2 is down, and is elected again.
+static void a_time_without_a_leader_does_not_erase_what_was_acknowledged(void **unused)
+{
+    lead(100, 1, 1);
+    acknowledge(200);
+    struct partition_assignment a = {.leader = -1,
+                                     .epoch = 1,
+                                     .partition_epoch = 1,
+                                     .replicas = all,
+                                     .replicas_count = 3,
+                                     .elr = all,
+                                     .elr_count = 2};
+    (void)partition_state_apply(&s, &a, NOW);
+    a.epoch = a.partition_epoch = 2;
+    a.leader = a.isr_count = a.elr_count = 1;
+    a.isr = all;
+    a.elr = &all[1];
+    (void)partition_state_apply(&s, &a, NOW);
+    assert_int_equal(stop(0), STOP_DISQUALIFY);
+}
+
 TEST_GROUP("hand_over")
 {
 #define T(test) cmocka_unit_test_teardown(test, tear_down)
@@ -190,6 +211,7 @@ TEST_GROUP("hand_over")
         T(a_stop_disqualifies_at_once_if_no_follower_runs),
         T(a_follower_that_is_away_stays_eligible_beside_inherited_records),
         T(only_the_predecessor_is_trusted_with_inherited_records),
+        T(a_time_without_a_leader_does_not_erase_what_was_acknowledged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
