@@ -9,8 +9,7 @@
 //
 // There are three causes, and each has its own end if no follower catches up:
 //  - The metadata names a successor (core/metadata/successor.h). That change can wait, so the leader holds
-//  its
-//    answers for HAND_OVER_HOLD_MS only, and tries again every HAND_OVER_RETRY_MS.
+//    its answers for HAND_OVER_HOLD_MS only, and tries again every HAND_OVER_RETRY_MS.
 //  - The leader is demoted, and a better follower is in sync. It holds them until that one leaves the ISR.
 //  - The broker stops. The controller will elect any member of the ISR or ELR, so all of them must have the
 //    records. Those that cannot get them within HAND_OVER_STOP_MS are disqualified: they leave both sets. If

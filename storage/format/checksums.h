@@ -2,13 +2,14 @@
 // The `checksums` file of a partition: what Kraft knows about files whose Kafka format has no checksum.
 //
 //   kraft-checksums 1
-//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID [EPOCH FIRST-OFFSET]...]] [reach BELOW EPOCH PURGE CLEAN
-//   PARTIAL] BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset end
-//   CRC                                                of all bytes before this line
+//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID [EPOCH FIRST-OFFSET]...]] [reach FIELDS]
+//   BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset
+//   end CRC                                                of all bytes before this line
 //
 // Numbers are decimal. A checksum of -1 is not known; an absent .txnindex has the checksum 0.
-// START and what follows it came with 0.4. It is a log start above the first base, or 0. The fields of
-// struct log_reach came with 0.7. Older releases skip them, and drop them when they write the file.
+// START and what follows it came with 0.4. It is a log start above the first base, or 0.
+// FIELDS are BELOW EPOCH PURGE CLEAN PARTIAL of struct log_reach, and came with 0.7. Older releases skip
+// them, and drop them when they write the file.
 #ifndef KRAFT_STORAGE_CHECKSUMS_H
 #define KRAFT_STORAGE_CHECKSUMS_H
 
