@@ -45,7 +45,7 @@ ROOMS = {
     'core/shard': (core(*DECIDERS), []),
     'core/share': (core('shard', *DECIDERS), []),
     'core/group': (core('controller', 'share', 'shard', *DECIDERS), ['pcre2.h']),
-    'core/txn': (core('shard', *DECIDERS), []),
+    'core/txn': (core('controller', 'shard', *DECIDERS), []),
     'net': (['storage', 'storage/tier'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
 }

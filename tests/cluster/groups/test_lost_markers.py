@@ -9,7 +9,7 @@ import pytest
 import replicated
 import wire
 from releases import release_tools, restart_as
-from txn_wire import STATE_TOPIC, Producer, read
+from txn_wire import FENCED, STATE_TOPIC, Producer, read
 
 SETTINGS = {'transaction.state.log.num.partitions': 2, 'offsets.topic.num.partitions': 1}
 NOT_ENOUGH_REPLICAS = 19
@@ -146,3 +146,21 @@ def test_beside_an_old_coordinator_a_transaction_goes_on_but_no_later_epoch_deci
     assert p.send('t', 'c') == 0
     end(old, p, True)
     assert (read(leader, 't'), unknown_outcomes(leader)) == (['a', 'b', 'c'], [('t', 3, 4)])
+
+
+def test_the_next_commit_does_not_take_in_a_transaction_whose_abort_every_log_has_lost(cluster):
+    node = start_single(cluster)
+    p, healthy = Producer([node], version=1), Producer([node], 'healthy', version=1)
+    assert (p.send('t', 'aborted'), healthy.send('u', 'a')) == (0, 0)
+    synced = sizes(node, 't', STATE_TOPIC)
+    end(node, p, False)
+    cut_power(node, synced)
+    node.start()
+    assert (p.add('t'), healthy.produce('u', 'b'), healthy.end()) == (FENCED, 0, 0)
+    p = Producer([node], version=1)
+    assert p.send('t', 'committed') == 0
+    node.stop()  # the doubt is still listed, but this transaction is younger
+    node.start()
+    assert (p.send('u', 'c'), p.end()) == (0, 0)
+    wait_no_blockers(node)
+    assert (read(node, 't'), read(node, 'u')) == (['committed'], ['a', 'b', 'c'])

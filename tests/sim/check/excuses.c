@@ -378,8 +378,10 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "fenced-early",
             .cause =
-                "a clock is set or ahead, or a request for a new epoch is repeated at transaction.version 0",
-            .scope = "that a producer is fenced in a transaction which that clock makes look too old",
+                "a clock is set or ahead, a request for a new epoch is repeated at transaction.version 0, "
+                "or a loss or a doubt is stored for __transaction_state",
+            .scope = "that a producer is fenced in a transaction which that clock makes look too old, or in "
+                     "one of version 1 that was open at that loss",
             .ends = "with its new epoch",
             .row = "A coordinator's clock jumps",
         },

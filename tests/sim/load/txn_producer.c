@@ -6,6 +6,7 @@
 // Producers that share an id fence each other. Once the clients are stopped it must commit once more, and may
 // then leave a last transaction to time out.
 #include <stdlib.h>
+#include "core/controller/loss/losses.h"
 #include "core/protocol/gen/add_offsets_to_txn_request.h"
 #include "core/protocol/gen/add_offsets_to_txn_response.h"
 #include "core/protocol/gen/add_partitions_to_txn_request.h"
@@ -19,6 +20,8 @@
 #include "core/protocol/gen/txn_offset_commit_request.h"
 #include "core/protocol/gen/txn_offset_commit_response.h"
 #include "core/record/builder.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/reference.h"
 #include "tests/sim/load/txn_aging.h"
 
 #define IDS 2                                        // so that a third producer shares one
@@ -174,6 +177,36 @@ static uint64_t spread_of_clocks_ms(const struct sim *s)
     return (uint64_t)(latest - earliest);
 }
 
+static bool stores_loss_of_state(const struct reference_batch *b)
+{
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(b->after, &arena, &count);
+    bool found = false;
+    for (const struct record_loss *loss = losses; loss < losses + count; loss++)
+        found |= loss->id >= b->base &&
+                 slice_equal_str(topic_name(image_topic(b->after, loss->topic_id)), SIM_TXN_STATE_TOPIC);
+    arena_fini(&arena);
+    return found;
+}
+
+// Whether a coordinator's log may have lost records since the transaction began, by the nodes' clocks.
+static bool may_have_lost_its_end(const struct txn_producer *p)
+{
+    const struct sim *s = p->link.client->load->sim;
+    const struct sim_reference *r = sim_checks_reference(s->checks);
+    uint64_t spread_ms = spread_of_clocks_ms(s);
+    for (size_t i = sim_reference_count(r); i-- > 0;) {
+        const struct reference_batch *b = sim_reference_batch(r, i);
+        if (b->since_us / 1000 + spread_ms < p->begun_ms && s->clock_set_ms < b->since_us / 1000)
+            return false;
+        if (stores_loss_of_state(b))
+            return true;
+    }
+    return false;
+}
+
 static bool may_be_fenced_early(const struct txn_producer *p)
 {
     const struct sim *s = p->link.client->load->sim;
@@ -183,7 +216,7 @@ static bool may_be_fenced_early(const struct txn_producer *p)
     uint64_t age_ms = client_now_ms(p->link.client) - p->begun_ms;
     bool looks_old = (s->clock_set_ms > 0 && s->clock_set_ms >= p->begun_ms) ||
                      age_ms + spread_of_clocks_ms(s) >= TIMEOUT_MS_MIN;
-    return looks_old && p->step != INIT && !outlives_timeout(p);
+    return p->step != INIT && !outlives_timeout(p) && (looks_old || (!p->v2 && may_have_lost_its_end(p)));
 }
 
 static void note_refusal(struct txn_producer *p, int error)
@@ -194,7 +227,7 @@ static void note_refusal(struct txn_producer *p, int error)
                                   .transactional = true,
                                   .fenced = says_fenced && may_be_fenced(p),
                                   .replaced = error == KE_INVALID_PRODUCER_ID_MAPPING && may_be_replaced(p),
-                                  .fenced_early = may_be_fenced_early(p),
+                                  .fenced_early = says_fenced && may_be_fenced_early(p),
                                   .transaction = p->at.number};
     client_note(p->link.client, &(struct sim_note){.kind = NOTE_REFUSED,
                                                    .topic_id = topic ? topic->id : UUID_ZERO,
