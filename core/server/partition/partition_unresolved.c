@@ -11,7 +11,9 @@
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/request/error_map.h"
 
-enum stage { STAGE_DUE, STAGE_ASKED, STAGE_ENDING, STAGE_CLEARED };
+// In STAGE_MARKING the resolver's marker is admitted, but may still wait for a file or fail. A coordinator's
+// marker may be that of the next transaction, so it must not pass meanwhile.
+enum stage { STAGE_DUE, STAGE_ASKED, STAGE_ENDING, STAGE_MARKING, STAGE_CLEARED };
 
 // Of a producer's open transaction. An inherited one without an entry is due. The entries stay until the role
 // changes.
@@ -178,10 +180,10 @@ bool partition_admits_marker_locked(struct partition *p, int64_t producer_id,
     const struct producer_entry *e = find_open(p, producer_id);
     if (resolves ? !is_unchanged(p, resolves) : e && stage_of(p, e) != STAGE_ENDING && must_wait(p, e))
         return false;
-    if (resolves && resolves->is_lost && stage_of(p, e) != STAGE_ENDING)
+    if (resolves && resolves->is_lost && stage_of(p, e) != STAGE_MARKING)
         report_lost_outcome(p, resolves);
     if (resolves) // a marker that needs a new file is checked again
-        obtain_standing(p, e)->stage = STAGE_ENDING;
+        obtain_standing(p, e)->stage = STAGE_MARKING;
     if (span)
         *span = (struct txn_span){
             p->topic_id, position_of(p, e ? e->txn_first_offset : -1), {p->state.epoch, offset}};

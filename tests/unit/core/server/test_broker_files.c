@@ -13,7 +13,9 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/batch.h"
+#include "core/record/builder.h"
 #include "core/server/partition/append_queue.h"
+#include "core/server/partition/partition_unresolved.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
@@ -317,6 +319,48 @@ static void a_batch_is_withdrawn_in_the_middle_of_its_roll(void **state)
     assert_int_equal(plog_end_offset(watched->log), 3 + 10);
 }
 
+static void leave_unresolved(struct broker *b, struct partition *p) {}
+
+static void offer_the_next_commit(void)
+{
+    struct txn_marker next = {.producer_id = 8, .commit = true};
+    assert_int_equal(partition_admit_marker(watched, &next, NULL, NULL), KE_NOT_ENOUGH_REPLICAS);
+}
+
+static void append_a_lost_abort(void *data)
+{
+    struct slice batch = fixture_batch(&f, 1, 8, 0);
+    struct append_entry open = {
+        .batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len, .guard = PRODUCER_GUARD_WAIVED};
+    time_ms now = batch_max_timestamp(batch.data);
+    struct wake_list wl = {.count = 0};
+    batch_set_attributes(open.batch, BATCH_TRANSACTIONAL);
+    assert_int_equal(partition_append(watched, &(struct append_entry *){&open}, now, &wl), 0);
+    partition_inherit_txns(watched);
+    struct unresolved_txn txn;
+    int32_t count = 0;
+    assert_true(partition_list_unresolved(watched, f.image, &txn, 1, &count));
+    assert_int_equal(count, 1);
+
+    struct txn_marker lost = {.producer_id = 8};
+    uint8_t bytes[MARKER_BYTES];
+    marker_build(&lost, now, bytes);
+    struct append_entry marker = {.batch = bytes, .size = sizeof bytes, .marker = &lost, .resolves = &txn};
+    during_create = offer_the_next_commit;
+    assert_int_equal(partition_append(watched, &(struct append_entry *){&marker}, now, &wl), 0);
+    wake_list_send(&wl);
+    assert_null(during_create);
+    assert_int_equal(marker.error, KE_NONE);
+}
+
+static void a_lost_marker_that_waits_for_a_roll_is_not_overtaken_by_the_next(void **state)
+{
+    f.ops.resolve_txns = leave_unresolved;
+    send_batches(0, 2);
+    expect_batches(0, 2);
+    assert_true(world_call_bare(world_host_node(f.host), append_a_lost_abort, NULL));
+}
+
 static void try_a_small_append(void)
 {
     struct slice batch = fixture_batch(&f, 1, -1, -1);
@@ -616,6 +660,7 @@ TEST_GROUP("broker_files")
                                        TEST(a_first_batch_that_has_timed_out_is_not_overtaken),
                                        TEST(a_batch_stops_waiting_for_a_file_when_the_leadership_goes),
                                        TEST(a_batch_is_withdrawn_in_the_middle_of_its_roll),
+                                       TEST(a_lost_marker_that_waits_for_a_roll_is_not_overtaken_by_the_next),
                                        TEST(another_loop_does_not_append_during_a_roll),
                                        TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
                                        TEST(the_first_roll_after_a_crash_syncs_on_the_pool),
