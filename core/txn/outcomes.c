@@ -8,6 +8,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/metadata/image.h"
 #include "core/protocol/kraft_tags.h"
 
 #define INDEX_AT TXN_SPAN_BYTES
@@ -80,6 +81,13 @@ void txn_outcomes_clear(struct txn_outcomes *o)
     *o = (struct txn_outcomes){0};
 }
 
+static void encode(const struct txn_run *run, uint8_t out[RUN_BYTES])
+{
+    txn_span_encode(&run->span, out);
+    bytes_store_be32(out + INDEX_AT, (uint32_t)run->index);
+    out[COMMIT_AT] = run->commit;
+}
+
 // A leader or a coordinator of an earlier release does not tell where its markers are. A run that grew across
 // such a marker would give an aborted transaction the outcome of its neighbours. So all runs are dropped
 // after a gap, and a record without the tag stands for one.
@@ -95,13 +103,35 @@ void txn_outcomes_store(struct txn_outcomes *o, struct kp_unknown_tags *tags, st
         struct txn_run *run = &o->runs[i];
         if (run->is_stored)
             continue;
-        txn_span_encode(&run->span, bytes + len);
-        bytes_store_be32(bytes + len + INDEX_AT, (uint32_t)run->index);
-        bytes[len + COMMIT_AT] = run->commit;
+        encode(run, bytes + len);
         run->is_stored = true;
         len += RUN_BYTES;
     }
     if (tags)
+        kp_tag_add(tags, KP_TAG_TXN_RUNS, slice_of(bytes, len), arena);
+}
+
+// Compaction may leave only the record of the open transaction. Without these runs, the next coordinator
+// would take an earlier transaction of the same epoch that has lost its marker for the open one.
+void txn_outcomes_repeat(const struct txn_outcomes *o, const struct txn_set *partitions,
+                         const struct image *image, struct kp_unknown_tags *tags, struct arena *arena)
+{
+    size_t len = 0, count = 0;
+    for (int32_t i = 0; i < partitions->count; i++)
+        count += (size_t)partitions->topics[i].partition_ids_count;
+    uint8_t *bytes = arena_alloc(arena, count * RUN_BYTES + 1);
+    for (int32_t i = 0; i < partitions->count; i++) {
+        const txn_topic *written = &partitions->topics[i];
+        const struct image_topic *topic = image_topic_named(image, written->topic);
+        for (int32_t k = 0; topic && k < written->partition_ids_count; k++) {
+            struct range r = range_of(o, topic_id(topic), written->partition_ids[k]);
+            if (r.end > r.first) {
+                encode(&o->runs[r.end - 1], bytes + len);
+                len += RUN_BYTES;
+            }
+        }
+    }
+    if (len > 0)
         kp_tag_add(tags, KP_TAG_TXN_RUNS, slice_of(bytes, len), arena);
 }
 

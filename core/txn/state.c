@@ -269,6 +269,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
     };
     if (is_complete(state))
         store_outcomes(s, t, &value);
+    if (state == TXN_ONGOING && !t->bumps_epoch && txn_level(s) >= TXN_LEVEL_TAGS)
+        txn_outcomes_repeat(&t->outcomes, &t->partitions, s->image, &value.unknown_tags, &s->scratch);
     if (txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_user(&value.unknown_tags, t->leftover.user, &s->scratch);
     bool is_spent = leftover_kind_of(&t->leftover, t->updated_at) == LEFTOVER_SPENT;
@@ -345,7 +347,7 @@ static void restore(struct shard *s, struct txn *t, const struct kp_transaction_
     restore_use(s, t, value);
     t->state = (uint8_t)value->transaction_status;
     t->bumps_epoch = value->client_transaction_version >= TXN_LEVEL_BUMPS;
-    if (is_complete(t->state))
+    if (is_complete(t->state) || kp_tag_has(&value->unknown_tags, KP_TAG_TXN_RUNS))
         txn_outcomes_load(&t->outcomes, &value->unknown_tags);
     t->last_epoch = TXN_NONE;
     if ((t->bumps_epoch && t->state >= TXN_PREPARE_COMMIT) ||
