@@ -272,8 +272,10 @@ def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):
     brokers[2].start()
     brokers.wait_isr('t', [1, 2])
     brokers[2].signal(signal.SIGSTOP)
-    for value in (b'in the pending fetch', b'uncopied' * 10000):  # the second exhausts the throttle
-        brokers.produce('t', wire.batch([value]), acks=1)
+    with wire.Client(disks.node.port) as client:  # the election would wait for records that were acknowledged
+        for value in (b'in the pending fetch', b'uncopied' * 10000):  # the second exhausts the throttle
+            client.send_produce('t', wire.batch([value]), acks=0)
+            kraft.wait_for('the append', lambda value=value: value in replicated.log_bytes(disks.a, 't'))
     assert disks.move('t', disks.b) == wire.NONE
     kraft.wait_for('complete copy', lambda: disks.replicas('t').get(disks.b) == (0, True))
     kraft.admin(disks.node.address, 'topics', 'elect', '--topic', 't')
