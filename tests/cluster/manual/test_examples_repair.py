@@ -7,6 +7,7 @@ from pathlib import Path
 import disaster
 import examples
 import kraft
+import monitoring
 import pytest
 import replicated
 import test_repair
@@ -108,7 +109,7 @@ def test_a_copied_directory_after_a_wrong_retention(site):
         site.start_nodes(site[3])
         site.wait_healthy()
         site.write('orders', 20)
-        site.admin('groups reset-offsets billing --topic orders --to-latest')
+        monitoring.commit(site.nodes, 'billing', 'orders', 320)  # without a leader epoch, so it does not go back by itself
         site.admin('topics alter orders -c retention.ms=30')
         until('expiry on every replica', lambda: not any(replicated.log_bytes(node.data, 'orders') for node in site.nodes))
         site.admin('topics alter orders -c retention.ms=30d')
