@@ -315,6 +315,8 @@ static void report_at_start(struct replica_manager *m, struct partition *p, bool
         partition_resume_removals_locked(p);
     }
     if (alone && journal_replay_missed(log, &from, &end) && from < plog_end_offset(log)) {
+        log_error(m->env->log, "log", "the only replica has lost records that its journal could not put back",
+                  "log=%s-%d from=%lld to=%lld", plog_topic(log), p->index, (long long)from, (long long)end);
         partition_report_removal_locked(p, REPORT_MISSING, from,
                                         end); // other records have taken their offsets
     } else if (alone && former_end == 0 && cut_end > 0 && log_synced_has_valid_flag(log)) {
