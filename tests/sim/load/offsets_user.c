@@ -28,7 +28,10 @@
 #define NOTE "by hand" // the metadata of the former offsets
 #define USED (PLAN_GROUP_PARTITIONS - 1) // partitions with an offset; only a reset gives the last one any
 
-enum { FORMER = 100, MISTAKEN = 900, LATER = 200, FORMER_EPOCH = 0 };
+// These offsets are made up. With an epoch that the partition has had, they would claim records beyond that
+// epoch's end, and after a loss OffsetFetch would rightly answer with the end. So their epoch is one that no
+// partition reaches, and they must always come back exactly as they were committed.
+enum { FORMER = 100, MISTAKEN = 900, LATER = 200, FORMER_EPOCH = 1000000 };
 enum mistake { RESET, DELETE_OFFSETS, DELETE_GROUP };
 enum stage { RESTING, COMMITTING, ERRING, FINDING, UNDOING, GOING_ON, WATCHING };
 
