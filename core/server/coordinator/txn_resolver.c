@@ -24,6 +24,7 @@
 #define PAUSE_MS_MIN 4    // between two looks at what waits; it doubles
 #define PAUSE_MS_MAX 128
 #define FAILURE_PAUSE_MS 250 // from the start of an inquiry until a failed question is asked again
+#define ENDING_MS 600        // in which a decided marker may pass; longer than its coordinator pauses
 #define MIXED_WAIT_MS 1000   // beside coordinators that cannot be asked, for the answers of the others
 #define DEPOSED_MS 10000     // in which a leader learns that it was deposed, if no coordinator can tell it
 
@@ -42,6 +43,7 @@ struct question {
     struct unresolved_txn txn;
     enum question_state state;
     enum txn_verdict verdict;
+    mono_us retry_at;            // if it fails, it is not asked again earlier
     struct txn_partition target; // of `write`
     struct marker_write write;
 };
@@ -280,10 +282,15 @@ static void advance_question(struct question *q, struct tally t)
         news = NEWS_ONGOING;
     if (q->verdict == VERDICT_ENDING)
         news = NEWS_ENDING;
+    // An answer may take longer than the pause, as it waits for a commit. The marker would then never pass,
+    // so its time counts from the answer.
+    mono_us now = node_now(q->inquiry->owner->loop->requests.loop);
+    if (q->verdict == VERDICT_ENDING && q->state == QUESTION_OPEN)
+        q->retry_at = now + (mono_us)ENDING_MS * 1000;
     // The marker that is on the way may have gone to an earlier leader, and be lost again.
     if (q->verdict == VERDICT_DEPOSED || q->verdict == VERDICT_ENDING)
         q->state = QUESTION_FAILED;
-    if (q->state == QUESTION_FAILED && is_older_than(q->inquiry, FAILURE_PAUSE_MS))
+    if (q->state == QUESTION_FAILED && now >= q->retry_at)
         news = NEWS_FAILED;
     if (q->inquiry->owner->stopped || partition_update_unresolved(q->partition, &q->txn, news))
         close_question(q);
@@ -350,8 +357,11 @@ static void add_question(struct inquiry *in, struct partition *p, const struct u
     struct slice topic =
         arena_dup_slice(&in->arena, topic_name(image_topic(in->owner->loop->image, txn->topic_id)));
     int32_t at = in->request.transactions_count++;
-    in->questions[at] = (struct question){
-        .inquiry = in, .partition = p, .txn = *txn, .target = {.topic = topic, .index = partition_index(p)}};
+    in->questions[at] = (struct question){.inquiry = in,
+                                          .partition = p,
+                                          .txn = *txn,
+                                          .retry_at = in->began + (mono_us)FAILURE_PAUSE_MS * 1000,
+                                          .target = {.topic = topic, .index = partition_index(p)}};
     in->request.transactions[at] =
         (struct kp_resolve_transactions_request_transaction){.producer_id = txn->producer_id,
                                                              .producer_epoch = txn->producer_epoch,

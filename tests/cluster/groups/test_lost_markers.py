@@ -65,6 +65,39 @@ def test_lost_markers_are_written_again_after_the_producer_has_moved_on(cluster,
     assert (read(node, 't'), p.stable_offset('g', 't'), unknown_outcomes(node)) == ((['a'], 5, []) if commit else ([], -1, []))
 
 
+@pytest.mark.parametrize('version, commit', [(1, True), (2, False)])
+def test_a_marker_may_be_the_first_write_after_a_kill(cluster, version, commit):
+    """It has to wait for the log's files, and so is checked more than once."""
+    node = start_single(cluster)
+    p = Producer([node], version=version)
+    assert p.send('t', 'a') == 0
+    node.kill()
+    node.start()
+    assert read(node, 't', 'read_uncommitted') == ['a']
+    assert p.end(commit) == 0
+    kraft.wait_for('the marker', lambda: 'Complete' in kraft.admin(node.address, 'txn', 'describe', p.name).stdout, 20, 0.05)
+    assert (read(node, 't'), unknown_outcomes(node)) == (['a'] if commit else [], [])
+
+
+@pytest.mark.slow
+def test_a_marker_passes_although_every_answer_of_its_coordinator_is_slow(cluster):
+    slow_commits = {'replica.fetch.min.bytes': 1 << 20, 'replica.fetch.wait.max.ms': 500}
+    brokers = replicated.start(cluster, extra=SETTINGS | slow_commits | {'transaction.state.log.num.partitions': 1})
+    p = Producer(brokers.nodes)
+    kraft.wait_for(STATE_TOPIC, lambda: all(replicated.partitions(n, STATE_TOPIC) for n in brokers.nodes))
+    coordinator = brokers.wait_leader(STATE_TOPIC)
+    leader = next(n for n in brokers.nodes if n is not coordinator)
+    brokers.create_topic('t', [[leader.id]])
+    assert p.send('t', 'a') == 0
+    leader.stop()
+    assert p.end() == 0
+    leader.start()
+    kraft.wait_for('the marker', lambda: 'Complete' in kraft.admin(coordinator.address, 'txn', 'describe', p.name).stdout, 20, 0.05)
+    assert (read(leader, 't'), unknown_outcomes(leader)) == (['a'], [])
+    with wire.Client(coordinator.port) as client:
+        assert client.end_offset(STATE_TOPIC) < 12  # the transaction has four records, and each question one
+
+
 def test_a_transaction_that_its_coordinator_has_lost_is_aborted_and_listed(cluster):
     node = start_single(cluster)
     p = Producer([node], version=1)
