@@ -148,37 +148,41 @@ struct partition_read_args {
     struct partition_watch *watch;        // armed for changes after this read; NULL none
     uint8_t wakes_on;                     // enum watch_event bits for `watch`
 };
+// A fetch holds one for each of its partitions, so the small fields stand together and leave no padding.
 struct partition_read {
-    int16_t error;             // enum kafka_error
-    bool cold;                 // an index is missing, or the bytes are not verified: read ahead and ask again
-    int32_t throttled_ms;      // the records are delayed for this long; 0 not
-    bool downloading;          // the object store has the records, and a watch fires once they are here. With
-                               // `throttled_ms`, ask again after that time. An `error` of the store may pass
-    bool charged;              // `range` was charged to the leader's throttle
-    bool older_segment;        // `range` ends with its segment, and there is more after it
-    bool at_end;               // there is no batch between the offset and `bound`
-    log_offset high_watermark; // -1 on error
-    log_offset last_stable;    // -1 on error
-    log_offset log_start;      // -1 on error
-    log_offset bound;          // where the reader's view ends
-    leader_epoch epoch;        // our leader epoch
-    broker_id leader;          // leader that we know of
+    int16_t error;        // enum kafka_error
+    bool cold;            // an index is missing, or the bytes are not verified: read ahead and ask again
+    bool from_store;      // it is `range` of a downloaded chunk that is cold
+    bool remains;         // it is `range` of a damaged part of the log that is cold
+    bool downloading;     // the object store has the records, and a watch fires once they are here. With
+                          // `throttled_ms`, ask again after that time. An `error` of the store may pass
+    bool charged;         // `range` was charged to the leader's throttle
+    bool older_segment;   // `range` ends with its segment, and there is more after it
+    bool at_end;          // there is no batch between the offset and `bound`
+    bool tells_purge;     // `purge` is set: a replica or a mirror reads a compacted log
+    bool tells_reach;     // `reach` is set too: a follower reads it, and the whole reach is known
+    int32_t throttled_ms; // the records are delayed for this long; 0 not
+    leader_epoch epoch;   // our leader epoch
+    broker_id leader;     // leader that we know of
     leader_epoch diverging_epoch; // -1 none
-    log_offset diverging_end;     // end offset of that epoch
+    unsigned aborted_count;       // of `aborted`
+    log_offset diverging_end;     // end offset of `diverging_epoch`
+    log_offset high_watermark;    // -1 on error
+    log_offset last_stable;       // -1 on error
+    log_offset log_start;         // -1 on error
+    log_offset bound;             // where the reader's view ends
     struct plog_range range;      // bytes; release it. len 0: nothing
     struct plog_lack lack;        // the index that makes it cold, if any
     log_offset cold_offset;       // where the cold read of the log begins
-    bool from_store;              // it is `range` of a downloaded chunk that is cold
-    struct chunk_crcs crcs;       // of that range
-    bool remains;                 // it is `range` of a damaged part of the log that is cold
+    struct chunk_crcs crcs;       // of a cold `range` that is `from_store`
     struct chunk *memory;         // `range` lies in it instead of a file
-    bool tells_purge;             // the next two are set: a replica or a mirror reads a compacted log
     struct log_purge purge;       // at the moment of the read
-    struct log_reach reach;       // the same
+    struct {
+        log_offset below, purge_below, clean_offset;
+    } reach;                      // at that moment, as in struct log_reach
     log_offset epoch_limit;       // for a replica that reads below it; else 0
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none
-    unsigned aborted_count;
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);

@@ -369,7 +369,12 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     bool has_news = out->range.len > 0 || (follower && plog_ends_below_reach(p->log));
     if (args->reader != READER_CONSUMER && has_news) {
         out->delete_retention_ms = p->rules->log->delete_retention_ms;
-        plog_reach_of_leader(p->log, &out->reach, &out->purge);
+        struct log_reach reach;
+        plog_reach_of_leader(p->log, &reach, &out->purge);
+        out->reach.below = reach.below;
+        out->reach.purge_below = reach.purge_below;
+        out->reach.clean_offset = reach.clean_offset;
+        out->tells_reach = follower && !reach.is_partial;
         out->tells_purge = out->purge.below > 0 || out->reach.below > 0 || p->rules->log->cleanup_compact;
         // A follower cannot find a divergence below the limit, so that must all be committed.
         log_offset limit = plog_epoch_limit(p->log);

@@ -89,7 +89,7 @@ static void tell_purge(struct fetch_op *op, const struct partition_read *r, part
     if (asked && purged.below > 0)
         kp_tag_add_wall_clock(&a->unknown_tags, node_wall(op->broker->node), &op->rq->arena);
     kp_tag_add_purged(&a->unknown_tags, purged, &op->rq->arena);
-    struct kp_reach reach = {.is_told = op->reader == READER_FOLLOWER && !r->reach.is_partial,
+    struct kp_reach reach = {.is_told = r->tells_reach,
                              .below = r->reach.below,
                              .purge_below = r->reach.purge_below,
                              .clean_offset = r->reach.clean_offset};
