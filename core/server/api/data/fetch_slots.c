@@ -154,16 +154,16 @@ static void count_read(struct fetch_tally *t, const struct partition_read *r, in
     t->counted += r->range.limited && given < limit ? limit : given; // whole batches may fall short of it
 }
 
-// A new leader holds back what it cannot vouch for yet (tell_end in partition_read.c). A reader that does
-// not wait would get empty responses in a tight loop, and could not say why. A mirror that compares two logs
-// would take an empty response for a gap, and miss where they differ. So both get an error.
+// A new leader and a follower hold back what they cannot vouch for yet (tell_end in partition_read.c). A
+// reader that does not wait would get empty responses in a tight loop, and could not say why. A mirror that
+// compares two logs would take an empty response for a gap, and miss where they differ. So both get an error.
 static bool must_learn_of_hold_back(const struct fetch_op *op, const struct fetch_slot *s)
 {
     const struct partition_read *r = &s->read;
     log_offset end = op->committed ? r->last_stable : r->high_watermark;
     bool can_wait = op->in->max_wait_ms > 0 && op->reader != READER_MIRROR;
     return !can_wait && !reader_is_replica(op->reader) && r->error == KE_NONE &&
-           r->leader == op->broker->settings.id && s->item->offset >= r->bound && s->item->offset < end;
+           s->item->offset >= r->bound && s->item->offset < end;
 }
 
 static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_tally *t, struct wake_list *wl)

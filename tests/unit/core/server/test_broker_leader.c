@@ -422,7 +422,9 @@ static void a_follower_names_its_log_end_and_serves_nobody_once_it_is_out_of_syn
 {
     produce(0, 3);
     fixture_change(&f, hand_over);
-    const fetched *p = fetch_from(&consumer, 0);
+    assert_int_equal(fetch_from(&consumer, 0)->error_code, KE_OFFSET_NOT_AVAILABLE);
+    send_fetch(&consumer, 1, 1);
+    const fetched *p = response(&consumer);
     assert_int_equal(p->records.bytes.len, 0);
     assert_int_equal(p->high_watermark, 3);
     fixture_change(&f, hand_over_and_leave_the_isr);
