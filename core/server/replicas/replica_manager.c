@@ -240,8 +240,23 @@ static int close_logs(struct replica_manager *m, struct closing *c)
     return c->first_error;
 }
 
+// An event may have arrived after its segments were deleted. The next start removes every *.deleted file, so
+// a rolling restart would leave no copy for the undo. The segments therefore get their last look now.
+static void keep_removed_segments(struct replica_manager *m)
+{
+    for (struct doomed *d = m->doomed; d != NULL; d = d->next) {
+        const struct segments_owner *owner = &d->segments.owner;
+        struct partition *p = d->dir == NULL ? replica_manager_find(m, &owner->topic, owner->index) : NULL;
+        if (p != NULL && p->dir == owner->dir) {
+            (void)replica_removed_keep(m->env, &d->segments);
+        }
+        partition_unref(p);
+    }
+}
+
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
 {
+    keep_removed_segments(m);
     replica_retirements_fini(m);
     replica_placements_fini(m);
     remote_cache_destroy(m->env->remote);
