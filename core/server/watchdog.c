@@ -52,6 +52,14 @@ struct watched_dir {
     uint32_t last_ms;        // the longest call of the tick before
 };
 
+struct stall {
+    enum stall_level level; // the worst one found
+    const char *kind;       // "dir" or "loop"
+    const char *name;       // which
+    bool blocks_requests;   // as in stall_facts
+    unsigned hung_dirs;     // that the node can do without
+};
+
 struct watchdog {
     struct server *server;          // whose
     struct stall_limits limits;     // from its configuration
@@ -69,6 +77,8 @@ struct watchdog {
     struct node_timer timer;        // the next tick
     struct node_task start, stop;   // on `loop`
     struct errand tell_broker;      // the step, the hang or a directory's state has changed
+    struct errand take_verdict;     // on `loop`: the controller has demoted the stalled node
+    struct stall found;             // by the last tick
     _Atomic enum stall_level level; // of the node
     _Atomic enum stall_step step;
     _Atomic enum kp_demotion demotion;
@@ -82,14 +92,6 @@ struct watchdog {
     _Atomic int32_t processor_ms, disk_ms, stalls;
     _Atomic int32_t slow_dir; // index; -1 none
     _Atomic enum pace_hang hang;
-};
-
-struct stall {
-    enum stall_level level; // the worst one found
-    const char *kind;       // "dir" or "loop"
-    const char *name;       // which
-    bool blocks_requests;   // as in stall_facts
-    unsigned hung_dirs;     // that the node can do without
 };
 
 // ---- on the other loops -----------------------------------------------------------------------------------
@@ -290,15 +292,15 @@ static int32_t smallest_shared_isr(struct server *s)
 }
 
 // No step is taken back while the stall lasts.
-static void conclude(struct watchdog *w, const struct stall *found)
+static void conclude(struct watchdog *w)
 {
     static const char *const lines[] = {
         [STALL_WAITS] = "a disk or loop does not respond",
         [STALL_TURNS_AWAY] = "a disk or loop does not respond, turning clients away until it does",
         [STALL_ASKS_FENCE] = "a disk or loop does not respond, asking to be fenced until it does"};
     struct server *s = w->server;
+    const struct stall *found = &w->found;
     bool stalled = found->level != STALL_NONE;
-    w->stalled_ms = stalled ? w->stalled_ms + w->limits.tick_ms : 0;
     enum stall_step taken = atomic_load(&w->step), step = STALL_WAITS;
     if (stalled) {
         step = stall_step_of(&(struct stall_facts){found->level, found->blocks_requests,
@@ -326,6 +328,15 @@ static void conclude(struct watchdog *w, const struct stall *found)
     // clients here.
     if (taken == STALL_WAITS && step != STALL_WAITS)
         admission_shut_down_all(s->broker_quotas.admission);
+}
+
+// The verdict answers a heartbeat that a tick has sent. If it waited for the next tick, clients would stay
+// that much longer with a broker whose partitions already have new leaders.
+static void take_verdict_task(struct node_task *t)
+{
+    struct watchdog *w = take_errand(t);
+    if (node_timer_running(&w->timer)) // it has not been stopped
+        conclude(w);
 }
 
 // ---- delays -----------------------------------------------------------------------------------------------
@@ -406,7 +417,9 @@ static void tick_cb(struct node_timer *t)
         else if (atomic_load(&w->dirs[i].state) == DIR_GIVEN_UP)
             await_dir(w, i);
     }
-    conclude(w, &worst);
+    w->found = worst;
+    w->stalled_ms = worst.level != STALL_NONE ? w->stalled_ms + w->limits.tick_ms : 0;
+    conclude(w);
     await_tick(w);
 }
 
@@ -480,6 +493,7 @@ void watchdog_start(struct watchdog *w)
     watch_loop(w, s->broker_loop, "broker");
     watch_loop(w, s->controller_loop, "controller");
     w->tell_broker = (struct errand){.task.run = tell_broker_task, .watchdog = w, .loop = s->broker_loop};
+    w->take_verdict = (struct errand){.task.run = take_verdict_task, .watchdog = w, .loop = w->loop};
     w->timer.fire = tick_cb;
     w->sampler.fire = sample_cb;
     w->start.run = start_task;
@@ -531,5 +545,7 @@ void watchdog_report(const struct watchdog *w, struct kp_pace_report *report)
 
 void watchdog_note_demotion(struct watchdog *w, enum kp_demotion demotion)
 {
-    atomic_store(&w->demotion, demotion);
+    enum kp_demotion before = atomic_exchange(&w->demotion, demotion);
+    if (demotion == KP_DEMOTION_YES && before != demotion && watchdog_level(w) != STALL_NONE)
+        send_errand(&w->take_verdict);
 }
