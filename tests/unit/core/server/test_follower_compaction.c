@@ -81,13 +81,17 @@ static void await_compaction(struct sim_node *s)
     assert_true(world_run_until(n.world, LONG_MS, is_compacted, s));
 }
 
-// The first letter of the newest value of the key "k"; '-' for a tombstone, and 0 if the log lacks the key.
-static int value_of_k(struct sim_node *s)
+struct lookup {
+    struct sim_node *node;
+    int value;
+};
+
+static void look_up_k(void *data)
 {
-    struct partition *p = replica(s);
+    struct lookup *lookup = data;
+    struct partition *p = replica(lookup->node);
     struct plog_read_args args = {.bound = p->state.log_end, .max_bytes = 1, .min_one = true};
     struct plog_range range;
-    int value = 0;
     while (plog_read(p->log, &args, &range, NULL) == 0 && range.file != NULL) {
         uint8_t *batch = mem_alloc(range.len);
         struct record_iter it;
@@ -95,13 +99,21 @@ static int value_of_k(struct sim_node *s)
         record_iter_init(&it, batch, NULL, NULL);
         for (struct record r; record_iter_next(&it, &r, NULL) == 0;)
             if (slice_equal(r.key, SLICE_LIT("k")))
-                value = r.value.len > 0 ? r.value.data[0] : '-';
+                lookup->value = r.value.len > 0 ? r.value.data[0] : '-';
         record_iter_fini(&it);
         args.offset = batch_next_offset(batch);
         mem_free(batch);
         plog_range_release(&range);
     }
-    return value;
+}
+
+// The first letter of the newest value of the key "k"; '-' for a tombstone, and 0 if the log lacks the key.
+// The node does the read, because the indexes that a read loads must belong to its heap.
+static int value_of_k(struct sim_node *s)
+{
+    struct lookup lookup = {.node = s};
+    assert_true(world_call(world_host_node(s->host), look_up_k, &lookup));
+    return lookup.value;
 }
 
 static bool leads(void *s)
