@@ -274,6 +274,13 @@ static void a_copy_of_compacted_records_goes_on_after_a_failover(void **state)
     assert_false(has_started_over);
 }
 
+static void request_full_resync(void *s)
+{
+    struct partition *p = replica(s);
+    struct follower_action resync = follower_full_resync(0, "the test wants it");
+    partition_request_full_resync(p, p->state.epoch, &resync);
+}
+
 // Leaves the third replica running, in the middle of a copy of a log from which "k" has been purged.
 static void copy_a_part_of_a_purged_log(void)
 {
@@ -286,9 +293,7 @@ static void copy_a_part_of_a_purged_log(void)
         await_compaction(second);
     }
     assert_int_equal(value_of_k(first) | value_of_k(second), 0);
-    struct partition *p = replica(third);
-    struct follower_action resync = follower_full_resync(0, "the test wants it");
-    partition_request_full_resync(p, p->state.epoch, &resync);
+    assert_true(world_call(world_host_node(third->host), request_full_resync, third));
     while (end_of(third) == end_of(first))
         assert_true(world_step(n.world));
     copy_up_to(third, FILLERS / 4);
