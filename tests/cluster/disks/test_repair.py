@@ -382,7 +382,7 @@ def test_a_leader_hands_over_damage_that_no_follower_has_copied(cluster):
     brokers[12].signal(signal.SIGSTOP)
     try:
         for _ in range(3):  # the first ones may answer a fetch that is waiting
-            brokers.append('tail', wire.batch([b'r' * 100]))
+            brokers.append('tail', wire.batch([b'r' * 70_000]))  # a smaller one may be served from memory
         flip(brokers[11], 'tail', BATCHES + 2)
     finally:
         brokers[12].signal(signal.SIGCONT)
