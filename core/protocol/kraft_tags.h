@@ -87,6 +87,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_SAME_PRODUCER 10000
 // WriteTxnMarkers request: the coordinator wants KP_TAG_TXN_SPAN.
 #define KP_TAG_WANTS_SPANS 10100
+// WriteTxnMarkers request, per marker, and TransactionLogValue in state PrepareAbort: core/txn/doubt.h.
+#define KP_TAG_PRESUMED_ABORT 10103
 // CreateTopics request: a broker sends it because a client has used these topics.
 #define KP_TAG_AUTOMATIC 10000
 

@@ -16,7 +16,8 @@ struct txn_marker {
     int64_t producer_id;
     int16_t producer_epoch;
     bool commit;
-    bool bumps_epoch;          // transaction version 2: the epoch is above that of the transaction's records
+    bool bumps_epoch; // transaction version 2: the epoch is above that of the transaction's records
+    bool is_presumed; // an abort, although the transaction may have been committed; the batch does not say so
     int32_t coordinator_epoch; // leader epoch of the coordinator's partition
 };
 

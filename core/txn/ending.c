@@ -14,7 +14,8 @@
 #define ID_WAIT_MS 100
 #define WARNING_PERIOD_US 60000000
 
-bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool commit, bool bumps_epoch)
+static bool decide(struct shard *s, struct shard_call *call, struct txn *t, bool commit, bool bumps_epoch,
+                   enum txn_certainty certainty)
 {
     if (bumps_epoch && t->epoch >= TXN_EPOCH_LAST) {
         t->next_id = txn_take_id(s, call);
@@ -26,18 +27,25 @@ bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool co
     if (t->state != TXN_ONGOING)
         t->started_at = s->wall;
     t->bumps_epoch = bumps_epoch;
+    t->certainty = (uint8_t)certainty;
     txn_enter(s, t, commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT, t->producer_id);
     return true;
 }
 
+bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool commit, bool bumps_epoch)
+{
+    return decide(s, call, t, commit, bumps_epoch, TXN_CERTAIN);
+}
+
 bool txn_fence(struct shard *s, struct shard_call *call, struct txn *t)
 {
+    enum txn_certainty certainty = t->certainty == TXN_CERTAIN ? TXN_CERTAIN : TXN_PRESUMED_ABORT;
     if (txn_level(s) >= TXN_LEVEL_BUMPS)
-        return txn_decide(s, call, t, false, true);
+        return decide(s, call, t, false, true, certainty);
     if (t->epoch <= TXN_EPOCH_LAST)
         t->epoch++;
     t->last_epoch = TXN_NONE;
-    return txn_decide(s, call, t, false, false);
+    return decide(s, call, t, false, false, certainty);
 }
 
 void txn_time_out(struct shard *s, struct shard_timer *timer)
@@ -169,7 +177,8 @@ static void send_markers(struct shard *s, struct shard_timer *timer)
         .marker = {.producer_id = t->producer_id,
                    .producer_epoch = t->epoch,
                    .commit = t->state == TXN_PREPARE_COMMIT,
-                   .bumps_epoch = t->bumps_epoch},
+                   .bumps_epoch = t->bumps_epoch,
+                   .is_presumed = t->certainty == TXN_PRESUMED_ABORT},
         .txn = t,
     };
     arena_init(&a->arena);

@@ -2,7 +2,6 @@
 // What producers ask of the coordinator: which are fenced, which are retries, and which change the state.
 #include "core/base/hash.h"
 #include "core/config/resolve.h"
-#include "core/controller/loss/losses.h"
 #include "core/metadata/image.h"
 #include "core/metadata/topic_name.h"
 #include "core/txn/state.h"
@@ -134,24 +133,6 @@ static size_t growth(const struct txn *t, struct txn_partitions partitions)
     return txn_present_bytes(t) - t->id_len + bytes <= SMALL_TXN_BYTES ? 0 : bytes;
 }
 
-// Whether the coordinator has loaded this open transaction from a log that may have lost its end.
-static bool may_have_ended(const struct shard *s, const struct txn *t)
-{
-    if (t->state != TXN_ONGOING || t->position != SHARD_POSITION_LOADED)
-        return false;
-    const struct image_topic *topic = image_topic_named(s->image, SLICE_LIT(TOPIC_TRANSACTION_STATE));
-    if (!topic)
-        return false;
-    const struct image_config *causes =
-        private_section_entries(s->image, partition_section(PRIVATE_LOSS, topic_id(topic), s->partition));
-    struct record_loss loss;
-    for (int32_t i = 0; i < causes->entries_count; i++)
-        if (loss_find(s->image, topic_id(topic), s->partition, causes->entries[i].key, &loss) &&
-            loss.time >= t->started_at)
-            return true;
-    return false;
-}
-
 static int16_t add(struct shard *s, struct shard_call *call, const struct txn_producer *p,
                    struct txn_partitions partitions)
 {
@@ -163,7 +144,7 @@ static int16_t add(struct shard *s, struct shard_call *call, const struct txn_pr
     // A power cut can take an abort from both the coordinator's log and the partition's. Before transaction
     // version 2 the producer's next transaction looks like more of the same one, and its commit would expose
     // the aborted records. So such a transaction can still end, but it is aborted if it is to grow.
-    if (!p->bumps_epoch && may_have_ended(s, t)) {
+    if (!p->bumps_epoch && t->certainty == TXN_IN_DOUBT) {
         if (txn_fence(s, call, t))
             log_warn(s->log, "txn", "transaction is aborted, because its coordinator may have lost its end",
                      "transactional_id=" SLICE_FMT " producer=%lld", SLICE_ARG(txn_id(t)),

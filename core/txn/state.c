@@ -11,6 +11,7 @@
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/transaction_log_key.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/txn/doubt.h"
 
 #define EXPIRY_GRACE_MS 3600000 // as long as Kafka waits between two looks for expired ids
 #define ABANDONED_MS 3600000    // without a use, after which the producer of a reused id has probably ended
@@ -246,6 +247,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
     bool continues = state == TXN_ONGOING && t->state == TXN_ONGOING;
     note_use(s, t, state);
     t->state = (uint8_t)state;
+    if (state != TXN_PREPARE_ABORT)
+        t->certainty = TXN_CERTAIN;
     if (state == TXN_ONGOING)
         t->last_epoch = TXN_NONE; // the producer has shown that it knows its epoch
     bool may_use_old_id = t->epoch == 0 && t->last_epoch == TXN_EPOCH_LAST;
@@ -278,6 +281,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         kp_tag_add_first_use(&value.unknown_tags, t->leftover.first_used_at, t->leftover.reused, &s->scratch);
     if (state == TXN_EMPTY && t->last_epoch != TXN_NONE && txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_flag(&value.unknown_tags, KP_TAG_SAME_PRODUCER, &s->scratch);
+    if (t->certainty == TXN_PRESUMED_ABORT && txn_level(s) >= TXN_LEVEL_TAGS)
+        kp_tag_add_flag(&value.unknown_tags, KP_TAG_PRESUMED_ABORT, &s->scratch);
     t->position = write_record(s, txn_id(t), &value);
     account(s, t);
     if (!continues)
@@ -346,6 +351,9 @@ static void restore(struct shard *s, struct txn *t, const struct kp_transaction_
     t->epoch = value->producer_epoch;
     restore_use(s, t, value);
     t->state = (uint8_t)value->transaction_status;
+    bool is_presumed =
+        t->state == TXN_PREPARE_ABORT && kp_tag_has(&value->unknown_tags, KP_TAG_PRESUMED_ABORT);
+    t->certainty = is_presumed ? TXN_PRESUMED_ABORT : TXN_CERTAIN;
     t->bumps_epoch = value->client_transaction_version >= TXN_LEVEL_BUMPS;
     if (is_complete(t->state) || kp_tag_has(&value->unknown_tags, KP_TAG_TXN_RUNS))
         txn_outcomes_load(&t->outcomes, &value->unknown_tags);
@@ -430,6 +438,8 @@ static void abort_discarded(struct shard *s, const struct image *before)
 
 static void image_changed(struct shard *s, const struct image_delta *delta)
 {
+    if (txn_delta_stores_loss(delta))
+        each_txn(s, txn_review_doubt);
     if (mirror_delta_changes_roles(delta))
         abort_discarded(s, delta->from);
 }
@@ -443,6 +453,7 @@ static void activate(struct shard *s)
     ts->defer_ms =
         config_resolve_long(&chain, CONFIG_KIND_BROKER, "add.partitions.to.txn.retry.backoff.max.ms");
     each_txn(s, account);
+    each_txn(s, txn_review_doubt);
     each_txn(s, schedule);
     abort_discarded(s, NULL);
 }

@@ -41,6 +41,13 @@ struct txn_shard {
     struct txn_hold hold;
 };
 
+// Whether the coordinator can vouch for the state of a transaction (doubt.h).
+enum txn_certainty {
+    TXN_CERTAIN,
+    TXN_IN_DOUBT,       // in Ongoing: the log may have lost its end
+    TXN_PRESUMED_ABORT, // in PrepareAbort: it was in doubt, and its producer has not asked for the abort
+};
+
 struct txn {
     struct shard_timer timer;  // Ongoing: the timeout. Prepare: the end of `defers`, or a retry. Else: expiry
     struct txn_set partitions; // in Prepare: those that may still lack the marker
@@ -58,6 +65,7 @@ struct txn {
     uint32_t bytes;         // charged to the shard
     uint32_t outcome_bytes; // the part of `bytes` that is for `outcomes`
     uint8_t state;          // enum txn_state
+    uint8_t certainty;      // enum txn_certainty
     uint8_t failures;       // rounds of markers that left partitions over
     bool bumps_epoch;       // the last change was of transaction version 2
     bool defers;            // in Prepare: calls wait for the completion instead of failing

@@ -94,7 +94,7 @@ static void marked(struct marker_write *w)
 {
     struct question *q = LIST_ENTRY(w, struct question, write);
     q->state = QUESTION_FAILED; // the partition knows whether the transaction is still open
-    if (q->target.error == KE_NONE && !q->txn.is_lost)
+    if (q->target.error == KE_NONE && !w->marker.is_presumed)
         log_info(w->loop->broker->log, "txn", "ended an inherited transaction as its coordinator has decided",
                  "log=" SLICE_FMT "-%d producer_id=%lld first_offset=%lld outcome=%s",
                  SLICE_ARG(q->target.topic), q->target.index, (long long)q->txn.producer_id,
@@ -106,10 +106,10 @@ static void marked(struct marker_write *w)
 static void write_marker(struct question *q)
 {
     q->state = QUESTION_MARKING;
-    q->txn.is_lost = q->verdict == VERDICT_UNKNOWN;
     q->write = (struct marker_write){.marker = {.producer_id = q->txn.producer_id,
                                                 .producer_epoch = q->txn.producer_epoch,
                                                 .commit = q->verdict == VERDICT_COMMIT,
+                                                .is_presumed = q->verdict == VERDICT_UNKNOWN,
                                                 .coordinator_epoch = q->txn.coordinator_epoch},
                                      .partitions = {&q->target, 1},
                                      .done = marked,

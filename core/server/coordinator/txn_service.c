@@ -57,6 +57,8 @@ static void build_request(void *request, struct broker_call *const *calls, int32
             .coordinator_epoch = marker->coordinator_epoch,
             .transaction_version = marker->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         };
+        if (marker->is_presumed)
+            kp_tag_add_flag(&m->unknown_tags, KP_TAG_PRESUMED_ABORT, arena);
         for (struct txn_partitions rest = remote->partitions; rest.count > 0;) {
             txn_topic t = txn_partitions_next_topic(&rest, arena);
             m->topics[m->topics_count++] = (struct kp_write_txn_markers_request_writable_txn_marker_topic){

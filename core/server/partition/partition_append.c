@@ -139,7 +139,7 @@ static bool may_overtake(const struct stretch *s, struct producer_states *states
 static bool meets_unresolved(const struct stretch *s, struct append_entry *e, const struct producer_batch *b)
 {
     if (e->marker != NULL)
-        return !partition_admits_marker_locked(s->p, b->producer_id, e->resolves, s->next, e->span);
+        return !partition_admits_marker_locked(s->p, e->marker, e->resolves, s->next, e->span);
     return b->transactional && !partition_admits_txn_batch_locked(s->p, b->producer_id, b->producer_epoch);
 }
 

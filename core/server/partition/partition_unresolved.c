@@ -164,24 +164,24 @@ bool partition_admits_txn_batch_locked(struct partition *p, int64_t producer_id,
     return !e || !must_wait(p, e);
 }
 
-static void report_lost_outcome(struct partition *p, const struct unresolved_txn *txn)
+static void report_lost_outcome(struct partition *p, const struct producer_entry *e)
 {
     log_warn(p->env->log, "txn", "aborting a transaction whose outcome no coordinator knows",
              "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
-             (long long)txn->producer_id, (long long)txn->first_offset);
-    partition_report_removal_locked(p, REPORT_UNKNOWN_OUTCOME, txn->first_offset, txn->last_batch.offset + 1);
+             (long long)e->producer_id, (long long)e->txn_first_offset);
+    partition_report_removal_locked(p, REPORT_UNKNOWN_OUTCOME, e->txn_first_offset, last_offset_of(e) + 1);
 }
 
-bool partition_admits_marker_locked(struct partition *p, int64_t producer_id,
+bool partition_admits_marker_locked(struct partition *p, const struct txn_marker *marker,
                                     const struct unresolved_txn *resolves, log_offset offset,
                                     struct txn_span *span)
 {
     MUST_HOLD(&p->lock);
-    const struct producer_entry *e = find_open(p, producer_id);
+    const struct producer_entry *e = find_open(p, marker->producer_id);
     if (resolves ? !is_unchanged(p, resolves) : e && stage_of(p, e) != STAGE_ENDING && must_wait(p, e))
         return false;
-    if (resolves && resolves->is_lost && stage_of(p, e) != STAGE_MARKING)
-        report_lost_outcome(p, resolves);
+    if (marker->is_presumed && e && stage_of(p, e) != STAGE_MARKING)
+        report_lost_outcome(p, e);
     if (resolves) // a marker that needs a new file is checked again
         obtain_standing(p, e)->stage = STAGE_MARKING;
     if (span)
@@ -220,8 +220,7 @@ int16_t partition_admit_marker(struct partition *p, const struct txn_marker *mar
     const struct producer_states *producers = lock_for_write(p, &error);
     if (producers)
         error = (int16_t)error_map_producer(producer_states_check_marker(producers, marker));
-    if (error == KE_NONE &&
-        !partition_admits_marker_locked(p, marker->producer_id, resolves, p->state.log_end, span))
+    if (error == KE_NONE && !partition_admits_marker_locked(p, marker, resolves, p->state.log_end, span))
         error = KE_NOT_ENOUGH_REPLICAS;
     mutex_unlock(&p->lock);
     return error;

@@ -29,7 +29,6 @@ struct unresolved_txn {
     log_offset first_offset;
     struct log_position last_batch;
     bool is_superseded; // its producer has come with a higher epoch
-    bool is_lost;       // set by the resolver: nobody knows the outcome, so its abort is reported as a loss
 };
 
 // Makes all transactions unresolved that are open now. Call it when the role changes and after a load.
@@ -42,8 +41,8 @@ void partition_forget_unresolved(struct partition *p);
 // Whether a transactional batch of this producer may be appended. If not, the client should try again.
 bool partition_admits_txn_batch_locked(struct partition *p, int64_t producer_id, int16_t producer_epoch);
 // The same for a marker that is about to get `offset`. Tells `span` if so. `resolves` is NULL, or the only
-// transaction that the marker may end.
-bool partition_admits_marker_locked(struct partition *p, int64_t producer_id,
+// transaction that the marker may end. A presumed abort that ends a transaction is reported as a loss.
+bool partition_admits_marker_locked(struct partition *p, const struct txn_marker *marker,
                                     const struct unresolved_txn *resolves, log_offset offset,
                                     struct txn_span *span);
 

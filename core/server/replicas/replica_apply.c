@@ -24,6 +24,7 @@
 #include "core/server/replicas/undo/replica_kept.h"
 #include "core/server/replicas/undo/replica_removed.h"
 #include "core/server/replicas/topic_needs.h"
+#include "core/txn/doubt.h"
 #include "storage/dir/log_dir_losses.h"
 #include "storage/dir/log_synced.h"
 
@@ -481,16 +482,8 @@ static void inherit_txns(void *data, struct partition *p)
 // A coordinator that has lost records may have forgotten open transactions, and would never end them.
 static void apply_coordinator_losses(struct applying *a)
 {
-    const struct image_topic *t = image_topic_named(a->image, SLICE_LIT(TOPIC_TRANSACTION_STATE));
-    for (int64_t i = 0; t != NULL && a->m->seen_image && i < a->delta->configs_count; i++) {
-        const struct delta_config *c = &a->delta->configs[i];
-        struct private_section s;
-        if (c->after != NULL && private_section_parse(PRIVATE_LOSS, c->type, c->name, &s) &&
-            uuid_equal(s.topic, topic_id(t))) {
-            replica_manager_each(a->m, inherit_txns, a);
-            return;
-        }
-    }
+    if (a->m->seen_image && txn_delta_stores_loss(a->delta))
+        replica_manager_each(a->m, inherit_txns, a);
 }
 
 static bool finish(struct applying *a)

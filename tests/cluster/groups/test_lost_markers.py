@@ -113,6 +113,21 @@ def test_a_transaction_that_its_coordinator_has_lost_is_aborted_and_listed(clust
     assert 'records_lost' in kraft.admin(node.address, 'health', '--output', 'json', check=False).stdout
 
 
+@pytest.mark.parametrize('version', [1, 2])
+def test_an_abort_that_the_coordinator_only_presumes_is_listed(cluster, version):
+    node = start_single(cluster)
+    p, aborting = Producer([node], version=version), Producer([node], 'aborting', version=version)
+    assert (p.send('t', 'committed'), aborting.send('u', 'a')) == (0, 0)
+    synced = sizes(node, 't', STATE_TOPIC)
+    end(node, p, True)
+    cut_power(node, synced)
+    node.start()
+    end(node, aborting, False)  # its producer knows the outcome
+    Producer([node], version=version)
+    wait_no_blockers(node)
+    assert kraft.wait_for('the loss', lambda: unknown_outcomes(node)) == [('t', 0, 1)]
+
+
 def test_the_next_transaction_of_the_same_epoch_waits_for_the_coordinator(cluster):
     brokers = replicated.start(cluster, extra=SETTINGS | {'transaction.state.log.num.partitions': 1})
     p = Producer(brokers.nodes, version=1)

@@ -81,6 +81,8 @@ static struct marker_write write_of(struct arena *arena, const asked_marker *ask
                    .producer_epoch = asked->producer_epoch,
                    .commit = asked->transaction_result,
                    .bumps_epoch = asked->transaction_version >= TXN_LEVEL_BUMPS,
+                   .is_presumed =
+                       !asked->transaction_result && kp_tag_has(&asked->unknown_tags, KP_TAG_PRESUMED_ABORT),
                    .coordinator_epoch = asked->coordinator_epoch},
         .partitions.items = arena_alloc(arena, count_partitions(asked) * sizeof(struct txn_partition)),
         .done = written,
