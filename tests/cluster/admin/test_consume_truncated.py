@@ -37,7 +37,7 @@ def test_a_group_goes_back_to_where_the_log_was_cut(cluster):
     admin("groups reset-offsets reset --topic t --to-offset 2")
     admin("groups reset-offsets shifted --topic t --to-latest")
     viewing.Viewer(brokers[13]).do("reset_group", group="console", topic="t", to="latest")
-    command = [kraft.tool("kraft-admin"), "-b", brokers[13].address, "consume", "t", "--from-beginning", "--max-messages", "6", "--idle-timeout", "60"]
+    command = [kraft.tool("kraft-admin"), "-b", brokers[13].address, "consume", "t", "--from-beginning", "--max-messages", "6", "--idle-timeout", "60000"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as running:
         assert [running.stdout.readline() for _ in range(3)] == ["kept\n", "lost\n", "lost\n"]
         brokers[11].stop()
