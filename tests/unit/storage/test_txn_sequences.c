@@ -104,9 +104,11 @@ static void expect_verdict(struct play *p, enum producer_verdict verdict)
 static void append(struct play *p)
 {
     const json_t *s = p->step;
-    struct txn_marker marker = {number(s, "producer"), (int16_t)number(s, "epoch"), says(p, "type", "COMMIT"),
-                                number(s, "transaction_version") == 2,
-                                (int32_t)number(s, "coordinator_epoch")};
+    struct txn_marker marker = {.producer_id = number(s, "producer"),
+                                .producer_epoch = (int16_t)number(s, "epoch"),
+                                .commit = says(p, "type", "COMMIT"),
+                                .bumps_epoch = number(s, "transaction_version") == 2,
+                                .coordinator_epoch = (int32_t)number(s, "coordinator_epoch")};
     struct builder_options o = {.base_offset = plog_end_offset(p->log),
                                 .transactional = flag(s, "transactional"),
                                 .producer_id = marker.producer_id,
