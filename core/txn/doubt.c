@@ -21,23 +21,18 @@ bool txn_delta_stores_loss(const struct image_delta *delta)
     return false;
 }
 
-static bool has_loss_since(const struct shard *s, int64_t wall)
+void txn_review_doubt(struct shard *s, struct txn *t)
 {
+    if (t->state != TXN_ONGOING || t->position != SHARD_POSITION_LOADED)
+        return;
     const struct image_topic *topic = image_topic_named(s->image, SLICE_LIT(TOPIC_TRANSACTION_STATE));
     if (!topic)
-        return false;
+        return;
     const struct image_config *causes =
         private_section_entries(s->image, partition_section(PRIVATE_LOSS, topic_id(topic), s->partition));
     struct record_loss loss;
-    for (int32_t i = 0; i < causes->entries_count; i++)
+    for (int32_t i = 0; i < causes->entries_count && t->certainty != TXN_AFTER_LOSS; i++)
         if (loss_find(s->image, topic_id(topic), s->partition, causes->entries[i].key, &loss) &&
-            loss.time >= wall)
-            return true;
-    return false;
-}
-
-void txn_review_doubt(struct shard *s, struct txn *t)
-{
-    if (t->state == TXN_ONGOING && t->position == SHARD_POSITION_LOADED && has_loss_since(s, t->started_at))
-        t->certainty = TXN_IN_DOUBT;
+            loss.time >= t->started_at)
+            t->certainty = loss_is_doubt(loss.cause, loss.to) ? TXN_AFTER_CRASH : TXN_AFTER_LOSS;
 }

@@ -4,7 +4,9 @@
 // A power cut or an unclean election can take a decision from the log, after some partitions have got its
 // marker and the producer its answer. The next coordinator takes the transaction for open, and would abort it
 // at its timeout as if nothing had happened. So it is in doubt until its producer goes on with it or ends it.
-// Any other abort is only presumed, and each leader that still has the transaction open lists a loss.
+//
+// If the log is known to have lost records, any other abort is only presumed, and each leader that still has
+// the transaction open lists a loss. A crash that proves nothing stays a warning, since it needs no person.
 #ifndef KRAFT_TXN_DOUBT_H
 #define KRAFT_TXN_DOUBT_H
 

@@ -39,7 +39,8 @@ bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool co
 
 bool txn_fence(struct shard *s, struct shard_call *call, struct txn *t)
 {
-    enum txn_certainty certainty = t->certainty == TXN_CERTAIN ? TXN_CERTAIN : TXN_PRESUMED_ABORT;
+    bool is_presumed = t->certainty == TXN_AFTER_LOSS || t->certainty == TXN_PRESUMED_ABORT;
+    enum txn_certainty certainty = is_presumed ? TXN_PRESUMED_ABORT : TXN_CERTAIN;
     if (txn_level(s) >= TXN_LEVEL_BUMPS)
         return decide(s, call, t, false, true, certainty);
     if (t->epoch <= TXN_EPOCH_LAST)

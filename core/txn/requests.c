@@ -144,7 +144,7 @@ static int16_t add(struct shard *s, struct shard_call *call, const struct txn_pr
     // A power cut can take an abort from both the coordinator's log and the partition's. Before transaction
     // version 2 the producer's next transaction looks like more of the same one, and its commit would expose
     // the aborted records. So such a transaction can still end, but it is aborted if it is to grow.
-    if (!p->bumps_epoch && t->certainty == TXN_IN_DOUBT) {
+    if (!p->bumps_epoch && t->certainty != TXN_CERTAIN) {
         if (txn_fence(s, call, t))
             log_warn(s->log, "txn", "transaction is aborted, because its coordinator may have lost its end",
                      "transactional_id=" SLICE_FMT " producer=%lld", SLICE_ARG(txn_id(t)),

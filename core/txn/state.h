@@ -44,8 +44,9 @@ struct txn_shard {
 // Whether the coordinator can vouch for the state of a transaction (doubt.h).
 enum txn_certainty {
     TXN_CERTAIN,
-    TXN_IN_DOUBT,       // in Ongoing: the log may have lost its end
-    TXN_PRESUMED_ABORT, // in PrepareAbort: it was in doubt, and its producer has not asked for the abort
+    TXN_AFTER_CRASH,    // in Ongoing: the log may have lost records since it began, but nothing shows that
+    TXN_AFTER_LOSS,     // in Ongoing: the log has lost records since it began
+    TXN_PRESUMED_ABORT, // in PrepareAbort after such a loss: its producer has not asked for the abort
 };
 
 struct txn {

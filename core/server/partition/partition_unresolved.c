@@ -21,6 +21,7 @@ struct standing {
     log_offset first_offset;
     enum stage stage;
     bool is_superseded;
+    bool is_reported; // as an unknown outcome
 };
 
 // ---- standings
@@ -164,8 +165,14 @@ bool partition_admits_txn_batch_locked(struct partition *p, int64_t producer_id,
     return !e || !must_wait(p, e);
 }
 
+// A marker that needs a new file is checked several times.
 static void report_lost_outcome(struct partition *p, const struct producer_entry *e)
 {
+    struct standing *s = find_standing(p, e->producer_id, e->txn_first_offset);
+    if (s && s->is_reported)
+        return;
+    if (s)
+        s->is_reported = true;
     log_warn(p->env->log, "txn", "aborting a transaction whose outcome no coordinator knows",
              "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
              (long long)e->producer_id, (long long)e->txn_first_offset);
@@ -180,9 +187,9 @@ bool partition_admits_marker_locked(struct partition *p, const struct txn_marker
     const struct producer_entry *e = find_open(p, marker->producer_id);
     if (resolves ? !is_unchanged(p, resolves) : e && stage_of(p, e) != STAGE_ENDING && must_wait(p, e))
         return false;
-    if (marker->is_presumed && e && stage_of(p, e) != STAGE_MARKING)
+    if (marker->is_presumed && e)
         report_lost_outcome(p, e);
-    if (resolves) // a marker that needs a new file is checked again
+    if (resolves)
         obtain_standing(p, e)->stage = STAGE_MARKING;
     if (span)
         *span = (struct txn_span){

@@ -118,14 +118,27 @@ def test_an_abort_that_the_coordinator_only_presumes_is_listed(cluster, version)
     node = start_single(cluster)
     p, aborting = Producer([node], version=version), Producer([node], 'aborting', version=version)
     assert (p.send('t', 'committed'), aborting.send('u', 'a')) == (0, 0)
-    synced = sizes(node, 't', STATE_TOPIC)
+    before = sizes(node, 't', STATE_TOPIC)
     end(node, p, True)
-    cut_power(node, synced)
+    node.stop()  # its checkpoints are the evidence of the loss
+    for path, size in before.items():
+        os.truncate(path, size)
     node.start()
     end(node, aborting, False)  # its producer knows the outcome
+    kraft.wait_for('the loss of state', lambda: STATE_TOPIC in kraft.admin(node.address, 'losses').stdout)
     Producer([node], version=version)
     wait_no_blockers(node)
     assert kraft.wait_for('the loss', lambda: unknown_outcomes(node)) == [('t', 0, 1)]
+
+
+def test_a_power_cut_that_took_nothing_lists_no_unknown_outcome(cluster):
+    node = start_single(cluster)
+    assert Producer([node]).send('t', 'unfinished') == 0
+    cut_power(node, {})
+    node.start()
+    Producer([node])
+    wait_no_blockers(node)
+    assert (read(node, 't'), unknown_outcomes(node)) == ([], [])
 
 
 def test_the_next_transaction_of_the_same_epoch_waits_for_the_coordinator(cluster):

@@ -172,7 +172,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
                 "committed records are lost in a transaction's partitions, its state or its group's offsets",
             .scope =
                 "a batch which the reading site lacks; one whose marker it lacks, if the leader has reported "
-                "an unknown outcome, at transaction.version 0 or with a mirror; transactions that had "
+                "an unknown outcome, after a power cut has taken its decision too, at transaction.version 0 "
+                "or with a mirror; transactions that had "
                 "not settled at a loss of state, and those under way at either end of a loss of offsets",
             .ends = "with the loss, or when a mirror has copied them back; after a loss of state, when the "
                     "producer has an epoch that it never had",

@@ -111,12 +111,20 @@ static bool is_hidden_by_lost_record(const struct ledger_loss *loss, struct sim 
     return reader == t->home ? t->ends[w->partition] > cut : w->offset < cut;
 }
 
+static bool is_power_cut_that_takes_its_decision(const struct ledger_loss *loss, const struct transaction *t)
+{
+    return (loss->why == EXCUSE_ONLY_REPLICA_UNSYNCED || loss->why == EXCUSE_REPLICAS_UNSYNCED) &&
+           is_under_way(t, loss->since_ms, loss->until_ms);
+}
+
 // Whether a lost marker can change the outcome of this batch. At level 0 a coordinator stores no past
-// outcomes, and a mirror's two sites have a coordinator each.
+// outcomes, and a mirror's two sites have a coordinator each. A power cut may leave no evidence that the
+// coordinator has lost its decision.
 static bool needs_its_marker(struct sim *reader, const struct transaction *t, const struct stored_batch *w)
 {
     return reader->plan->transaction_version == 0 || reader->mirror ||
-           sim_checks_transactions(reader->checks)->unknown_ms[w->partition] >= t->begun_ms;
+           sim_checks_transactions(reader->checks)->unknown_ms[w->partition] >= t->begun_ms ||
+           has_loss(t, SIM_TXN_STATE_TOPIC, is_power_cut_that_takes_its_decision);
 }
 
 // Whether a loss on `site` keeps `reader` from showing this batch or its marker.
