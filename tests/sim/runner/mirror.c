@@ -177,6 +177,14 @@ static bool promote(struct operator_state *o)
     return state == MIRROR_MIRRORING && operator_ask(o, o->copy, MIRROR_PROMOTE);
 }
 
+// A failback mirror that has never reached its source fences nothing, and no promotion waits for it. The
+// topics cannot show that while none has been copied.
+static bool has_reached_its_source(const struct sim *s)
+{
+    struct mirror m;
+    return mirror_find(sim_committed(s), slice_str(s->mirror->name[s->site]), &m) && m.source_cluster.len > 0;
+}
+
 static bool reach(struct operator_state *o)
 {
     switch (*o->goal) {
@@ -189,7 +197,7 @@ static bool reach(struct operator_state *o)
     case GOAL_RESUMED:
         return operator_state_of(o->copy) != MIRROR_PAUSED || operator_ask(o, o->copy, MIRROR_RESUME);
     case GOAL_FENCED:
-        return operator_has_adopted(o->copy, MIRROR_MODE_WAITING);
+        return has_reached_its_source(o->source) && operator_has_adopted(o->copy, MIRROR_MODE_WAITING);
     case GOAL_PROMOTED:
         return promote(o);
     case GOAL_CUT:
