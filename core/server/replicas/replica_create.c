@@ -14,6 +14,7 @@
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/undo/replica_removed.h"
 #include "storage/format/known_dirs.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/undo/kept_log.h"
@@ -146,6 +147,7 @@ static bool accepts_older_metadata(const struct replica_manager *m)
 static void keep_aside(struct replica_manager *m, struct stored_log *s)
 {
     char hex[33];
+    replica_removed_keep_stored(m->env, s->log);
     replica_random_hex(m, hex);
     if (plog_adoption(s->log).kind == PLOG_COPIED_IN || accepts_older_metadata(m)) {
         memcpy(hex, STRAY_KEPT_PREFIX, sizeof STRAY_KEPT_PREFIX - 1);

@@ -318,6 +318,26 @@ def test_the_records_outlast_a_move_to_another_broker_and_the_deletion_of_the_to
     assert offsets_in(brokers, undo(brokers, trimmed)) == [2, 3, 4]
 
 
+@pytest.mark.parametrize('change', ['move', 'deletion'])
+def test_a_broker_keeps_the_records_of_a_replica_that_it_lost_while_it_was_down(cluster, change):
+    """The trim leaves them in the active segment, and the new replica begins behind them."""
+    brokers = replicated.start(cluster, 2, extra=QUICK)
+    brokers.create_topic(TOPIC, [[12]])
+    write(brokers, 6)
+    trim(brokers, 4)
+    trimmed = entry_of(brokers, TOPIC)['id']
+    if change == 'move':
+        admin(brokers, 'partitions', 'move', TOPIC, '0', '--to', '12,11', '--change-factor')
+        brokers.wait_isr(TOPIC, [11, 12])
+    brokers[12].stop()
+    if change == 'move':
+        admin(brokers, 'partitions', 'move', TOPIC, '0', '--to', '11', '--change-factor')
+    else:
+        admin(brokers, 'topics', 'delete', TOPIC, '--yes')
+    brokers[12].start()
+    assert offsets_in(brokers, undo(brokers, trimmed)) == [0, 1, 2, 3]
+
+
 @pytest.mark.slow
 def test_a_follower_that_was_down_keeps_what_it_had_and_the_rest_is_named(cluster):
     brokers = start(cluster, 2, configs=EACH_BATCH)

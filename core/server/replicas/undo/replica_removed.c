@@ -335,6 +335,20 @@ static bool keep_segment(const struct broker_env *env, const struct removals *al
     return err != ERR_BUSY;
 }
 
+static void keep_live_segments(const struct broker_env *env, const struct removals *all,
+                               const struct segments_owner *owner, struct partition_log *log,
+                               log_offset committed)
+{
+    struct segment_files files = {0};
+    char folder[LAYOUT_PATH_BYTES];
+    plog_path(log, folder, sizeof folder);
+    if (all->count > 0)
+        (void)segment_files_of_log(env->vfs, folder, committed, plog_may_be_compacted(log), &files);
+    for (size_t i = 0; i < files.count; i++)
+        (void)keep_segment(env, all, owner, &files.items[i]);
+    segment_files_fini(&files);
+}
+
 // broker_env.keep_removed. A restored copy may be of another history.
 static void keep_log_locked(struct partition *p, log_offset log_start)
 {
@@ -343,15 +357,22 @@ static void keep_log_locked(struct partition *p, log_offset log_start)
         return;
     struct removals all = replica_removals_of(p->env, p->topic_id);
     struct segments_owner owner = {p->topic_id, p->index, plog_dir(p->log), log_start};
-    struct segment_files files = {0};
-    char folder[LAYOUT_PATH_BYTES];
-    plog_path(p->log, folder, sizeof folder);
+    keep_live_segments(p->env, &all, &owner, p->log, p->state.high_watermark);
+    replica_removals_fini(&all);
+}
+
+// Only a load tells whether an idle log was copied in, or has gaps. What lies below the log start was
+// committed, also if a crash has left an older high watermark.
+void replica_removed_keep_stored(const struct broker_env *env, struct partition_log *log)
+{
+    struct removals all = replica_removals_of(env, plog_topic_id(log));
     if (all.count > 0)
-        (void)segment_files_of_log(p->env->vfs, folder, p->state.high_watermark,
-                                   plog_may_be_compacted(p->log), &files);
-    for (size_t i = 0; i < files.count; i++)
-        (void)keep_segment(p->env, &all, &owner, &files.items[i]);
-    segment_files_fini(&files);
+        (void)plog_load(log, NULL); // a seed verifies every batch
+    struct segments_owner owner = {plog_topic_id(log), plog_partition(log), plog_dir(log),
+                                   plog_start_offset(log)};
+    log_offset watermark = plog_high_watermark(log);
+    if (!log_dir_is_offline(owner.dir) && plog_adoption(log).kind != PLOG_COPIED_IN)
+        keep_live_segments(env, &all, &owner, log, watermark > owner.log_start ? watermark : owner.log_start);
     replica_removals_fini(&all);
 }
 

@@ -15,6 +15,7 @@
 struct broker_env;
 struct log_dir;
 struct partition;
+struct partition_log;
 struct plog_doomed;
 struct replica_manager;
 struct task;
@@ -33,6 +34,9 @@ void replica_removed_set_task(const struct broker_env *env, struct task_class *c
 void replica_removed_applying(const struct broker_env *env, const struct image *image,
                               const struct image_delta *delta);
 void replica_removed_applied(const struct broker_env *env, const struct image_delta *delta);
+// Keeps the removed records of a log that was found at the start, and whose replica has moved or was deleted
+// meanwhile. Call it with the first image, before the log's directory is renamed. Blocks.
+void replica_removed_keep_stored(const struct broker_env *env, struct partition_log *log);
 
 // ---- any thread
 

@@ -7,6 +7,7 @@
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/undo/replica_kept.h"
+#include "core/server/replicas/undo/replica_removed.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/undo/kept_log.h"
@@ -145,6 +146,7 @@ static void retire_stored(struct applying *a, struct stored_log *s)
     partition_id index = plog_partition(s->log);
     log_offset lost_end = log_dir_loss(dir, topic, index), cut_end = journal_replay_missed_end(s->log);
     log_dir_clear_loss(dir, topic, index);
+    replica_removed_keep_stored(m->env, s->log);
     (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
     if (!replica_keep_log(m, replica_keeping_of(a, plog_topic_id(s->log), index), s->log,
                           plog_high_watermark(s->log), lost_end > cut_end ? lost_end : cut_end)) {
