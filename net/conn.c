@@ -19,6 +19,12 @@
 #include "core/base/limits.h"
 #include "core/base/mem.h"
 
+// A stateful firewall forgets an idle connection after minutes, and then drops its packets. The kernel would
+// first probe after two hours. The connections that a failover needs are the idle ones: those between standby
+// voters, and those of clients to the next leader. So every connection is probed well before that.
+#define KEEPALIVE_IDLE_S 20
+#define KEEPALIVE_INTERVAL_S 20 // between probes that get no answer
+
 void socket_bound_silence(struct node *n, int fd)
 {
     unsigned ms = n->opts.user_timeout_ms;
@@ -28,8 +34,10 @@ void socket_bound_silence(struct node *n, int fd)
 
 void socket_tune(struct node *n, int fd, bool dialled)
 {
-    int one = 1;
+    int one = 1, idle = KEEPALIVE_IDLE_S, interval = KEEPALIVE_INTERVAL_S;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval);
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
     int in = (int)n->opts.receive_buffer_bytes, out = (int)n->opts.send_buffer_bytes;
     if (in > 0)
