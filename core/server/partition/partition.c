@@ -217,6 +217,7 @@ bool partition_await_ack(struct partition *p, struct partition_ack *ack)
 
 bool partition_hold_ack(struct partition *p, struct partition_ack *ack)
 {
+    struct wake_list wl = {.count = 0};
     mutex_lock(&p->lock);
     ack->error = partition_check_locked(p, -1, WORK_LEAD);
     if (ack->error == KE_NONE && p->state.epoch != ack->epoch) {
@@ -226,10 +227,12 @@ bool partition_hold_ack(struct partition *p, struct partition_ack *ack)
     if (waits) {
         ack->error = PARTITION_ACK_PENDING;
         list_add_tail(&p->held, &ack->link);
+        watches_signal(&p->watches, WATCH_LOG_END, 0, &wl); // followers may be waiting for more bytes
     } else if (ack->error == KE_NONE) {
         ack_lease_acknowledged(&p->state, ack->last_offset + 1);
     }
     mutex_unlock(&p->lock);
+    wake_list_send(&wl);
     return waits;
 }
 

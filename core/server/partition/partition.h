@@ -158,6 +158,7 @@ struct partition_read {
                           // `throttled_ms`, ask again after that time. An `error` of the store may pass
     bool charged;         // `range` was charged to the leader's throttle
     bool older_segment;   // `range` ends with its segment, and there is more after it
+    bool holds_acks;      // an acks=1 write waits until the followers have `range`
     bool at_end;          // there is no batch between the offset and `bound`
     bool tells_purge;     // `purge` is set: a replica or a mirror reads a compacted log
     bool tells_reach;     // `reach` is set too: a follower reads it, and the whole reach is known

@@ -365,6 +365,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     if (!reader_is_replica(args->reader) && out->error == KE_NONE) {
         tell_end(p, out);
     }
+    out->holds_acks = out->range.len > 0 && !list_is_empty(&p->held);
     // A follower that has all records of a leader which ends below its reach must still hear of that.
     bool has_news = out->range.len > 0 || (follower && plog_ends_below_reach(p->log));
     if (args->reader != READER_CONSUMER && has_news) {

@@ -134,7 +134,8 @@ static bool is_urgent(const struct fetch_op *op, const struct fetch_slot *s)
     bool start_moved = known_start >= 0 && r->log_start > known_start;
     bool mark_moved = r->high_watermark > s->item->known_high_watermark &&
                       r->high_watermark != s->item->sent_high_watermark;
-    return op->reader == READER_FOLLOWER && (start_moved || mark_moved);
+    // In Kafka acks=1 waits for no follower, so replica.fetch.min.bytes must not delay it here.
+    return op->reader == READER_FOLLOWER && (start_moved || mark_moved || r->holds_acks);
 }
 
 // `limit`: the most bytes that the partition was allowed to give.
