@@ -27,6 +27,10 @@ static const char *why_unsettled(const struct model *m)
 {
     const struct model_broker *restarting = autopilot__find_restarting(m, AUTOPILOT_SETTLE);
     struct arena *arena = m->context.arena;
+    for (const struct model_broker *b = m->brokers; m->out_of_sync > 0 && b < m->brokers + m->brokers_count;
+         b++)
+        if (b->last_resort)
+            return arena_printf(arena, "every partition is in sync; broker %d %s", b->watch->id, b->closed);
     if (m->out_of_sync > 0)
         return "every partition is in sync";
     if (restarting)

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/metadata/demotion.h"
@@ -67,20 +66,17 @@ static void summarize_load(struct model_broker *b)
 
 static void find_closure(const struct model *m, struct model_broker *b)
 {
-    b->closed = drain__why_closed(m->d->image, b->watch->id);
-    if (b->closed)
-        return;
-    if (b->shedding.emptied) {
+    enum openness openness = drain__openness(m->d->image, b->watch->id);
+    if (openness == OPENNESS_CLOSED) {
+        b->closed = drain__why_closed(m->d->image, b->watch->id);
+    } else if (b->shedding.emptied) {
         b->closed = arena_printf(m->context.arena,
                                  "was emptied by an operator; 'kraft-admin brokers undrain %d' releases it",
                                  b->watch->id);
-    } else if (!image_broker_active(b->info)) {
+    } else if (openness == OPENNESS_DOWN) {
         b->closed = b->watch->up ? "is stopping" : "is down";
         b->closed_briefly = true;
-    } else if (broker_is_demoted(m->d->image, b->watch->id)) {
-        b->closed = "is demoted";
-        b->closed_briefly = demotion_of(m->d->image, b->watch->id).state <= DEMOTION_PROBATION;
-    } else if (controller_defaults_keep_less(m->d->image, b->info)) {
+    } else if (openness == OPENNESS_KEEPS_LESS) {
         b->closed = "would delete records that the others keep; 'kraft-admin health' names its default";
     } else if (!b->fresh) {
         int64_t silent =
@@ -90,6 +86,10 @@ static void find_closure(const struct model *m, struct model_broker *b)
             b->closed_briefly ? "has yet to report its load" : "sends no load reports; check its disks";
     } else if (b->load->capacity == 0 || !b->landing) {
         b->closed = "has no log directory of a known size";
+    } else if (openness == OPENNESS_DEMOTED) {
+        b->closed = "is demoted";
+        b->closed_briefly = demotion_of(m->d->image, b->watch->id).state <= DEMOTION_PROBATION;
+        b->last_resort = true;
     }
 }
 

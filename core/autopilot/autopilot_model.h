@@ -48,6 +48,7 @@ struct model_broker {
     struct model_disk *landing;      // where it puts a new replica; NULL nowhere
     const char *closed;              // why it takes no replicas, to follow "broker N "; NULL: it does
     bool closed_briefly;             // that ends by itself
+    bool last_resort;                // although closed, it takes a needed copy that no other broker can
     struct shedding shedding;
     int64_t preferred_traffic; // of the partitions that prefer it
 };

@@ -162,7 +162,8 @@ static const char *why_target_fails(const struct model *m, const struct model_pa
     *trouble = target_trouble(m, p, b);
     if (*trouble)
         return move_trouble_text(*trouble);
-    return !p->own_runs && b->closed && b->fresh ? "its target takes no replicas" : NULL;
+    bool takes = !b->closed || (b->last_resort && autopilot_goal_heals(p->own->goal));
+    return !p->own_runs && !takes && b->fresh ? "its target takes no replicas" : NULL;
 }
 
 static bool is_replaced_back(const struct model *m, const struct model_partition *p)

@@ -44,8 +44,9 @@ static void describe_broker(struct model *m, int32_t at, int32_t mark, int32_t l
 {
     const struct model_broker *b = &m->brokers[at];
     struct planner_broker *plan = &m->plan_brokers[at];
-    plan->reluctant = b->shedding.offset >= 0;
-    plan->role = b->closed || (plan->reluctant && last_mark == mark) ? PLANNER_FROZEN : PLANNER_OPEN;
+    plan->reluctant = b->shedding.offset >= 0 || b->last_resort;
+    bool takes = (!b->closed || b->last_resort) && (!plan->reluctant || last_mark != mark);
+    plan->role = takes ? PLANNER_OPEN : PLANNER_FROZEN;
     plan->room = plan->reserve = 0;
     plan->disk = 0;
     if (m->unhindered) {

@@ -3,8 +3,9 @@
 //
 // Racks and the brokers in each are put into a random order once a request. Partition by partition the first
 // rack moves on by one and gives the leader; the other replicas come from the following racks, round and
-// round; within a rack the broker that begins moves on by one for each partition too. Unfenced brokers come
-// before fenced ones, and the leader is always an unfenced one. For partitions added to a topic the order
+// round; within a rack the broker that begins moves on by one for each partition too. In each round the racks
+// that can offer an open broker come first (core/planner/openness.h), and the leader is one of the most open
+// brokers. For partitions added to a topic the order
 // begins with the racks and brokers that lead the fewest of its partitions. Last, followers are exchanged
 // within each rack until its brokers have equal shares of the new replicas.
 #include "core/controller/controller_priv.h"
@@ -20,9 +21,10 @@ struct ring {
     int32_t epoch;  // partition that `index` is of
 };
 struct rack {
-    struct slice name;            // null: brokers without a rack
-    struct ring unfenced, fenced; // its brokers
-    int64_t leads;                // partitions of the topic that it leads
+    struct slice name;                  // null: brokers without a rack
+    struct ring rings[OPENNESS_CLOSED]; // its brokers, by their openness
+    int64_t leads;                      // partitions of the topic that it leads
+    int32_t placed;                     // replicas of the partition that is being placed
 };
 struct racks {
     struct rack *items; // in order
@@ -30,7 +32,7 @@ struct racks {
     int32_t offset;     // the next partition begins here
     int32_t epoch;      // partition that is being placed
     int32_t brokers;    // in all
-    int32_t unfenced;   // of which may lead
+    enum openness best; // among them
 };
 
 static broker_id ring_lead(struct ring *r)
@@ -62,12 +64,6 @@ static broker_id ring_next(struct ring *r, int32_t epoch, broker_id leader)
     return -1;
 }
 
-static broker_id rack_next(struct rack *r, int32_t epoch, broker_id leader)
-{
-    broker_id id = ring_next(&r->unfenced, epoch, leader);
-    return id >= 0 ? id : ring_next(&r->fenced, epoch, leader);
-}
-
 static void shuffle(struct controller *c, void *items, int32_t count, size_t size)
 {
     uint8_t *bytes = items, swap[sizeof(struct rack)];
@@ -84,24 +80,25 @@ static struct rack *rack_named(struct racks *racks, struct slice name)
     for (int32_t i = 0; i < racks->count; i++)
         if (slice_equal(racks->items[i].name, name))
             return &racks->items[i];
-    racks->items[racks->count] = (struct rack){.name = name, .unfenced.epoch = -1, .fenced.epoch = -1};
+    racks->items[racks->count] = (struct rack){.name = name};
     return &racks->items[racks->count++];
 }
 
 static void collect(struct controller *c, struct racks *racks)
 {
     size_t all = (size_t)image_broker_count(c->image);
-    *racks = (struct racks){.items = arena_zalloc(c->arena, all * sizeof *racks->items + 1), .epoch = -1};
+    *racks = (struct racks){.items = arena_zalloc(c->arena, all * sizeof *racks->items + 1),
+                            .best = OPENNESS_CLOSED};
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
-        if (drain__why_closed(c->image, b->id))
+        enum openness openness = drain__openness(c->image, b->id);
+        if (openness == OPENNESS_CLOSED)
             continue;
-        struct rack *rack = rack_named(racks, b->rack);
-        struct ring *ring = image_broker_active(b) ? &rack->unfenced : &rack->fenced;
+        struct ring *ring = &rack_named(racks, b->rack)->rings[openness];
         if (!ring->ids)
             ring->ids = arena_alloc(c->arena, all * sizeof *ring->ids);
         ring->ids[ring->count++] = b->id;
         racks->brokers++;
-        racks->unfenced += ring == &rack->unfenced;
+        racks->best = openness < racks->best ? openness : racks->best;
     }
 }
 
@@ -142,12 +139,11 @@ static void continue_striping(struct controller *c, struct racks *racks, const s
     count_leads(t, &counts);
     for (int32_t i = 0; i < racks->count; i++) {
         struct rack *r = &racks->items[i];
-        order_ring(&counts, &r->fenced, led);
-        for (int32_t k = 0; k < r->fenced.count; k++)
-            r->leads += led[k];
-        order_ring(&counts, &r->unfenced, led);
-        for (int32_t k = 0; k < r->unfenced.count; k++)
-            r->leads += led[k];
+        for (struct ring *ring = r->rings; ring < r->rings + OPENNESS_CLOSED; ring++) {
+            order_ring(&counts, ring, led);
+            for (int32_t k = 0; k < ring->count; k++)
+                r->leads += led[k];
+        }
     }
     hmap_fini(&counts);
     for (int32_t i = 1; i < racks->count; i++)
@@ -164,33 +160,49 @@ static void randomise(struct controller *c, struct racks *racks)
     shuffle(c, racks->items, racks->count, sizeof *racks->items);
     racks->offset = (int32_t)controller__random(c, (uint64_t)racks->count);
     for (int32_t i = 0; i < racks->count; i++) {
-        struct ring *rings[] = {&racks->items[i].unfenced, &racks->items[i].fenced};
-        for (int k = 0; k < 2; k++) {
-            shuffle(c, rings[k]->ids, rings[k]->count, sizeof *rings[k]->ids);
-            if (rings[k]->count > 0)
-                rings[k]->offset = (int32_t)controller__random(c, (uint64_t)rings[k]->count);
+        struct ring *rings = racks->items[i].rings;
+        for (struct ring *ring = rings; ring < rings + OPENNESS_CLOSED; ring++) {
+            shuffle(c, ring->ids, ring->count, sizeof *ring->ids);
+            if (ring->count > 0)
+                ring->offset = (int32_t)controller__random(c, (uint64_t)ring->count);
         }
     }
 }
 
-// One partition. There are at least `factor` brokers, one of them unfenced, so both walks end.
+// The racks from `first` on that have fewer than `round` replicas of the partition get one more.
+static int32_t place_round(struct racks *racks, int32_t first, int32_t round, int32_t factor, broker_id *out,
+                           int32_t placed)
+{
+    for (enum openness openness = racks->best; openness < OPENNESS_CLOSED; openness++) {
+        for (int32_t i = 0; i < racks->count && placed < factor; i++) {
+            struct rack *rack = &racks->items[(first + i) % racks->count];
+            broker_id id =
+                rack->placed < round ? ring_next(&rack->rings[openness], racks->epoch, out[0]) : -1;
+            if (id >= 0) {
+                out[placed++] = id;
+                rack->placed++;
+            }
+        }
+    }
+    return placed;
+}
+
+// One partition. There are at least `factor` brokers, so the rounds end. A rack that cannot lead loses its
+// turn, or the rack after it would lead twice as often as the others.
 static void place_one(struct racks *racks, int32_t factor, broker_id *out)
 {
     racks->epoch++;
-    int32_t at = racks->offset, placed = 0;
-    racks->offset = (racks->offset + 1) % racks->count;
-    while (placed == 0) {
-        broker_id leader = ring_lead(&racks->items[at].unfenced);
-        if (leader >= 0)
-            out[placed++] = leader;
-        at = (at + 1) % racks->count;
-    }
-    while (placed < factor) {
-        broker_id id = rack_next(&racks->items[at], racks->epoch, out[0]);
-        if (id >= 0)
-            out[placed++] = id;
-        at = (at + 1) % racks->count;
-    }
+    for (int32_t i = 0; i < racks->count; i++)
+        racks->items[i].placed = 0;
+    int32_t first;
+    do {
+        first = racks->offset;
+        racks->offset = (racks->offset + 1) % racks->count;
+        out[0] = ring_lead(&racks->items[first].rings[racks->best]);
+    } while (out[0] < 0);
+    racks->items[first].placed = 1;
+    for (int32_t round = 1, placed = 1; placed < factor; round++)
+        placed = place_round(racks, first, round, factor, out, placed);
 }
 
 static int32_t position_of(const broker_id *ids, int32_t count, broker_id id)
@@ -254,7 +266,7 @@ struct refusal controller__place(struct controller *c, const struct image_topic 
                                   "Replication factor %d cannot be reached: %d broker(s) are registered and "
                                   "neither drained nor cordoned.",
                                   factor, racks.brokers);
-    if (racks.unfenced == 0)
+    if (racks.best >= OPENNESS_DOWN)
         return controller__refuse(c, KE_INVALID_REPLICATION_FACTOR,
                                   "All registered brokers are down: none could lead the partitions.");
     randomise(c, &racks);
@@ -266,7 +278,7 @@ struct refusal controller__place(struct controller *c, const struct image_topic 
     for (int32_t i = 0; i < count; i++)
         place_one(&racks, factor, out->brokers + (size_t)i * (size_t)factor);
     for (int32_t i = 0; i < racks.count; i++)
-        even_out(c, &racks.items[i].unfenced, out);
+        even_out(c, &racks.items[i].rings[racks.best], out);
     controller__place_by_load(c, out);
     return NO_REFUSAL;
 }

@@ -15,15 +15,14 @@ static bool list_brokers(struct controller *c, struct planner_broker *brokers)
     bool crowded = false;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL; brokers++) {
         const struct broker_load *load = broker_load_of(c->sessions, b);
-        bool open = image_broker_active(b) && !drain__why_closed(c->image, b->id);
         *brokers =
             (struct planner_broker){.id = b->id,
                                     .rack = b->rack,
-                                    .role = !open                   ? PLANNER_FROZEN
-                                            : load && load->crowded ? PLANNER_DRAINING
-                                                                    : PLANNER_OPEN,
                                     .other_replicas = image_set_count(c->image, IMAGE_SET_REPLICA, b->id),
                                     .capacity = load ? load->capacity : 0};
+        openness_tell_planner(drain__openness(c->image, b->id), brokers);
+        if (brokers->role == PLANNER_OPEN && load && load->crowded)
+            brokers->role = PLANNER_DRAINING;
         crowded = crowded || brokers->role == PLANNER_DRAINING;
         if (brokers->role == PLANNER_OPEN && brokers->capacity > 0) {
             least = brokers->capacity < least ? brokers->capacity : least;
@@ -80,7 +79,7 @@ static void spare_busy_leaders(struct controller *c, struct placement *placed)
         broker_id *ids = placed->brokers + (size_t)i * (size_t)placed->factor;
         for (int32_t k = 1; k < placed->factor && planner_is_busy(traffic_of(c, ids[0]), sum / up); k++) {
             broker_id follower = ids[k];
-            if (!image_broker_active(image_broker(c->image, follower)) || leads_any(placed, follower) ||
+            if (drain__openness(c->image, follower) != OPENNESS_OPEN || leads_any(placed, follower) ||
                 traffic_of(c, follower) >= traffic_of(c, ids[0]))
                 continue;
             ids[k] = ids[0];

@@ -73,7 +73,7 @@ static int32_t most_dispensable(const struct layout *l, const struct layout_part
         const struct planner_broker *b = &l->in->brokers[r->broker];
         consider(&best, (struct choice){r->broker,
                                         {broker_list_has(p->input->isr, b->id), -layout_in_rack(p, r->rack),
-                                         -l->brokers[r->broker].load[LAYOUT_REPLICAS],
+                                         !b->reluctant, -l->brokers[r->broker].load[LAYOUT_REPLICAS],
                                          b->id == p->input->replicas.ids[0], -b->other_replicas}});
     }
     return best.broker;
@@ -227,7 +227,7 @@ static void choose_leaders(struct layout *l)
         for (int32_t i = 0; i < p->count; i++) {
             int32_t b = p->replicas[i].broker;
             consider(&best, (struct choice){b,
-                                            {!l->brokers[b].open,
+                                            {!l->brokers[b].open, !layout_takes_leaders(l, b),
                                              l->brokers[b].traffic + p->input->traffic > l->traffic_ceiling,
                                              layout_topic_load(p->topic, LAYOUT_LEADERS, b),
                                              l->brokers[b].load[LAYOUT_LEADERS]}});

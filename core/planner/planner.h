@@ -33,7 +33,7 @@ struct planner_broker {
     int64_t reserve;        // further bytes for a required copy that fits nowhere else
     int64_t copy_max;       // bytes of the largest copy that one of its disks takes; 0: no such limit
     int32_t disk;           // brokers with the same number share their room; 0: with none
-    bool reluctant;         // it gets only a required copy, and is the last choice in its rack
+    bool reluctant;         // it gets only a required copy, as its rack's last choice, and no more leaders
     int64_t excess;         // PLANNER_RELIEVE: bytes that should leave it
 };
 

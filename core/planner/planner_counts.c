@@ -69,7 +69,7 @@ static bool can_pass(const struct leveler *v, int32_t from, int32_t to)
     if (*blocked(v, from, to) || (v->measure == LAYOUT_REPLICAS && *v->layout->brokers[to].room < 0))
         return false;
     if (v->measure == LAYOUT_LEADERS)
-        return v->layout->brokers[from].followers[to] > 0;
+        return v->layout->brokers[from].followers[to] > 0 && layout_takes_leaders(v->layout, to);
     return layout_any_may_move(v->layout, LAYOUT_PLANNED, from, to) ||
            (v->may_copy && layout_any_may_move(v->layout, LAYOUT_EXISTING, from, to));
 }

@@ -115,6 +115,11 @@ static inline bool layout_is_reluctant(const struct layout *l, const struct layo
     return l->in->brokers[to].reluctant || broker_list_has(p->input->disliked, l->in->brokers[to].id);
 }
 
+static inline bool layout_takes_leaders(const struct layout *l, int32_t to)
+{
+    return l->brokers[to].open && !l->in->brokers[to].reluctant;
+}
+
 static inline bool layout_has_room(const struct layout *l, const struct layout_partition *p, int32_t to,
                                    int64_t reserve)
 {

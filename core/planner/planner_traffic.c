@@ -58,7 +58,7 @@ static bool pass_leader(struct layout *l, int32_t from, int64_t *budget)
             for (int32_t k = 0; p->leader == from && p->freedom != PLANNER_FIXED && k < p->count; k++) {
                 const struct layout_broker *to = &l->brokers[p->replicas[k].broker];
                 int64_t here = own - p->input->traffic, there = to->traffic + p->input->traffic;
-                if (to->open && here < least && there < least) {
+                if (layout_takes_leaders(l, p->replicas[k].broker) && here < least && there < least) {
                     least = here > there ? here : there;
                     best = p;
                     taker = p->replicas[k].broker;

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "core/controller/controller_defaults.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/private_state.h"
 
 bool drain__marked(const struct image *img, broker_id id)
@@ -49,6 +51,15 @@ const char *drain__why_closed(const struct image *img, broker_id id)
     if (drain__marked(img, id))
         return "is drained (see kraft-admin brokers undrain)";
     return fully_cordoned(img, b) ? "has all its log directories cordoned" : NULL;
+}
+
+enum openness drain__openness(const struct image *img, broker_id id)
+{
+    const struct image_broker *b = image_broker(img, id);
+    return openness_of((struct openness_facts){.closed = drain__why_closed(img, id) != NULL,
+                                               .down = !image_broker_active(b),
+                                               .keeps_less = b && controller_defaults_keep_less(img, b),
+                                               .demoted = broker_is_demoted(img, id)});
 }
 
 struct refusal drain__check_open(struct controller *c, struct broker_list brokers)

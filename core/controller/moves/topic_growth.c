@@ -12,17 +12,12 @@
 #define FULL_FACTOR 3
 #define STEP_RECORDS_MAX 1000
 
-static bool takes_replicas(const struct image *img, const struct image_broker *b)
-{
-    return image_broker_active(b) && !drain__why_closed(img, b->id);
-}
-
 static int32_t reachable_factor(const struct image *img)
 {
     int32_t factor = 0;
     for (const struct image_broker *b = NULL;
          factor < FULL_FACTOR && (b = image_broker_next(img, b)) != NULL;)
-        factor += takes_replicas(img, b);
+        factor += drain__openness(img, b->id) < OPENNESS_DOWN;
     return factor > 0 ? factor : 1;
 }
 
@@ -77,12 +72,13 @@ static void grow(struct controller *c, const struct image_topic *t, int32_t fact
     struct planner_input in = {.brokers = brokers,
                                .partitions = arena_alloc(c->arena, room * sizeof *in.partitions),
                                .scope = PLANNER_REQUIRED};
-    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
-        brokers[in.brokers_count++] =
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        brokers[in.brokers_count] =
             (struct planner_broker){.id = b->id,
                                     .rack = b->rack,
-                                    .role = takes_replicas(c->image, b) ? PLANNER_OPEN : PLANNER_FROZEN,
                                     .other_replicas = image_set_count(c->image, IMAGE_SET_REPLICA, b->id)};
+        openness_tell_planner(drain__openness(c->image, b->id), &brokers[in.brokers_count++]);
+    }
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
         if (!can_grow(c->image, p, factor))

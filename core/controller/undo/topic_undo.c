@@ -110,8 +110,10 @@ static broker_id find_substitute(struct controller *c, broker_id leaving, struct
     struct broker_list best = broker_list_create(c->arena, image_broker_count(c->image));
     int best_rank = -1;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
-        int rank = (2 * image_broker_active(b)) + (old && slice_equal(b->rack, old->rack));
-        if (rank < best_rank || broker_list_has(taken, b->id) || drain__why_closed(c->image, b->id))
+        enum openness openness = drain__openness(c->image, b->id);
+        int rank = (4 * (openness < OPENNESS_DOWN)) + (2 * (old && slice_equal(b->rack, old->rack))) +
+                   (openness == OPENNESS_OPEN);
+        if (rank < best_rank || broker_list_has(taken, b->id) || openness == OPENNESS_CLOSED)
             continue;
         best.count = rank > best_rank ? 0 : best.count;
         best.ids[best.count++] = b->id;

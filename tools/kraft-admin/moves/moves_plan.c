@@ -5,8 +5,10 @@
 #include "core/base/disk_room.h"
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
+#include "core/planner/openness.h"
 #include "tools/kraft-admin/moves/disk_forecast.h"
 #include "tools/kraft-admin/moves/moves.h"
+#include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
@@ -33,11 +35,15 @@ struct draft {
     struct disk_forecast *forecasts;          // by broker
 };
 
-static enum planner_role role_of(const struct move_goal *goal, const broker_info *b)
+static void set_role(const struct move_goal *goal, const broker_info *b, struct planner_broker *out)
 {
+    openness_tell_planner(openness_of((struct openness_facts){.closed = !b->accepts_replicas,
+                                                              .down = b->fenced || b->stopping,
+                                                              .keeps_less = b->keeps_less,
+                                                              .demoted = b->demotion.len > 0}),
+                          out);
     if (broker_list_has(goal->drain, b->broker_id) || (b->drained && goal->scope == PLANNER_REBALANCE))
-        return PLANNER_DRAINING;
-    return b->accepts_replicas && !b->fenced && !b->stopping ? PLANNER_OPEN : PLANNER_FROZEN;
+        out->role = PLANNER_DRAINING;
 }
 
 static void add_disk(struct planner_broker *b, const struct forecast_disk *disk, int64_t percent)
@@ -100,11 +106,9 @@ static int make_input(struct draft *d)
     struct planner_partition *partitions = arena_alloc(arena, (size_t)count * sizeof *partitions + 1);
     for (int32_t i = 0; i < inv->brokers_count; i++) {
         const struct inventory_broker *b = &inv->brokers[i];
-        brokers[i] = (struct planner_broker){.id = b->info.broker_id,
-                                             .rack = b->info.rack,
-                                             .role = role_of(goal, &b->info),
-                                             .reluctant = b->info.keeps_less,
-                                             .other_replicas = goal->topic ? b->replicas : 0};
+        brokers[i] = (struct planner_broker){
+            .id = b->info.broker_id, .rack = b->info.rack, .other_replicas = goal->topic ? b->replicas : 0};
+        set_role(goal, &b->info, &brokers[i]);
     }
     set_room(d, brokers);
     for (int32_t i = 0; i < count; i++) {
@@ -215,6 +219,15 @@ static void count_replicas(const struct draft *d, struct totals *totals, struct 
     }
 }
 
+// A demoted broker leads only what no other can, even if it is preferred.
+static broker_id leader_after(const struct draft *d, struct broker_list target)
+{
+    for (int32_t i = 0; i < target.count; i++)
+        if (inventory_broker(&d->inventory, target.ids[i])->info.demotion.len == 0)
+            return target.ids[i];
+    return target.ids[0];
+}
+
 // A move that changes no replica still elects the preferred leader.
 static bool needs_move(const struct draft *d, const struct planner_partition *p, const partition_info *now)
 {
@@ -223,7 +236,8 @@ static bool needs_move(const struct draft *d, const struct planner_partition *p,
     if (!broker_list_equal(p->replicas, p->target))
         return true;
     return d->goal->scope != PLANNER_REQUIRED && now->leader >= 0 && now->leader != p->target.ids[0] &&
-           broker_list_has(p->isr, p->target.ids[0]) && now->adding_count + now->removing_count == 0;
+           leader_after(d, p->target) == p->target.ids[0] && broker_list_has(p->isr, p->target.ids[0]) &&
+           now->adding_count + now->removing_count == 0;
 }
 
 // A drain or a change of factor that has nothing left to do must not shuffle leaders.
@@ -259,8 +273,8 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
         bool taken =
             needed && (d->goal->scope != PLANNER_REBALANCE || request->moves_count < REBALANCE_MOVES_MAX);
         count_replicas(d, d->before, p->replicas, now->leader, p->size);
-        count_replicas(d, d->after, taken ? p->target : p->replicas, taken ? p->target.ids[0] : now->leader,
-                       p->size);
+        count_replicas(d, d->after, taken ? p->target : p->replicas,
+                       taken ? leader_after(d, p->target) : now->leader, p->size);
         deferred += needed && !taken;
         if (!taken) {
             p->target = p->replicas;
@@ -410,6 +424,22 @@ static bool warn_of_write_pauses(const struct draft *d)
     return last != NULL;
 }
 
+static void warn_of_demoted_takers(const struct draft *d)
+{
+    for (int32_t i = 0; d->goal->target.count == 0 && i < d->inventory.brokers_count; i++) {
+        const broker_info *b = &d->inventory.brokers[i].info;
+        int64_t copies = 0;
+        for (int32_t k = 0; b->demotion.len > 0 && k < d->input.partitions_count; k++)
+            copies += broker_list_has(d->input.partitions[k].target, b->broker_id) &&
+                      !broker_list_has(d->input.partitions[k].replicas, b->broker_id);
+        if (copies > 0)
+            (void)admin_refused(d->a,
+                                "warning: broker %d is demoted, but gets %s, since the others lack the rack "
+                                "or the room, or are too few",
+                                b->broker_id, units_count(copies, "replica").text);
+    }
+}
+
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
                json_t *report)
 {
@@ -436,6 +466,7 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         return ADMIN_REFUSED;
     if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run && !min_isr_confirm_pause(a))
         return admin_refused(a, "no replica was moved");
+    warn_of_demoted_takers(&d);
     status = forecast_disks(&d);
     report_brokers(&d, report);
     // A change of the factor is one step of a command that has asked already.
