@@ -4,6 +4,7 @@
 #include "core/autopilot/autopilot_strays.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/move_room.h"
+#include "core/controller/moves/move_stalls.h"
 #include "core/protocol/gen/report_load_response.h"
 
 static void list_transfers(struct controller *c, const struct autopilot_decision *d, broker_id id,
@@ -29,6 +30,9 @@ void controller_report_load(struct controller *c, const struct autopilot_setting
         out->error_code = out->error_code == KE_NONE ? KE_INVALID_REQUEST : out->error_code;
         return;
     }
+    move_stalls_review(c, in->broker_id, load,
+                       broker_load_of(c->sessions, image_broker(c->image, in->broker_id)),
+                       settings->interval_ms);
     broker_load_unref(hmap_put_u64(&c->sessions->loads, (uint32_t)in->broker_id, load));
     out->rooms = arena_alloc(c->arena, ((size_t)load->dirs_count + 1) * sizeof *out->rooms);
     for (; out->rooms_count < load->dirs_count; out->rooms_count++)

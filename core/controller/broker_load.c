@@ -98,6 +98,7 @@ void broker_load_unref(struct broker_load *load)
         return;
     mem_free(load->dirs);
     mem_free(load->rooms);
+    mem_free(load->trends);
     mem_free(load->replicas);
     mem_free(load);
 }

@@ -22,7 +22,8 @@ struct broker_load {
     int32_t dirs_count, replicas_count;
     // See moves/move_room.h. Only the controller's loop uses these.
     int32_t fill_percent;
-    int64_t *rooms; // by dir_load.disk
+    int64_t *rooms;            // by dir_load.disk
+    struct copy_trend *trends; // by replica (moves/move_stalls.h); NULL if no move copies to the broker
 };
 
 // A copy with one reference; NULL if the report is out of range. A move may fill a disk to `limit_percent`.

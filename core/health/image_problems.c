@@ -9,6 +9,7 @@
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
+#include "core/controller/moves/plan_throttle.h"
 #include "core/health/config_problems.h"
 #include "core/health/layout_problems.h"
 #include "core/metadata/backup_restores.h"
@@ -126,6 +127,18 @@ static bool is_tiny_throttle(const struct image *image, broker_id id, const char
     return text.len > 0 && config_read_long(text, &rate) && rate < TINY_THROTTLE_BYTES;
 }
 
+static bool receives_under_tiny_throttle(const struct image *image, broker_id id, struct arena *arena)
+{
+    struct plan plan = plan_read(image);
+    if (throttle_rate_of_plan(&plan) >= TINY_THROTTLE_BYTES)
+        return false;
+    struct plan_moves running = plan_read_running(image, arena);
+    for (const struct plan_move *m = running.items; m < running.items + running.count; m++)
+        if (broker_list_has(m->to, id) && plan_move_copies_to(m, id))
+            return true;
+    return false;
+}
+
 // Apache Kafka counts as older than any Kraft, since a cluster moves from it to Kraft.
 static int release_order(const struct image_feature_range *features, int32_t count)
 {
@@ -172,7 +185,8 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
         else
             brokers_up++;
         if (is_tiny_throttle(image, b->id, "leader.replication.throttled.rate") ||
-            is_tiny_throttle(image, b->id, "follower.replication.throttled.rate"))
+            is_tiny_throttle(image, b->id, "follower.replication.throttled.rate") ||
+            receives_under_tiny_throttle(image, b->id, list->arena))
             problems_add(list, PROBLEM_TINY_THROTTLE, OF_NODE(b->id), NULL);
     }
     int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);

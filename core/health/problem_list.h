@@ -315,6 +315,9 @@ PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
 PROBLEM(MOVE_LACKS_ROOM, "move_lacks_room", WARNING, "disks",
     "a move waits for room on a disk of broker {node}", "moves wait for room on {count} disks",
     "free space on it, or cancel the move; 'kraft-admin log-dirs --broker {node}' shows what fills it")
+PROBLEM(MOVE_STALLED, "move_stalled", WARNING, "partitions",
+    "the move of 1 partition is not gaining on its leader", "the moves of {count} partitions are not gaining on their leaders",
+    "raise the throttle, or cancel the move; 'kraft-admin rebalance --status' shows what holds it")
 PROBLEM(MEMORY_LOW, "memory_low", WARNING, "brokers",
     "a share of the memory budget of node {node} is filling up", "{count} shares of memory budgets are filling up",
     "before clients are refused, restart the node with more memory or a higher kraft.memory.budget.bytes, or add a "
@@ -352,7 +355,7 @@ PROBLEM(BROKER_DEMOTED, "broker_demoted", WARNING, "brokers",
 PROBLEM(TINY_THROTTLE, "tiny_throttle", WARNING, "brokers",
     "broker {node} copies throttled replicas at under 1 kB/s", "{count} brokers copy throttled replicas at under 1 kB/s",
     "raise or remove its replication throttle, which is in bytes per second; "
-    "'kraft-admin configs describe --broker {node}' shows where it is set")
+    "'kraft-admin configs describe --broker {node}' shows where it is set, unless it is the --throttle of a plan")
 PROBLEM(TRANSACTION_BLOCKING, "transaction_blocking", WARNING, "transactions",
     "transaction {detail}", "{count} transactions have been open for long, and block readers",
     "have its producer end it, or wait for its timeout; 'kraft-admin txn blockers' has the partitions")

@@ -47,6 +47,7 @@ static const struct {
     [CAPABILITY_AUTOPILOT_NOTES] = {RELEASE_0_4, false, "heal beside a plan or within a broker", NULL, NULL},
     [CAPABILITY_LARGE_CLUSTERS] = {RELEASE_0_6, false, "keep its own plots", NULL, NULL},
     [CAPABILITY_DEMOTION] = {RELEASE_0_6, false, "demote a broker", NULL, NULL},
+    [CAPABILITY_PLAN_THROTTLE] = {RELEASE_0_7, false, "take a throttle from a plan", NULL, NULL},
     [CAPABILITY_HISTORY] = {RELEASE_0_5, false, "keep a history for an undo", NULL, NULL},
     [CAPABILITY_HAND_OVER] = {RELEASE_0_7, false, "hand over to a named successor", NULL, NULL},
     [CAPABILITY_LINKED_SEEDS] = {RELEASE_0_6, false, "undo a removal without a copy", NULL, NULL},

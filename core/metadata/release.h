@@ -72,6 +72,7 @@ enum capability {
     CAPABILITY_LARGE_CLUSTERS,  // a broker names all that it misses, keeps its own plots; stock nodes lack it
     CAPABILITY_DEMOTION,        // leaders time their followers, and obey demotions; stock nodes lack it too
     CAPABILITY_HAND_OVER,       // a leader gives way to a named successor; stock nodes lack it too
+    CAPABILITY_PLAN_THROTTLE,   // a broker takes a plan's throttle from the plan; stock nodes lack it too
     CAPABILITY_HISTORY,         // what is deleted is kept for an undo; stock nodes lack it too
     CAPABILITY_LINKED_SEEDS,    // seeds keep their epochs; keepers tell expiry and worth; stock nodes lack it
                                 // too

@@ -9,6 +9,18 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/replica/tier/remote_fit.h"
 
+// As a follower's limit of bytes for a partition, it asks for no records, not even for the first batch. A
+// leader of an earlier release takes it for 0.
+#define FETCH_BYTES_HELD (-1)
+
+// What a partition lacks while a replica is out of sync. Replicas catch up in this order.
+enum follower_need {
+    NEED_MIN_ISR,    // it refuses writes with acks=all
+    NEED_REDUNDANCY, // it has fewer in-sync replicas than it is meant to have
+    NEED_MOVE,       // nothing: a move adds the replica
+    NEEDS
+};
+
 // What a follower sends in a fetch.
 struct follower_position {
     leader_epoch epoch;          // the leader epoch it follows in
@@ -17,7 +29,10 @@ struct follower_position {
     log_offset log_end;          // the fetch offset
     log_offset high_watermark;   // as far as it knows
     bool in_isr;                 // as far as it knows
-    bool throttled;              // it is listed as a throttled follower and is not in the ISR
+    bool throttled;              // it is not in the ISR, and a throttle applies to it
+    uint8_t throttle;            // which of the broker's, if so
+    enum follower_need need;     // unless it is in the ISR
+    int32_t record_bytes;        // the mean of its log for each offset; at least 1
     bool synced;                 // each append must be durable before the next fetch reports it
     bool all_remote;             // the store has all of its records, and its disk none
     enum remote_restart restart; // whether it should continue at the remote end instead

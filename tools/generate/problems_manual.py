@@ -33,6 +33,7 @@ PROCEDURES = {
     'reference/directory-restore.md': 'restore_set_aside restore_unconfirmed commit_beyond_end',
     'reference/topic-reference.md#defaults': 'defaults_differ',
     'reference/reassignment-reference.md#room-for-moves': 'move_lacks_room',
+    'reference/reassignment-reference.md#a-move-is-stuck': 'move_stalled',
     'reference/memory-budget.md': 'memory_full memory_low',
     'reference/memory-budget.md#what-clients-leave-behind': 'forgotten_early',
     'secure/tls.md#renew-certificates': 'certificate_expired certificate_expiring key_store_refused',

@@ -5,7 +5,10 @@
 #include "core/controller/controller_defaults.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/controller/moves/move_room.h"
+#include "core/controller/moves/move_stalls.h"
 #include "core/controller/moves/plan_runner.h"
+#include "core/controller/moves/reassignment.h"
 #include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
@@ -15,6 +18,8 @@
 #include "core/protocol/gen/describe_replicas_response.h"
 
 #define DIVERSIONS_MAX 100 // in a response
+#define OTHERS_MAX 1000    // the same
+#define NOT_GAINING "the copy is not gaining on the leader; "
 
 static struct kp_describe_replicas_response_broker describe_broker(struct controller *c,
                                                                    const struct image_broker *b)
@@ -162,26 +167,71 @@ void controller_describe_replicas(struct controller *c, const struct kp_describe
         describe_page(c, first, in, out);
 }
 
+static const char *why_stuck(struct controller *c, const struct plan_move *m, const struct image_partition *p,
+                             enum move_limit limit)
+{
+    const char *obstacle = plan_move_obstacle(c, m, p);
+    if (obstacle || !move_is_stalled(c, m->topic, m->index))
+        return obstacle;
+    if (limit != MOVE_LIMIT_CONFIGS)
+        return NOT_GAINING "raise the limit with 'kraft-admin rebalance --resume --throttle RATE'";
+    if (throttle_rate_of_configs(c->image, m, c->arena) < INT64_MAX)
+        return NOT_GAINING "raise the brokers' leader. and follower.replication.throttled.rate";
+    return NOT_GAINING "check the disks and the network of both brokers";
+}
+
+static struct kp_describe_move_plan_response_move
+describe_move(struct controller *c, const struct plan_move *m, bool running, const char *obstacle)
+{
+    struct kp_describe_move_plan_response_move out = {
+        .topic = arena_dup_slice(c->arena, topic_name(image_topic(c->image, m->topic))),
+        .partition_index = m->index,
+        .size = m->size,
+        .leader = image_partition(c->image, m->topic, m->index)->leader,
+        .running = running,
+        .blocked_by = slice_str(obstacle)};
+    BROKER_LIST_STORE(&out, from, m->from);
+    BROKER_LIST_STORE(&out, to, m->to);
+    return out;
+}
+
 // Lists running moves, or pending moves that are blocked, until the response has `limit`.
 static void describe_moves(struct controller *c, struct plan_moves moves, bool running, int32_t limit,
                            struct kp_describe_move_plan_response *response)
 {
+    struct plan plan = plan_read(c->image);
     for (const struct plan_move *m = moves.items;
          m < moves.items + moves.count && response->moves_count < limit; m++) {
         const struct image_partition *p = image_partition(c->image, m->topic, m->index);
-        const char *obstacle = p ? plan_move_obstacle(c, m, p) : NULL;
-        if (!p || (!running && !obstacle))
+        if (!p)
             continue;
+        const char *why =
+            running ? why_stuck(c, m, p, throttle_limit_of(&plan, m)) : plan_move_obstacle(c, m, p);
+        if (running || why)
+            response->moves[response->moves_count++] = describe_move(c, m, running, why);
+    }
+}
+
+// A reassignment that was cancelled lasts until its new replicas are dropped, but it moves nothing.
+static void describe_others(struct controller *c, struct kp_describe_move_plan_response *response)
+{
+    for (struct image_walk w = {0}; image_walk_reassigning(c->image, &w);) {
+        struct plan_move planned, m = {.topic = topic_id(w.topic),
+                                       .index = w.index,
+                                       .from = reassignment__original(c->arena, w.partition),
+                                       .to = reassignment__target(c->arena, w.partition)};
+        bool is_cancelled = m.from.count == m.to.count && plan_move_copies(&m) == 0;
+        if (is_cancelled ||
+            (plan_find_running(c->image, m.topic, m.index, c->arena, &planned) &&
+             plan_heads_for(c, w.partition, planned.to)) ||
+            ++response->others_total > OTHERS_MAX)
+            continue;
+        m.size = move_room_size(c, m.topic, m.index);
+        int64_t rate = throttle_rate_of_configs(c->image, &m, c->arena);
         struct kp_describe_move_plan_response_move *out = &response->moves[response->moves_count++];
-        *out = (struct kp_describe_move_plan_response_move){
-            .topic = arena_dup_slice(c->arena, topic_name(image_topic(c->image, m->topic))),
-            .partition_index = m->index,
-            .size = m->size,
-            .leader = p->leader,
-            .running = running,
-            .blocked_by = slice_str(obstacle)};
-        BROKER_LIST_STORE(out, from, m->from);
-        BROKER_LIST_STORE(out, to, m->to);
+        *out = describe_move(c, &m, true, why_stuck(c, &m, w.partition, MOVE_LIMIT_CONFIGS));
+        out->is_other = true;
+        out->throttle = rate < INT64_MAX ? rate : -1;
     }
 }
 
@@ -225,7 +275,8 @@ void controller_describe_plan(struct controller *c, const struct kp_describe_mov
     int32_t limit =
         running.count +
         (in->pending_limit < 0 || in->pending_limit > PLAN_SCAN_MOVES ? PLAN_SCAN_MOVES : in->pending_limit);
-    out->moves = arena_alloc(c->arena, (size_t)limit * sizeof *out->moves + 1);
+    size_t room = (size_t)limit + (in->with_others ? OTHERS_MAX : 0);
+    out->moves = arena_alloc(c->arena, room * sizeof *out->moves + 1);
     describe_moves(c, running, true, limit, out);
     for (int64_t chunk = 0, scanned = 0;
          plan_active(&plan) && chunk < plan.chunks && scanned < PLAN_SCAN_MOVES; chunk++) {
@@ -233,4 +284,6 @@ void controller_describe_plan(struct controller *c, const struct kp_describe_mov
         describe_moves(c, pending, false, limit, out);
         scanned += pending.count;
     }
+    if (in->with_others)
+        describe_others(c, out);
 }

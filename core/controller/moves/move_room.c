@@ -7,6 +7,7 @@
 #include "core/base/broker_list.h"
 #include "core/base/disk_room.h"
 #include "core/base/unit_text.h"
+#include "core/controller/moves/reassignment.h"
 
 #define FETCH_BYTES (1 << 20)        // a copy stops at most this far from the limit
 #define ROOM_UNKNOWN (INT64_MAX / 2) // of a file system that tells no size
@@ -40,12 +41,6 @@ int64_t move_room_size(const struct controller *c, struct uuid topic, partition_
         size = r && r->size > size ? r->size : size;
     }
     return size;
-}
-
-static bool is_copied_to(const struct image_partition *p, broker_id id)
-{
-    return broker_list_has(PARTITION_LIST(p, adding), id) &&
-           !broker_list_has(PARTITION_LIST(p, removing), id) && !partition_in_isr(p, id);
 }
 
 struct copy {
@@ -82,7 +77,7 @@ static void charge_running(struct controller *c, broker_id id, struct broker_loa
         arena_alloc(c->arena, ((size_t)image_reassigning_count(c->image) + 1) * sizeof *copies);
     size_t count = 0;
     for (struct image_walk w = {0}; image_walk_reassigning(c->image, &w);) {
-        if (!is_copied_to(w.partition, id))
+        if (!reassignment__copies_to(w.partition, id))
             continue;
         copies[count] = (struct copy){broker_load_replica(load, topic_id(w.topic), w.index),
                                       move_room_size(c, topic_id(w.topic), w.index), count};

@@ -110,10 +110,12 @@ static void retire_finished(struct step *s)
         s->goals[m->goal] = true;
         if (m->trouble)
             (void)hmap_put_uuid(&s->stalled, m->topic, s);
-        if (plan_move_is_under_way(c, m, p) && targets_registered(c, m))
+        if (plan_move_is_under_way(c, m, p) && targets_registered(c, m)) {
             slots_take(s, m, p, !plan_move_obstacle(c, m, p));
-        else
+            throttle_keep_move(&s->change.throttle, &s->change.plan, m);
+        } else {
             plan_change_retire(&s->change, m);
+        }
     }
 }
 

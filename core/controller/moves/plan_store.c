@@ -159,6 +159,26 @@ struct plan_moves plan_read_running(const struct image *img, struct arena *arena
     return moves;
 }
 
+static const char *running_key(struct uuid topic, partition_id index, struct arena *arena)
+{
+    char text[UUID_TEXT_BYTES];
+    uuid_format(topic, text);
+    return arena_printf(arena, "%s:%d", text, index);
+}
+
+bool plan_find_running(const struct image *img, struct uuid topic, partition_id index, struct arena *arena,
+                       struct plan_move *out)
+{
+    if (private_state_section(img, PRIVATE_PLAN_RUNNING)->entries_count == 0)
+        return false;
+    struct slice line =
+        private_state_get(img, PRIVATE_PLAN_RUNNING, slice_str(running_key(topic, index, arena)));
+    if (line.len == 0)
+        return false;
+    *out = take_move(&line, autopilot_sole_goal(img), arena);
+    return true;
+}
+
 // Stores the text, or deletes the key if it is empty, and frees the text.
 static void write_text(struct private_section section, const char *key, struct strbuf *text,
                        struct record_list *records)
@@ -194,13 +214,11 @@ void plan_write_chunk(int64_t chunk, struct plan_moves moves, struct record_list
 
 void plan_write_running(const struct plan_move *m, bool running, struct record_list *records)
 {
-    char topic[UUID_TEXT_BYTES];
-    uuid_format(m->topic, topic);
     struct strbuf text = {0};
     if (running)
         print_move(&text, m, records->arena);
-    write_text(cluster_section(PRIVATE_PLAN_RUNNING), arena_printf(records->arena, "%s:%d", topic, m->index),
-               &text, records);
+    write_text(cluster_section(PRIVATE_PLAN_RUNNING), running_key(m->topic, m->index, records->arena), &text,
+               records);
 }
 
 bool plan_append(struct plan *plan, struct plan_moves moves, struct record_list *records)

@@ -104,6 +104,8 @@ struct plan_moves plan_read_chunk(const struct image *img, int64_t chunk, struct
 // The goal of its moves, without reading them all; AUTOPILOT_NO_GOAL if it has none.
 enum autopilot_goal plan_chunk_goal(const struct image *img, int64_t chunk, struct arena *arena);
 struct plan_moves plan_read_running(const struct image *img, struct arena *arena);
+bool plan_find_running(const struct image *img, struct uuid topic, partition_id index, struct arena *arena,
+                       struct plan_move *out);
 
 // Appends a record if `plan` differs from the one in `img`.
 void plan_write(const struct image *img, const struct plan *plan, struct record_list *records);

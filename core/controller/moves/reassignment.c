@@ -26,6 +26,12 @@ struct broker_list reassignment__target(struct arena *arena, const struct image_
     return broker_list_minus(arena, PARTITION_LIST(p, replicas), PARTITION_LIST(p, removing));
 }
 
+bool reassignment__copies_to(const struct image_partition *p, broker_id id)
+{
+    return broker_list_has(PARTITION_LIST(p, adding), id) &&
+           !broker_list_has(PARTITION_LIST(p, removing), id) && !partition_in_isr(p, id);
+}
+
 // Kafka lists adding and removing replicas in ascending order.
 static struct broker_list sorted(struct broker_list list)
 {

@@ -18,6 +18,8 @@ struct slice reassignment__key(struct arena *arena, struct uuid topic, partition
 // current replicas if none is running.
 struct broker_list reassignment__original(struct arena *arena, const struct image_partition *p);
 struct broker_list reassignment__target(struct arena *arena, const struct image_partition *p);
+// Whether the broker has a new replica that is wanted and not in sync yet.
+bool reassignment__copies_to(const struct image_partition *p, broker_id id);
 
 // Reassigns an existing partition to a valid `target`, replacing a running reassignment. Never loses data.
 void reassignment__start(struct controller *c, const struct image_topic *t, partition_id index,

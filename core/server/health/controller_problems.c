@@ -4,6 +4,7 @@
 #include "core/server/health/node_problems.h"
 
 #include "core/base/mem.h"
+#include "core/controller/moves/move_stalls.h"
 #include "core/controller/security/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
@@ -107,6 +108,15 @@ static void examine_pace(struct problems *list, struct controller_node *cn)
     problems_of_pace(list, &c);
 }
 
+static void examine_moves(struct problems *list, struct controller_node *cn)
+{
+    struct controller c;
+    controller_node_context(cn, list->arena, &c);
+    for (struct image_walk w = {0}; image_walk_reassigning(c.image, &w);)
+        if (move_is_stalled(&c, topic_id(w.topic), w.index))
+            problems_add_partition(list, PROBLEM_MOVE_STALLED, -1, topic_name(w.topic), w.index);
+}
+
 // The last decision may be older than a voter's return, so examine_membership judges the voters.
 static void examine_autopilot(struct problems *list, struct controller_node *cn)
 {
@@ -153,6 +163,7 @@ static struct cluster_state examine_on_loop(struct problems *list, struct contro
                                   .serving = controller_node_is_serving(cn)};
     if (state.serving) {
         examine_autopilot(list, cn);
+        examine_moves(list, cn);
         examine_pace(list, cn);
     }
     return state;

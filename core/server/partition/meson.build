@@ -21,6 +21,7 @@ server_sources += files(
   'partition_restrictions.c',
   'partition_retry.c',
   'partition_search.c',
+  'partition_throttle.c',
   'partition_unresolved.c',
   'partition_usage.c',
   'partition_write.c',

@@ -88,6 +88,7 @@ void partition_unref(struct partition *p)
     traffic_release(p->hot.traffic);
     partition_state_fini(&p->state);
     mem_free(p->tier);
+    mem_free(p->reassignment);
     mem_free(p->mirror);
     mem_free(p->damage.given_up);
     partition_forget_outages(p);

@@ -156,7 +156,8 @@ struct partition_read {
     bool remains;         // it is `range` of a damaged part of the log that is cold
     bool downloading;     // the object store has the records, and a watch fires once they are here. With
                           // `throttled_ms`, ask again after that time. An `error` of the store may pass
-    bool charged;         // `range` was charged to the leader's throttle
+    bool charged;         // `range` was charged to `throttle`
+    uint8_t throttle;     // enum throttle_kind
     bool older_segment;   // `range` ends with its segment, and there is more after it
     bool holds_acks;      // an acks=1 write waits until the followers have `range`
     bool at_end;          // there is no batch between the offset and `bound`

@@ -9,6 +9,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_throttle.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_write.h"
@@ -48,6 +49,23 @@ static bool start_is_unchecked(const struct partition *p)
            !is_whole;
 }
 
+static enum follower_need need_of(const struct partition *p)
+{
+    const struct partition_state *s = &p->state;
+    if (partition_state_under_min_isr(s))
+        return NEED_MIN_ISR;
+    bool is_spare =
+        partition_is_adding_locked(p, s->self) && s->isr_count >= s->replicas_count - s->uncounted;
+    return is_spare ? NEED_MOVE : NEED_REDUNDANCY;
+}
+
+static int32_t mean_record_bytes(const struct partition *p)
+{
+    int64_t offsets = p->state.log_end - plog_start_offset(p->log);
+    uint64_t mean = offsets > 0 ? plog_size(p->log) / (uint64_t)offsets : 0;
+    return mean < INT32_MAX ? (int32_t)mean + 1 : INT32_MAX;
+}
+
 static enum follow_result read_position(struct partition *p, struct follower_position *at)
 {
     at->last_epoch = plog_last_epoch(p->log);
@@ -63,7 +81,11 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
     at->synced = p->rules->log->flush_messages == 1;
-    at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
+    enum throttle_kind throttle = THROTTLE_FOLLOWER;
+    at->throttled = !at->in_isr && partition_throttle_locked(p, p->state.self, &throttle);
+    at->throttle = (uint8_t)throttle;
+    at->need = need_of(p);
+    at->record_bytes = at->in_isr ? 1 : mean_record_bytes(p);
     struct log_reach reach = plog_reach(p->log);
     at->is_idle = plog_is_idle(p->log);
     at->reach = reach.below;

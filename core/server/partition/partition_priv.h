@@ -133,7 +133,8 @@ struct partition {
     struct plog_presence presence;    // belongs to the thread of upkeep/file_watch.h
     _Atomic enum plog_files files;    // what that has found; read without the lock
     struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
-    struct partition_mirror *mirror;  // see partition_mirror.h; NULL unless it is or was mirrored
+    struct partition_reassignment *reassignment; // see partition_throttle.h; NULL unless it gains a replica
+    struct partition_mirror *mirror;             // see partition_mirror.h; NULL unless it is or was mirrored
 };
 #define PARTITION_MAGIC 0x50415254u
 

@@ -9,6 +9,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_throttle.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/tier/remote_read.h"
 #include "storage/format/producer_state.h"
@@ -244,19 +245,24 @@ static void read_from_store(struct partition *p, struct partition_read_args args
 }
 
 // A follower that producers wait for is never throttled.
-static bool is_throttled(const struct partition *p, const struct partition_read_args *args, time_ms now)
+static bool is_throttled(const struct partition *p, const struct partition_read_args *args, time_ms now,
+                         enum throttle_kind *kind)
 {
-    return args->reader == READER_FOLLOWER &&
-           throttled_partitions_has(&p->rules->throttled_leaders, p->index) &&
+    return args->reader == READER_FOLLOWER && (args->max_bytes > 0 || args->min_one) &&
+           partition_throttle_locked(p, args->replica, kind) &&
            !partition_state_waits_for(&p->state, args->replica, now) &&
            !partition_state_is_demoted(&p->state, args->replica);
 }
 
-static void read_throttled(struct partition *p, struct partition_read_args args, time_ms now,
-                           struct partition_read *out)
+// Kafka's configs throttle all followers of a leader alike. One that the partition already had goes first.
+static void read_throttled(struct partition *p, struct partition_read_args args, enum throttle_kind kind,
+                           time_ms now, struct partition_read *out)
 {
-    struct throttle *throttle = &p->env->throttles[THROTTLE_LEADER];
-    struct throttle_grant grant = throttle_ask(throttle, node_clock(p->env->node));
+    struct throttle *throttle = &p->env->throttles[kind];
+    mono_us clock = node_clock(p->env->node);
+    struct throttle_grant grant = partition_is_adding_locked(p, args.replica)
+                                      ? throttle_ask_last(throttle, clock)
+                                      : throttle_ask_first(throttle, clock);
     out->throttled_ms = grant.wait_ms;
     if (grant.wait_ms > 0) {
         return;
@@ -264,6 +270,7 @@ static void read_throttled(struct partition *p, struct partition_read_args args,
     args.max_bytes = args.max_bytes < (size_t)grant.bytes ? args.max_bytes : (size_t)grant.bytes;
     read_bytes(p, &args, now, out);
     out->charged = !out->cold;
+    out->throttle = (uint8_t)kind;
     throttle_charge(throttle, out->charged ? (int64_t)out->range.len : 0);
 }
 
@@ -351,11 +358,12 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     } else {
         out->high_watermark = p->state.high_watermark;
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
+        enum throttle_kind throttle;
         if (args->offset >= out->bound) {
             log_tail_note_reader(&p->tail, 0);
             out->at_end = true;
-        } else if (is_throttled(p, args, now)) {
-            read_throttled(p, *args, now, out);
+        } else if (is_throttled(p, args, now, &throttle)) {
+            read_throttled(p, *args, throttle, now, out);
         } else if (!follower && args->offset < partition_local_start_locked(p)) {
             read_from_store(p, *args, now, out);
         } else {

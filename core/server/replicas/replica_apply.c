@@ -5,6 +5,7 @@
 #include "core/base/broker_list.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
+#include "core/controller/moves/plan_store.h"
 #include "core/metadata/cluster_defaults.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/mirror/producer_range.h"
@@ -16,6 +17,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_throttle.h"
 #include "core/server/partition/partition_unresolved.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
@@ -185,6 +187,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .isr = partition_isr(d->after),
                                       .isr_count = d->after->isr_count};
     step_begin(a, p->dir);
+    partition_set_reassignment(p, a->image);
     enum partition_change change = partition_apply(p, &to, node_wall(m->env->node), &a->wl);
     if (is_new) {
         partition_set_given_up(p, a->image);
@@ -400,6 +403,36 @@ static void apply_private(struct applying *a, enum private_kind kind,
     }
 }
 
+static void set_reassignments(struct applying *a, const struct image *planned)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct plan_moves moves = plan_read_running(planned, &arena);
+    for (int32_t i = 0; i < moves.count && !a->abandoned; i++) {
+        struct partition *p = replica_manager_find(a->m, &moves.items[i].topic, moves.items[i].index);
+        if (p != NULL) {
+            step_begin(a, p->dir);
+            partition_set_reassignment(p, a->image);
+            (void)step_end(a);
+            partition_unref(p);
+        }
+    }
+    arena_fini(&arena);
+}
+
+// A move can get or lose its throttle while its partition stays as it is.
+static void apply_plan(struct applying *a)
+{
+    const struct image *from = a->delta->from;
+    if (from != NULL &&
+        (private_state_section(from, PRIVATE_PLAN) != private_state_section(a->image, PRIVATE_PLAN) ||
+         private_state_section(from, PRIVATE_PLAN_RUNNING) !=
+             private_state_section(a->image, PRIVATE_PLAN_RUNNING))) {
+        set_reassignments(a, from);
+        set_reassignments(a, a->image);
+    }
+}
+
 // Every replica has claimed its loss. What is left concerns logs that are no longer this broker's.
 static void settle_losses(struct replica_manager *m)
 {
@@ -522,6 +555,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     prepare_roles(&a);
     take_roles(&a);
     apply_configs(&a);
+    apply_plan(&a);
     apply_brokers(&a);
     apply_coordinator_losses(&a);
     return finish(&a);

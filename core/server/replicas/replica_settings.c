@@ -10,7 +10,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 
-static const char *const rate_keys[THROTTLE_KINDS] = {
+static const char *const rate_keys[] = {
     [THROTTLE_LEADER] = "leader.replication.throttled.rate",
     [THROTTLE_FOLLOWER] = "follower.replication.throttled.rate",
     [THROTTLE_LOG_DIRS] = "replica.alter.log.dirs.io.max.bytes.per.second",
@@ -87,8 +87,11 @@ void replica_read_settings(struct replica_manager *m, const struct image *image)
     struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     if (!m->seen_image)
         warn_of_unused_defaults(m, &chain);
-    for (unsigned i = 0; i < THROTTLE_KINDS; i++)
+    for (unsigned i = 0; i < sizeof rate_keys / sizeof *rate_keys; i++)
         throttle_set_rate(&m->env->throttles[i], resolve_rate(image, s->id, chain, rate_keys[i]));
+    struct plan plan = plan_read(image);
+    throttle_set_rate(&m->env->throttles[THROTTLE_PLAN_LEADER], throttle_rate_of_plan(&plan));
+    throttle_set_rate(&m->env->throttles[THROTTLE_PLAN_FOLLOWER], throttle_rate_of_plan(&plan));
     replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
     remote_cache_configure(m->env->remote, &chain);
     atomic_store(&m->env->generation, generation_of(image));

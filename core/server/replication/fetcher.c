@@ -35,6 +35,15 @@ bool fetcher__may_log(struct fetcher *f)
     return log_limit_allow(&f->log_limit, node_now(f->loop), LOG_PERIOD_US, LOG_LINES, NULL);
 }
 
+mono_us fetcher__round_trip_of_set(const struct fetcher *f)
+{
+    mono_us least = f->round_trip;
+    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
+        if (f->set[kind].round_trip > 0 && f->set[kind].round_trip < least)
+            least = f->set[kind].round_trip;
+    return least;
+}
+
 void fetcher__back_off(struct fetcher *f, const char *reason)
 {
     if (++f->failures > QUIET_FAILURES && fetcher__may_log(f))
@@ -92,9 +101,9 @@ void fetcher_advance(struct fetcher *f)
         return;
     else if (!f->pending.active && asks)
         fetcher__send_list_offsets(f);
-    else if (!f->pending.active)
+    else if (!f->pending.active && !node_timer_running(&f->catch_up.rest))
         fetcher__send_fetch(f);
-    else if (f->pending.outdated && !f->pending.interrupted)
+    else if (f->pending.active && f->pending.outdated && !f->pending.interrupted)
         interrupt_long_poll(f);
 }
 
@@ -272,6 +281,7 @@ static void fini(struct fetcher *f)
     node_timer_stop(f->loop, &f->backoff);
     node_timer_stop(f->loop, &f->throttle_timer);
     node_timer_stop(f->loop, &f->disk_wait);
+    node_timer_stop(f->loop, &f->catch_up.rest);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&f->partitions, &at)) != NULL;)
         followed__free(slot->value);

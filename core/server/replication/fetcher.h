@@ -61,7 +61,31 @@ struct followed_luggage {
 
 struct fetcher;
 
+// What the fetchers of a broker tell each other, from all loops (fetcher_catch_up.c). A lost update is
+// harmless.
+struct catch_up_signals {
+    _Atomic mono_us busy_until[NEEDS]; // a fetcher is copying for that need
+    _Atomic mono_us yields_until;      // in-sync partitions have waited; the later, the more often
+};
+
+// Of a FETCHER_CATCH_UP. The first five describe its last fetch.
+struct catch_up {
+    enum follower_need need;           // the greatest of its partitions
+    int32_t bytes_max;                 // of the response
+    int64_t expected_bytes;            // that its partitions could give
+    bool holds;                        // some partition was held
+    bool is_turn_of_held;              // it also asked for some that are not due
+    bool fell_short;                   // the last response had less than half of what was expected
+    unsigned fetches;                  // so far
+    uint64_t timely_bytes;             // the size of a response that does not take too long; 0 not known
+    enum follower_need signalled_need; // what it has last put into `busy_until`
+    mono_us signalled_until;           // the same
+    mono_us gives_way_until;           // to a greater need, at the longest
+    struct node_timer rest;            // no fetch is sent while it runs
+};
+
 struct fetcher_owner {
+    struct catch_up_signals *signals; // of the broker
     // A response has been read in `work_us`, and no request is in flight. It may call followed_leave.
     void (*answered)(struct fetcher_owner *owner, struct fetcher *f, mono_us work_us);
 };
@@ -82,6 +106,9 @@ struct followed {
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
     mono_us tier_resync_after;      // the store has failed: until then, fetch whatever the leader has
     mono_us bulk_until;             // its topic is bulk until then
+    log_offset leader_mark;         // the leader's high watermark in its last answer here; 0 none
+    int32_t granted_bytes;          // by its throttle, for the next fetch
+    bool held;                      // it is fetched without records, since others are in greater need
     bool behind;                    // of the leader's high watermark, or not known
     bool got_much;                  // in the last response, so that its commit bypasses the journal
     uint8_t state;                  // enum followed_state
@@ -115,7 +142,6 @@ struct fetcher {
     struct list changed;                   // what the next incremental fetch adds, updates or forgets
     struct list throttled;                 // the FETCHING partitions that the throttle applies to
     struct node_timer throttle_timer;      // ends THROTTLED
-    int32_t throttled_bytes_max;           // for each of them in the next fetch
     size_t copied_bytes;                   // of records that disk tasks hold
     struct list flushes_due;               // disk tasks that begin once the response is written
     struct list awaited;                   // disk tasks that the next fetch waits for
@@ -129,10 +155,13 @@ struct fetcher {
         int16_t api, version;       // of the request
         int32_t correlation;        // of the request
         mono_us sent;               // when
+        int32_t wait_ms;            // Fetch: for which the leader may wait for records
         enum followed_state asking; // ListOffsets: the state of the partitions it names
     } pending;
     mono_us round_trip;         // the shortest on this connection; 0 none yet
     bool was_slow;              // the last response was large and late
+    bool probes;                // the next fetch waits little, to show whether a catch-up delays it
+    struct catch_up catch_up;   // if that is its kind
     int32_t idle_wait_ms;       // for a fetch that follows an empty response
     bool was_empty;             // the last response listed no partition
     mono_us clock_due;          // when a fetch next carries this node's wall clock
@@ -152,6 +181,7 @@ void fetcher_advance(struct fetcher *f); // dials or sends what is due; call it 
 void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body);
 void fetcher__back_off(struct fetcher *f, const char *reason);
 bool fetcher__may_log(struct fetcher *f);
+mono_us fetcher__round_trip_of_set(const struct fetcher *f); // its own may be that of a large response
 
 // fetcher_partition.c: the states of a partition
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch); // adds or updates
@@ -168,7 +198,9 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
 void followed__resume(struct followed *e);       // fetches from where the log ends now
 void followed__report_start(struct followed *e); // has the next fetch name its saved log start
 void followed__retry(struct followed *e, const char *reason);
-void fetcher__apply_throttle(struct fetcher *f); // before each fetch
+void fetcher__apply_throttle(struct fetcher *f);       // before each fetch
+int32_t followed__bytes_max(const struct followed *e); // in the next fetch, unless it is held
+void followed__hold(struct followed *e, bool held);    // from the next fetch on
 void followed__free(struct followed *e);
 
 // fetcher_disk.c: work that waits for the disk. These tasks end with followed__resume or followed__retry.
@@ -189,6 +221,11 @@ bool followed__avoids_hung_dir(const struct followed *e);
 // fetcher_bulk.c. Before a response's partitions are read. True: others may have changed their kind too.
 struct kp_fetch_response;
 bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r);
+
+// fetcher_catch_up.c
+void fetcher__plan_catch_up(struct fetcher *f);                        // before each fetch of that kind
+void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes); // before any response's partitions
+void followed__note_need(struct followed *e);                          // ends a rest if it has a greater one
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.
 void fetcher__send_fetch(struct fetcher *f);

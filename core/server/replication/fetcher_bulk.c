@@ -14,16 +14,6 @@
 #define LARGE_BYTES (128 << 10) // of one topic; a smaller response is late for another reason
 #define BULK_US 10000000        // each return of a topic that still lags costs the others two slow responses
 
-// The bulk fetcher's own shortest time may be that of a large response.
-static mono_us round_trip_of_set(const struct fetcher *f)
-{
-    mono_us least = f->round_trip;
-    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
-        if (f->set[kind].round_trip > 0 && f->set[kind].round_trip < least)
-            least = f->set[kind].round_trip;
-    return least;
-}
-
 // Maps topic ids to their bytes of records, and returns the most. A topic may be listed several times.
 static size_t sum_topics(struct fetcher *f, const struct kp_fetch_response *r, struct hmap *sums)
 {
@@ -57,7 +47,7 @@ bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r)
     bool was_slow = f->was_slow;
     f->was_slow = false;
     if (f->kind == FETCHER_CATCH_UP || f->stock_leader ||
-        node_now(f->loop) - f->pending.sent < SLOW_US + 2 * round_trip_of_set(f))
+        node_now(f->loop) - f->pending.sent < SLOW_US + 2 * fetcher__round_trip_of_set(f))
         return false;
     struct hmap sums;
     hmap_init(&sums, HMAP_UUID);

@@ -31,11 +31,6 @@ static void end_waits(struct followed *e)
         followed__abandon_task(e);
 }
 
-static struct throttle *throttle_of(const struct fetcher *f)
-{
-    return &f->broker->env.throttles[THROTTLE_FOLLOWER];
-}
-
 // A replica that has reached the high watermark is about to join the ISR, and producers wait for it.
 static bool is_throttled(const struct followed *e)
 {
@@ -86,6 +81,8 @@ static void enter(struct followed *e, enum followed_state state)
     list_remove(&e->throttle_link);
     if (state == FOLLOWED_FETCHING && is_throttled(e))
         list_add_tail(&f->throttled, &e->throttle_link);
+    if (state == FOLLOWED_FETCHING)
+        followed__note_need(e);
 }
 
 static void warn(struct followed *e, const char *reason)
@@ -199,22 +196,49 @@ static void throttle_cb(struct node_timer *t)
     fetcher_advance(f);
 }
 
-void fetcher__apply_throttle(struct fetcher *f)
+// Deals one throttle's grant out to its partitions. Returns how long they must wait instead; 0 not.
+static int32_t apply_throttle(struct fetcher *f, enum throttle_kind kind)
 {
-    if (list_is_empty(&f->throttled))
-        return;
-    struct throttle_grant grant = throttle_ask(throttle_of(f), node_now(f->loop));
     int32_t count = 0;
+    LIST_FOR_EACH(node, &f->throttled)
+    {
+        count += LIST_ENTRY(node, struct followed, throttle_link)->at.throttle == kind;
+    }
+    if (count == 0)
+        return 0;
+    struct throttle_grant grant = throttle_ask(&f->broker->env.throttles[kind], node_now(f->loop));
     LIST_FOR_EACH_SAFE(node, &f->throttled)
     {
-        count++;
+        struct followed *e = LIST_ENTRY(node, struct followed, throttle_link);
+        if (e->at.throttle != kind)
+            continue;
+        e->granted_bytes = grant.bytes > count ? grant.bytes / count : 1;
         if (grant.wait_ms > 0)
-            enter(LIST_ENTRY(node, struct followed, throttle_link), FOLLOWED_THROTTLED);
+            enter(e, FOLLOWED_THROTTLED);
     }
-    f->throttled_bytes_max = count > 0 && grant.bytes > count ? grant.bytes / count : 1;
+    return grant.wait_ms;
+}
+
+void fetcher__apply_throttle(struct fetcher *f)
+{
+    int32_t ms = apply_throttle(f, THROTTLE_FOLLOWER), plan_ms = apply_throttle(f, THROTTLE_PLAN_FOLLOWER);
+    ms = ms == 0 || (plan_ms > 0 && plan_ms < ms) ? plan_ms : ms;
     f->throttle_timer.fire = throttle_cb;
-    if (grant.wait_ms > 0)
-        node_timer_start(f->loop, &f->throttle_timer, (uint64_t)grant.wait_ms);
+    if (ms > 0)
+        node_timer_start(f->loop, &f->throttle_timer, (uint64_t)ms);
+}
+
+int32_t followed__bytes_max(const struct followed *e)
+{
+    int32_t allowed = e->fetcher->broker->config->replica_fetch_max_bytes;
+    return list_is_linked(&e->throttle_link) && e->granted_bytes < allowed ? e->granted_bytes : allowed;
+}
+
+void followed__hold(struct followed *e, bool held)
+{
+    if (e->held != held)
+        mark_changed(e);
+    e->held = held;
 }
 
 static void change_log(struct followed *e, const struct follower_action *a, struct errmsg *why)
@@ -227,7 +251,8 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     if (!catches_up(e) && a->records.len > 0)
         e->fetcher->home->data->awaited_at = node_now(e->fetcher->loop);
     if (list_is_linked(&e->throttle_link))
-        throttle_charge(throttle_of(e->fetcher), (int64_t)a->records.len);
+        throttle_charge(&e->fetcher->broker->env.throttles[before.throttle], (int64_t)a->records.len);
+    e->leader_mark = a->step == FOLLOWER_APPEND ? a->high_watermark : 0;
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
     e->got_much = a->records.len > JOURNAL_COMMIT_BYTES_MAX;
     if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
@@ -379,6 +404,9 @@ static void check_health(struct followed *e)
         followed__retry(e, why.text);
     else if (at.log_end != e->at.log_end || (at.in_isr && catches_up(e)))
         followed__resume(e);
+    else
+        e->at.need = at.need;
+    followed__note_need(e);
 }
 
 static struct followed *find_or_add(struct fetcher *f, const struct partition *p)

@@ -7,19 +7,12 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/server/broker/data_plane.h"
 
 #define VERSION_MIN 13         // topic ids
 #define HIGH_WATERMARK_FROM 18 // the version that carries the follower's high watermark (KIP-1166)
 #define REPLICA_STATE_FROM 15  // the version that carries the broker epoch
 #define CLOCK_EVERY_US 1000000 // the leader takes a lock for each reading
 #define SHORT_WAIT_MS 20 // while a partition is about to return: Kafka's long poll cannot be interrupted
-// A catch-up response occupies the loops of both nodes for a fraction of a millisecond. On a slow link, where
-// acknowledgements take longer anyway, it grows with the round trip so that the copy keeps its rate.
-#define CATCH_UP_BYTES_MIN (256 << 10)
-#define CATCH_UP_BYTES_PER_US 256
-#define IDLE_US 10000000              // without other appends on the loop
-#define CATCH_UP_BYTES_IDLE (2 << 20) // from then on; the next write may wait for one such response
 
 struct fetch_builder {
     struct kp_fetch_request request;                         // so far
@@ -48,9 +41,7 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
     p->fetch_offset = e->at.log_end;
     p->last_fetched_epoch = e->at.last_epoch;
     p->log_start_offset = e->saved_start;
-    p->partition_max_bytes = e->fetcher->broker->config->replica_fetch_max_bytes;
-    if (list_is_linked(&e->throttle_link) && e->fetcher->throttled_bytes_max < p->partition_max_bytes)
-        p->partition_max_bytes = e->fetcher->throttled_bytes_max;
+    p->partition_max_bytes = e->held ? FETCH_BYTES_HELD : followed__bytes_max(e);
     if (b->with_high_watermark)
         p->high_watermark = e->at.high_watermark;
     // An idle log gets its durability flag with the leader's first answer.
@@ -131,18 +122,14 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
     bool rests =
         f->was_empty && f->session_epoch > 0 && list_is_empty(&f->changed) && list_is_empty(&f->throttled);
     r->max_wait_ms = rests ? f->idle_wait_ms : c->replica_fetch_wait_ms_max;
-    if ((f->was_slow || fetcher__has(f, FOLLOWED_ON_DISK) || fetcher__has(f, FOLLOWED_THROTTLED)) &&
+    if ((f->was_slow || f->probes || f->catch_up.holds || fetcher__has(f, FOLLOWED_ON_DISK) ||
+         fetcher__has(f, FOLLOWED_THROTTLED)) &&
         r->max_wait_ms > SHORT_WAIT_MS)
         r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
-    r->max_bytes = c->replica_fetch_response_max_bytes;
-    if (f->kind == FETCHER_CATCH_UP) {
-        bool idle = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US;
-        uint64_t least = idle ? CATCH_UP_BYTES_IDLE : CATCH_UP_BYTES_MIN;
-        uint64_t bytes = f->round_trip * CATCH_UP_BYTES_PER_US;
-        bytes = bytes > least ? bytes : least;
-        r->max_bytes = bytes < (uint64_t)r->max_bytes ? (int32_t)bytes : r->max_bytes;
-    }
+    r->max_bytes = f->kind == FETCHER_CATCH_UP ? f->catch_up.bytes_max : c->replica_fetch_response_max_bytes;
+    if (f->catch_up.holds && !f->catch_up.is_turn_of_held) // they can have the time that a throttle leaves
+        r->max_wait_ms = 0;
     r->session_id = f->session_id;
     r->session_epoch = f->session_epoch;
 }
@@ -167,6 +154,8 @@ void fetcher__send_fetch(struct fetcher *f)
     struct fetch_builder b = {.with_high_watermark =
                                   version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
     kp_fetch_request_fetch_partition_init(&b.defaults);
+    if (f->kind == FETCHER_CATCH_UP)
+        fetcher__plan_catch_up(f);
     fill_header(f, &b.request, version);
     if (f->session_epoch == 0)
         mark_all_changed(f);
@@ -178,6 +167,7 @@ void fetcher__send_fetch(struct fetcher *f)
     rope_init(&body);
     int err = kp_fetch_request_encode(&b.request, &body, version);
     MUST(err == 0);
+    f->pending.wait_ms = b.request.max_wait_ms;
     fetcher__send(f, KP_API_FETCH, version, &body);
 }
 
@@ -211,6 +201,15 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     followed__act(e, &action, &why);
 }
 
+static size_t record_bytes(const struct kp_fetch_response *r)
+{
+    size_t bytes = 0;
+    for (int32_t t = 0; t < r->responses_count; t++)
+        for (int32_t i = 0; i < r->responses[t].partitions_count; i++)
+            bytes += r->responses[t].partitions[i].records.bytes.len;
+    return bytes;
+}
+
 int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
 {
     struct kp_fetch_response response;
@@ -228,6 +227,7 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     f->was_empty = response.responses_count == 0;
     f->session_id = response.session_id;
     f->session_epoch = response.session_id == 0 ? 0 : f->session_epoch % INT32_MAX + 1;
+    fetcher__review_catch_up(f, record_bytes(&response));
     bool kinds_changed = fetcher__review_bulk(f, &response);
     for (int32_t t = 0; t < response.responses_count; t++)
         for (int32_t i = 0; i < response.responses[t].partitions_count; i++)

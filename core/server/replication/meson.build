@@ -2,6 +2,7 @@
 server_sources += files(
   'fetcher.c',
   'fetcher_bulk.c',
+  'fetcher_catch_up.c',
   'fetcher_disk.c',
   'fetcher_hung.c',
   'fetcher_offsets.c',

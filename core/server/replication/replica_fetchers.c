@@ -59,6 +59,7 @@ struct lane {
 struct replica_fetchers {
     struct replica_observer observer; // of the replica manager
     struct broker *broker;
+    struct catch_up_signals signals;
     struct mutex lock; // guards the next three
     struct fetcher_routes routes;
     const struct image *image;    // that the routes follow; one reference. NULL before the first
@@ -80,7 +81,7 @@ static struct lane *open_lane(struct loop_fetchers *l, struct lane_id id, const 
 {
     struct node_loop *loop = l->home->requests.loop;
     struct lane *lane = mem_alloc(sizeof *lane);
-    *lane = (struct lane){.owner.answered = answered_cb,
+    *lane = (struct lane){.owner = {.signals = &l->all->signals, .answered = answered_cb},
                           .loop = l,
                           .id = id,
                           .reported_at = node_clock(l->home->broker->node),

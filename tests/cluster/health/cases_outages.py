@@ -4,6 +4,7 @@ import shutil
 
 import group_wire
 import kraft
+import messages
 import replicated
 import txn_wire
 import verifying
@@ -93,6 +94,36 @@ def empty_leader_without_its_store(cluster, operator, tmp_path):
     assert operator.sees(node.start()).endswith(': orders-0 (it waits for the object store)')
     operator.follows()
     (tmp_path / 'share').rename(store)
+
+
+@case('move_stalled')
+def move_of_another_tool_under_a_throttle_that_is_too_low(cluster, operator):
+    brokers = replicated.start(cluster, 2, extra={'kraft.autopilot.interval.ms': 500})
+    brokers.create_topic('t', [[11]], {'follower.replication.throttled.replicas': '0:12'})
+    for _ in range(4):
+        brokers.produce('t', wire.batch([bytes(900_000)]))
+    node, rate = brokers[11], 'follower.replication.throttled.rate'
+    kraft.admin(node.address, 'configs', 'alter', '--broker', '12', '--set', f'{rate}=2000')
+    connection = messages.Connection(node.port)
+    move = {'partitionIndex': 0, 'replicas': [12]}
+    connection.call('AlterPartitionReassignments', 0, {'timeoutMs': 10000, 'topics': [{'name': 't', 'partitions': [move]}]})
+    connection.close()
+    assert 't-0' in operator.sees(node)
+    assert rate in operator.follows()
+    assert rate in operator.admin('partitions', 'explain', 't', '0').stdout
+    kraft.admin(node.address, 'configs', 'alter', '--broker', '12', '--delete', rate)
+
+
+@case('tiny_throttle', slow=False)
+def plan_with_a_throttle_in_the_wrong_unit(cluster, operator):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11]])
+    for _ in range(4):
+        brokers.produce('t', wire.batch([bytes(900_000)]))
+    kraft.admin(brokers.bootstrap, 'partitions', 'move', 't', '0', '--to', '12', '--throttle', '50')
+    assert operator.sees(brokers[11]).startswith('broker 12 ')
+    operator.follows()
+    kraft.admin(brokers.bootstrap, 'rebalance', '--resume', '--throttle', '50MB')
 
 
 @case('tiny_throttle', slow=False)

@@ -130,9 +130,11 @@ static void add_removal(json_t *replica, const partition_info *p, const struct i
     json_object_set_new(replica, "fence_reason", admin_text(fenced ? b->info.fence_reason : SLICE_NULL));
 }
 
-static json_t *explain_replica(struct admin *a, const partition_info *p, const struct inventory_broker *b,
+static json_t *explain_replica(struct admin *a, const struct inventory_partition *partition,
+                               const struct inventory_broker *b,
                                const struct kp_describe_followers_response *leader)
 {
+    const partition_info *p = partition->info;
     struct arena *arena = &a->arena;
     broker_id id = b->info.broker_id;
     const follower_info *f = NULL;
@@ -147,8 +149,13 @@ static json_t *explain_replica(struct admin *a, const partition_info *p, const s
         found =
             (struct finding){"cancelled", "its move was cancelled, and it goes once another copy is verified",
                              "wait; if this lasts, look for damaged logs with 'kraft-admin health'"};
-    if (!in_sync && !found.cause)
+    if (!in_sync && !found.cause) {
         found = diagnose_follower(arena, p, f, lag);
+        const char *stuck = broker_list_has(BROKER_LIST(p, adding), id)
+                                ? move_advice_stuck(a, partition->topic->name, p->partition_index)
+                                : NULL;
+        found.remedy = stuck ? stuck : found.remedy;
+    }
     const char *move = broker_list_has(BROKER_LIST(p, adding), id) ? "adding" : NULL;
     json_t *replica = json_pack(
         "{s:i, s:b, s:b, s:s?, s:I, s:I, s:s?, s:s?, s:s?, s:s?}", "broker", id, "leader", id == p->leader,
@@ -278,8 +285,8 @@ static int explain(struct admin *a)
         kp_describe_followers_response_init(&leader);
     json_t *replicas = json_array();
     for (int32_t i = 0; i < p->info->replicas_count; i++)
-        json_array_append_new(
-            replicas, explain_replica(a, p->info, inventory_broker(&inv, p->info->replicas[i]), &leader));
+        json_array_append_new(replicas,
+                              explain_replica(a, p, inventory_broker(&inv, p->info->replicas[i]), &leader));
     struct finding found = diagnose_partition(a, &inv, p);
     if (add_damage(a, p, replicas) && strcmp(found.cause, "healthy") == 0)
         found = (struct finding){

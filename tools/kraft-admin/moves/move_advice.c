@@ -67,7 +67,7 @@ static bool is_plan_running(struct admin *a)
     struct kp_describe_move_plan_response plan;
     bool muted = a->muted;
     a->muted = true;
-    int status = moves_describe(a, &plan);
+    int status = moves_describe(a, MOVES_OF_PLAN, &plan);
     a->muted = muted;
     return status != ADMIN_OK || (moves_active(&plan) && !moves_are_autopilots(&plan));
 }
@@ -107,4 +107,20 @@ struct broker_list move_advice_rebalance(struct admin *a, const struct inventory
             if (!broker_list_has(p->replicas, p->target.ids[i]) && !broker_list_has(takers, p->target.ids[i]))
                 takers.ids[takers.count++] = p->target.ids[i];
     return takers;
+}
+
+const char *move_advice_stuck(struct admin *a, struct slice topic, partition_id index)
+{
+    struct kp_describe_move_plan_response all;
+    bool muted = a->muted;
+    a->muted = true;
+    int status = moves_describe(a, MOVES_ALL, &all);
+    a->muted = muted;
+    for (int32_t i = 0; status == ADMIN_OK && i < all.moves_count; i++) {
+        const struct kp_describe_move_plan_response_move *m = &all.moves[i];
+        if (m->running && m->partition_index == index && slice_equal(m->topic, topic) &&
+            m->blocked_by.len > 0)
+            return arena_printf(&a->arena, "its move is stuck: " SLICE_FMT, SLICE_ARG(m->blocked_by));
+    }
+    return NULL;
 }

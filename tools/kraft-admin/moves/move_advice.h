@@ -17,5 +17,7 @@ const char *move_advice_drain(struct admin *a, const struct inventory *inv, brok
 // The brokers to which ADVICE_REBALANCE would copy replicas; none if it would be refused or could not
 // complete. `inv` has all partitions; if it is NULL, they are read.
 struct broker_list move_advice_rebalance(struct admin *a, const struct inventory *inv);
+// What holds up the running move of a partition; NULL if nothing is known to.
+const char *move_advice_stuck(struct admin *a, struct slice topic, partition_id index);
 
 #endif

@@ -2,6 +2,7 @@
 // Submits plans to the active controller; kraft-admin rebalance.
 #include "tools/kraft-admin/moves/moves.h"
 
+#include "core/base/shell_word.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"
@@ -49,7 +50,7 @@ bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan)
 static int find_goal(struct admin *a, const struct move_goal *goal, bool *running)
 {
     struct kp_describe_move_plan_response plan;
-    int status = moves_describe(a, &plan);
+    int status = moves_describe(a, MOVES_OF_PLAN, &plan);
     if (status != ADMIN_OK || !moves_active(&plan) || moves_are_autopilots(&plan))
         return status;
     for (int32_t i = 0; i < plan.goals_count; i++)
@@ -91,6 +92,27 @@ static int submit(struct admin *a, const struct move_goal *goal, struct kp_alter
                                               : status;
 }
 
+static const char *cancel_command(struct admin *a, struct slice topic, partition_id index)
+{
+    return arena_printf(&a->arena, "kraft-admin partitions move --topic %s --partition %d --cancel",
+                        shell_word(topic).text, index);
+}
+
+static int refuse_misplaced(struct admin *a, const struct inventory_partition *p)
+{
+    const partition_info *info = p->info;
+    const char *advice = "Run the command again.";
+    if (info->adding_count + info->removing_count > 0)
+        advice =
+            arena_printf(&a->arena,
+                         "It is still running: watch it with 'kraft-admin rebalance --status --wait', or "
+                         "revert it with '%s'. Then run the command again.",
+                         cancel_command(a, p->topic->name, info->partition_index));
+    return admin_refused(a, SLICE_FMT "-%d is on brokers %s because of another reassignment. %s",
+                         SLICE_ARG(p->topic->name), info->partition_index,
+                         admin_numbers(a, info->replicas, info->replicas_count), advice);
+}
+
 // Moves can be skipped or withdrawn, so the end of the plan does not prove that the goal was reached.
 static int verify(struct admin *a, const struct move_goal *goal)
 {
@@ -104,10 +126,7 @@ static int verify(struct admin *a, const struct move_goal *goal)
                                                       !broker_list_equal(replicas, goal->target)
                                                 : goal->topic && replicas.count != goal->factor;
         if (misplaced || broker_list_missing(replicas, goal->drain) < replicas.count)
-            status = admin_refused(
-                a, SLICE_FMT "-%d is on brokers %s because of another reassignment. Run the command again.",
-                SLICE_ARG(p->topic->name), p->info->partition_index,
-                admin_numbers(a, replicas.ids, replicas.count));
+            status = refuse_misplaced(a, p);
     }
     for (int32_t i = 0; status == ADMIN_OK && !a->json && i < goal->drain.count; i++) {
         broker_id id = goal->drain.ids[i];
@@ -131,7 +150,7 @@ static int follow(struct admin *a, const struct move_goal *goal, json_t *report)
     int status = ADMIN_OK;
     if (joined || json_array_size(json_object_get(report, "moves")) > 0) {
         json_t *progress;
-        status = moves_status(a, wait, &progress);
+        status = moves_status(a, MOVES_OF_PLAN, wait, &progress);
         if (progress && !a->json && wait)
             moves_print_status(progress);
         else if (progress && !a->json)
@@ -195,7 +214,7 @@ int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool 
 static int show_status(struct admin *a)
 {
     json_t *progress;
-    int status = moves_status(a, args_flag(&a->args, "wait"), &progress);
+    int status = moves_status(a, MOVES_ALL, args_flag(&a->args, "wait"), &progress);
     if (progress && a->json)
         (void)admin_print_json(json_incref(progress));
     else if (progress)
@@ -217,15 +236,24 @@ static void warn_of_paused_autopilot(struct admin *a)
         (void)admin_refused(a, "warning: the autopilot is paused too, until 'kraft-admin autopilot resume'");
 }
 
-static int preview_steering(struct admin *a, enum move_plan_action action)
+// Another tool keeps its own account of its moves and their throttle, so these commands leave them alone.
+static int refuse_others(struct admin *a, const struct kp_describe_move_plan_response *all)
 {
-    struct kp_describe_move_plan_response plan;
-    int status = moves_describe(a, &plan);
-    if (status != ADMIN_OK)
-        return status;
-    if (!moves_active(&plan))
+    const struct kp_describe_move_plan_response_move *m = &all->moves[all->moves_count - 1];
+    return admin_refused(
+        a,
+        "no plan is running, and this does not apply to the %s outside a plan that 'kraft-admin rebalance "
+        "--status' lists. The broker configs leader.replication.throttled.rate and "
+        "follower.replication.throttled.rate set the speed of such a move, and '%s' reverts one.",
+        units_count(all->others_total, "move").text, cancel_command(a, m->topic, m->partition_index));
+}
+
+static int preview_steering(struct admin *a, enum move_plan_action action,
+                            const struct kp_describe_move_plan_response *plan)
+{
+    if (!moves_active(plan))
         return dry_run_would(a, "change nothing: no plan is running");
-    struct units_phrase left = units_count((int64_t)plan.moves_total - plan.moves_done, "move");
+    struct units_phrase left = units_count((int64_t)plan->moves_total - plan->moves_done, "move");
     if (action == MOVE_PLAN_CANCEL)
         return dry_run_would(
             a, "cancel the plan with %s left, revert the running ones and pause the autopilot", left.text);
@@ -236,12 +264,18 @@ static int preview_steering(struct admin *a, enum move_plan_action action)
 static int steer(struct admin *a, enum move_plan_action action)
 {
     struct kp_alter_move_plan_request request;
+    struct kp_describe_move_plan_response all;
     bool changed;
     int status = moves_request(a, action, &request);
-    if (status == ADMIN_OK && admin_is_dry(a))
-        return preview_steering(a, action);
     if (status == ADMIN_OK)
-        status = moves_send(a, &request, &changed);
+        status = moves_describe(a, MOVES_ALL, &all);
+    if (status != ADMIN_OK)
+        return status;
+    if (!moves_active(&all) && all.others_total > 0 && all.moves_count > 0)
+        return refuse_others(a, &all);
+    if (admin_is_dry(a))
+        return preview_steering(a, action, &all);
+    status = moves_send(a, &request, &changed);
     if (status == ADMIN_OK && action == MOVE_PLAN_CANCEL && changed)
         warn_of_paused_autopilot(a);
     return status == ADMIN_OK ? show_status(a) : status;
@@ -273,7 +307,7 @@ static int rebalance(struct admin *a)
 static const struct args_option rebalance_options[] = {
     {"plan", NULL, "show the moves that would even out the brokers, as --dry-run does"},
     {"execute", NULL, "start those moves"},
-    {"status", NULL, "show the current or the last plan"},
+    {"status", NULL, "show the current or the last plan, and all other running moves"},
     {"pause", NULL, "start no further moves; running ones finish"},
     {"resume", NULL, "continue a paused plan, or change the limits of a running one"},
     {"cancel", NULL, "end the plan, revert its running moves and pause the autopilot"},

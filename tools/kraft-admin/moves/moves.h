@@ -55,10 +55,14 @@ int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool mi
 int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed);
 
 // moves_progress.c
-int moves_describe(struct admin *a, struct kp_describe_move_plan_response *out);
-// The status of the plan, after it has ended if `wait` is set. Waiting for a plan that is cancelled fails.
-// The caller frees *out, which is NULL if the status could not be read.
-int moves_status(struct admin *a, bool wait, json_t **out);
+enum moves_scope {
+    MOVES_OF_PLAN,
+    MOVES_ALL // also those that are not part of it, such as another tool's
+};
+int moves_describe(struct admin *a, enum moves_scope scope, struct kp_describe_move_plan_response *out);
+// The status of the moves, after they have ended if `wait` is set. Waiting for a plan that is cancelled
+// fails. The caller frees *out, which is NULL if the status could not be read.
+int moves_status(struct admin *a, enum moves_scope scope, bool wait, json_t **out);
 void moves_print_status(json_t *status);
 
 static inline bool moves_active(const struct kp_describe_move_plan_response *plan)

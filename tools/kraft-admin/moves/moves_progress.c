@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The status of the move plan, and the progress display of --wait (on standard error).
+// The status of the plan and of other moves, and the progress display of --wait (on standard error).
 //
 // The controller counts finished moves. Bytes of running moves come from the brokers that receive them.
 #include "core/base/strbuf.h"
@@ -14,7 +14,6 @@
 
 #define POLL_MS_MIN 50  // a short plan is seen to end at once
 #define POLL_MS_MAX 500 // a long one costs the controller little
-#define STALL_MS 15000  // a copy that gains nothing on its leader for this long is reported
 #define LOW_SPACE_BYTES (1 << 20)
 
 typedef struct kp_describe_move_plan_response plan_status;
@@ -29,12 +28,18 @@ struct copy {
 
 struct display {
     struct progress progress;
-    json_t *partitions; // "TOPIC-PARTITION" -> {least bytes left so far, since when, last reason printed}
+    json_t *reasons;     // "TOPIC-PARTITION" -> why it is stuck, as last printed
+    int32_t others_most; // moves outside the plan that have run at once
 };
 
 static int64_t number(const json_t *object, const char *key)
 {
     return json_integer_value(json_object_get(object, key));
+}
+
+static bool is_moving(const plan_status *plan)
+{
+    return moves_active(plan) || plan->others_total > 0;
 }
 
 static bool receives(const move_status *m, broker_id id)
@@ -102,7 +107,7 @@ static struct copy *measure(struct admin *a, const plan_status *plan)
     for (int32_t i = 0; i < plan->moves_count; i++)
         copies[i] = (struct copy){.source_size = plan->moves[i].size};
     struct kclient_errands errands = {.arena = &a->arena};
-    if (moves_active(plan) && kclient_refresh(a->client, &a->err) == 0)
+    if (is_moving(plan) && kclient_refresh(a->client, &a->err) == 0)
         for (size_t i = 0; i < a->client->brokers_count; i++)
             ask_for_sizes(a, a->client->brokers[i].id, plan, &errands);
     for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
@@ -125,7 +130,7 @@ static json_t *status_json(struct admin *a, const plan_status *plan)
 {
     static const char *const states[] = {"none", "running", "paused", "done", "cancelled"};
     const struct copy *copies = measure(a, plan);
-    json_t *goals = json_array(), *moves = json_array();
+    json_t *goals = json_array(), *moves = json_array(), *others = json_array();
     json_int_t done = plan->bytes_done, total = plan->bytes_total;
     for (int32_t i = 0; i < plan->goals_count; i++)
         json_array_append_new(goals, admin_text(plan->goals[i]));
@@ -134,25 +139,27 @@ static json_t *status_json(struct admin *a, const plan_status *plan)
         int32_t added = broker_list_missing(BROKER_LIST(m, to), BROKER_LIST(m, from));
         json_int_t bytes = copies[i].source_size * added,
                    copied = copies[i].copied < bytes ? copies[i].copied : bytes;
-        // A partition grows while it is copied. Progress is scaled to the planned size, so it does not jump
-        // back.
-        done += bytes > 0 ? (json_int_t)((double)copied / (double)bytes * (double)(m->size * added)) : 0;
-        json_array_append_new(moves,
-                              json_pack("{s:o, s:i, s:o, s:o, s:b, s:I, s:I, s:o}", "topic",
-                                        admin_text(m->topic), "partition", m->partition_index, "from",
-                                        admin_numbers_json(m->from, m->from_count), "to",
-                                        admin_numbers_json(m->to, m->to_count), "running", m->running,
-                                        "bytes", bytes, "bytes_done", copied, "stuck",
-                                        admin_text(slice_is_null(m->blocked_by) ? slice_str(copies[i].problem)
-                                                                                : m->blocked_by)));
+        json_t *move = json_pack(
+            "{s:o, s:i, s:o, s:o, s:b, s:I, s:I, s:o}", "topic", admin_text(m->topic), "partition",
+            m->partition_index, "from", admin_numbers_json(m->from, m->from_count), "to",
+            admin_numbers_json(m->to, m->to_count), "running", m->running, "bytes", bytes, "bytes_done",
+            copied, "stuck",
+            admin_text(slice_is_null(m->blocked_by) ? slice_str(copies[i].problem) : m->blocked_by));
+        json_array_append_new(m->is_other ? others : moves, move);
+        if (m->is_other)
+            json_object_set_new(move, "throttle", m->throttle >= 0 ? json_integer(m->throttle) : json_null());
+        else if (bytes >
+                 0) // a partition grows meanwhile; scaled to its planned size, progress does not jump back
+            done += (json_int_t)((double)copied / (double)bytes * (double)(m->size * added));
     }
-    return json_pack("{s:s, s:o, s:I, s:I, s:i, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "state",
+    return json_pack("{s:s, s:o, s:I, s:I, s:i, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:i, s:o}", "state",
                      (uint8_t)plan->state <= MOVE_PLAN_CANCELLED ? states[plan->state] : "unknown", "goals",
                      goals, "started_timestamp", (json_int_t)plan->started_ms, "throttle",
                      (json_int_t)plan->throttle, "concurrency", plan->concurrency, "partitions",
                      (json_int_t)plan->moves_total, "partitions_done", (json_int_t)plan->moves_done,
                      "partitions_skipped", (json_int_t)plan->moves_skipped, "bytes", total, "bytes_done",
-                     done, "moves", moves, "diverted", diversions_json(plan));
+                     done, "moves", moves, "diverted", diversions_json(plan), "other_partitions",
+                     plan->others_total, "other_moves", others);
 }
 
 static void print_summary(json_t *status)
@@ -180,7 +187,7 @@ static void print_summary(json_t *status)
     strbuf_fini(&title);
 }
 
-void moves_print_status(json_t *status)
+static void print_plan(json_t *status)
 {
     static const struct view skipped = {
         .line = "{partitions_skipped} left out: cancelled, deleted or reassigned by other means"};
@@ -210,42 +217,77 @@ void moves_print_status(json_t *status)
     view_print(&moves, json_object_get(status, "moves"), stdout);
 }
 
-// Prints why a move is stuck, once for each reason.
-static void report_stuck(struct admin *a, struct display *d, const json_t *move, bool throttled)
+void moves_print_status(json_t *status)
 {
-    const char *name = arena_printf(&a->arena, "%s-%d", json_string_value(json_object_get(move, "topic")),
-                                    (int)number(move, "partition"));
-    const char *reason = json_string_value(json_object_get(move, "stuck"));
-    int64_t left = number(move, "bytes") - number(move, "bytes_done");
-    json_t *seen = json_object_get(d->partitions, name);
-    if (!seen)
-        json_object_set_new(d->partitions, name, seen = json_object());
-    if (json_object_size(seen) == 0 || reason || left < number(seen, "left"))
-        json_object_update_new(seen, json_pack("{s:I, s:I}", "left", (json_int_t)left, "since",
-                                               (json_int_t)d->progress.sampled_ms));
-    if (d->progress.sampled_ms - number(seen, "since") > STALL_MS)
-        reason = throttled ? "the copy is not gaining on the leader; raise the limit with 'kraft-admin "
-                             "rebalance --resume --throttle RATE'"
-                           : "the copy is not gaining on the leader; see 'kraft-admin partitions explain'";
-    if (!reason || slice_equal_str(slice_str(reason), json_string_value(json_object_get(seen, "reason"))))
+    static const struct view count = {
+        .line =
+            "Moving outside a plan, as with Kafka's tools: {other_partitions} partition{other_partitions#}"};
+    static const struct view others = {.columns = {{"TOPIC", "{topic}"},
+                                                   {"PARTITION", "{partition}"},
+                                                   {"FROM", "{from}"},
+                                                   {"TO", "{to}"},
+                                                   {"COPIED", "{bytes_done/size} of {bytes/size}"},
+                                                   {"THROTTLE/S", "{throttle/size|-}"},
+                                                   {"STUCK", "{stuck|-}"}}};
+    print_plan(status);
+    if (number(status, "other_partitions") == 0)
         return;
-    json_object_set_new(seen, "reason", json_string(reason));
-    progress_clear(&d->progress);
-    (void)fprintf(stderr, "%s is stuck: %s\n", name, reason);
+    view_print(&count, status, stdout);
+    view_print(&others, json_object_get(status, "other_moves"), stdout);
+}
+
+// Prints why each move is stuck, once for each reason.
+static void report_stuck(struct admin *a, struct display *d, const json_t *moves)
+{
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        const json_t *move = json_array_get(moves, i);
+        const char *name = arena_printf(&a->arena, "%s-%d", json_string_value(json_object_get(move, "topic")),
+                                        (int)number(move, "partition"));
+        json_t *reason = json_object_get(move, "stuck");
+        if (!json_is_string(reason) || json_equal(reason, json_object_get(d->reasons, name)))
+            continue;
+        json_object_set(d->reasons, name, reason);
+        progress_clear(&d->progress);
+        (void)fprintf(stderr, "%s is stuck: %s\n", name, json_string_value(reason));
+    }
+}
+
+// Nobody counts the finished moves outside a plan, so their bytes are those of the running ones.
+static struct progress_counts count_others(struct display *d, const plan_status *plan, const json_t *others)
+{
+    d->others_most = plan->others_total > d->others_most ? plan->others_total : d->others_most;
+    struct progress_counts counts = {.partitions = d->others_most - plan->others_total,
+                                     .partitions_total = d->others_most};
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        counts.bytes += number(json_array_get(others, i), "bytes_done");
+        counts.bytes_total += number(json_array_get(others, i), "bytes");
+    }
+    return counts;
 }
 
 static void show_progress(struct admin *a, struct display *d, const plan_status *plan)
 {
-    json_t *status = status_json(a, plan), *moves = json_object_get(status, "moves");
-    progress_sample(&d->progress, number(status, "bytes_done"));
-    for (size_t i = 0; i < json_array_size(moves); i++)
-        report_stuck(a, d, json_array_get(moves, i), plan->throttle > 0);
-    progress_draw(&d->progress, (struct progress_counts){.bytes = number(status, "bytes_done"),
-                                                         .bytes_total = plan->bytes_total,
-                                                         .partitions = plan->moves_done,
-                                                         .partitions_total = plan->moves_total,
-                                                         .paused = plan->state == MOVE_PLAN_PAUSED});
+    json_t *status = status_json(a, plan), *others = json_object_get(status, "other_moves");
+    struct progress_counts counts = {.bytes = number(status, "bytes_done"),
+                                     .bytes_total = plan->bytes_total,
+                                     .partitions = plan->moves_done,
+                                     .partitions_total = plan->moves_total,
+                                     .paused = plan->state == MOVE_PLAN_PAUSED};
+    if (!moves_active(plan))
+        counts = count_others(d, plan, others);
+    progress_sample(&d->progress, counts.bytes);
+    report_stuck(a, d, json_object_get(status, "moves"));
+    report_stuck(a, d, others);
+    progress_draw(&d->progress, counts);
     json_decref(status);
+}
+
+static struct kp_describe_move_plan_request question(enum moves_scope scope)
+{
+    struct kp_describe_move_plan_request q;
+    kp_describe_move_plan_request_init(&q);
+    q.with_others = scope == MOVES_ALL;
+    return q;
 }
 
 static bool may_wait(struct admin *a, int64_t began_ms)
@@ -253,13 +295,12 @@ static bool may_wait(struct admin *a, int64_t began_ms)
     return kclient_now_ms() - began_ms < waiting_limit_ms(a);
 }
 
-// Polls until the plan has ended. Brokers and controllers may fail meanwhile; the wait ends early only
-// when two requests in a row could have timed out.
-static void await_end(struct admin *a, int64_t began_ms)
+// Polls until the plan has ended, or else the other moves. Brokers and controllers may fail meanwhile; the
+// wait ends early only when two requests in a row could have timed out.
+static void await_end(struct admin *a, enum moves_scope scope, bool of_plan, int64_t began_ms)
 {
-    struct display d = {.progress = progress_begin(), .partitions = json_object()};
-    struct kp_describe_move_plan_request q;
-    kp_describe_move_plan_request_init(&q);
+    struct display d = {.progress = progress_begin(), .reasons = json_object()};
+    struct kp_describe_move_plan_request q = question(scope);
     struct arena kept = a->arena; // a wait of days must not collect responses
     arena_init(&a->arena);
     (void)fflush(stdout);
@@ -269,7 +310,7 @@ static void await_end(struct admin *a, int64_t began_ms)
          pause += pause < POLL_MS_MAX ? 5 : 0) {
         plan_status plan;
         if (admin_call(a, KP_API_DESCRIBE_MOVE_PLAN, &q, &plan) == 0 && plan.error_code == KE_NONE) {
-            if (!moves_active(&plan))
+            if (moves_active(&plan) != of_plan || !is_moving(&plan))
                 break;
             show_progress(a, &d, &plan);
             answered_ms = kclient_now_ms();
@@ -278,34 +319,36 @@ static void await_end(struct admin *a, int64_t began_ms)
         sleep_ms(pause);
     }
     progress_clear(&d.progress);
-    json_decref(d.partitions);
+    json_decref(d.reasons);
     arena_fini(&a->arena);
     a->arena = kept;
 }
 
-int moves_describe(struct admin *a, plan_status *out)
+int moves_describe(struct admin *a, enum moves_scope scope, plan_status *out)
 {
-    struct kp_describe_move_plan_request q;
-    kp_describe_move_plan_request_init(&q);
+    struct kp_describe_move_plan_request q = question(scope);
     int status = admin_call_controller(a, KP_API_DESCRIBE_MOVE_PLAN, &q, out);
     return status == ADMIN_OK && out->error_code
                ? admin_refusal(a, SLICE_LIT("plan"), out->error_code, out->error_message)
                : status;
 }
 
-int moves_status(struct admin *a, bool wait, json_t **out)
+int moves_status(struct admin *a, enum moves_scope scope, bool wait, json_t **out)
 {
     plan_status plan;
     int status;
-    bool waited = false;
+    bool was_active = false, was_cancelled = false;
     int64_t began_ms = kclient_now_ms();
-    for (; (status = moves_describe(a, &plan)) == ADMIN_OK && wait && moves_active(&plan) &&
-           may_wait(a, began_ms);
-         waited = true)
-        await_end(a, began_ms);
+    while ((status = moves_describe(a, scope, &plan)) == ADMIN_OK) {
+        was_cancelled = was_active && plan.state == MOVE_PLAN_CANCELLED;
+        was_active = moves_active(&plan);
+        if (!wait || was_cancelled || !is_moving(&plan) || !may_wait(a, began_ms))
+            break;
+        await_end(a, scope, was_active, began_ms);
+    }
     *out = status == ADMIN_OK ? status_json(a, &plan) : NULL;
-    if (*out && wait && moves_active(&plan))
-        return admin_refused(a, "the time of --wait is over; the moves go on");
-    return *out && waited && plan.state == MOVE_PLAN_CANCELLED ? admin_refused(a, "the plan was cancelled")
-                                                               : status;
+    if (*out && was_cancelled)
+        return admin_refused(a, "the plan was cancelled");
+    return *out && wait && is_moving(&plan) ? admin_refused(a, "the time of --wait is over; the moves go on")
+                                            : status;
 }

@@ -116,7 +116,7 @@ int min_isr_finish(struct admin *a, const struct min_isr_order *order)
                             " is set. If this run ends early, then after the copy: %s",
                             order->topic, final_command(a, order));
         json_t *progress = NULL;
-        status = moves_status(a, true, &progress);
+        status = moves_status(a, MOVES_OF_PLAN, true, &progress);
         json_decref(progress);
         if (status == ADMIN_OK)
             status = check_arrival(a, order, &arrived);

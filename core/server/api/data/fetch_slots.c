@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The partitions that one fetch reads: those left over from the last fetch, named in the request or changed.
 #include "core/base/mem.h"
+#include "core/replica/follower.h"
 #include "core/security/authorize.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/leader_hints.h"
@@ -174,11 +175,12 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
         op->may_redirect ? nearest_replica(op->rq, item->partition, op->in->rack_id, item->offset) : -1;
     int64_t room = s->preferred < 0 ? op->max_bytes - t->bytes : 0;
     int64_t limit = item->max_bytes < room ? item->max_bytes : room;
+    bool is_held = op->reader == READER_FOLLOWER && item->max_bytes == FETCH_BYTES_HELD;
     struct partition_read_args args = {.offset = item->offset,
                                        .current_epoch = item->current_epoch,
                                        .last_epoch = item->last_epoch,
                                        .max_bytes = limit > 0 ? (size_t)limit : 0,
-                                       .min_one = t->bytes == 0 && s->preferred < 0,
+                                       .min_one = t->bytes == 0 && s->preferred < 0 && !is_held,
                                        .committed = op->committed,
                                        .any_replica = op->any_replica,
                                        .verified = &s->verified,
@@ -237,7 +239,7 @@ void fetch_slots_release(struct fetch_op *op)
     for (int32_t i = 0; i < op->slots_count; i++) {
         struct partition_read *r = &op->slots[i].read;
         if (r->charged) { // it will be read and charged again
-            throttle_charge(&op->broker->env.throttles[THROTTLE_LEADER], -(int64_t)r->range.len);
+            throttle_charge(&op->broker->env.throttles[r->throttle], -(int64_t)r->range.len);
             r->charged = false;
         }
         if (!is_settled(&op->slots[i])) {

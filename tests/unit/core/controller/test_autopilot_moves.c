@@ -3,6 +3,7 @@
 #include "core/config/tier_config.h"
 #include "core/controller/autopilot/autopilot_notes.h"
 #include "core/controller/moves/intent.h"
+#include "core/controller/moves/move_stalls.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
@@ -96,10 +97,20 @@ static void keep_words(struct flight *f, enum private_kind kind, int count)
     cluster_commit(&f->k);
 }
 
+// It stays fenced, and holds nothing.
+static void register_older_broker(struct flight *f)
+{
+    struct kp_broker_registration_request *in = cluster_registration(&f->k, NODES - 1, 800, NULL);
+    in->features[in->features_count - 1].max_supported_version = RELEASE_0_6;
+    assert_int_equal(cluster_register(&f->k, in), KE_NONE);
+}
+
 // That release reads only the beginning of the status and of each move.
 static void finish_plan_as_release_0_3(struct flight *f)
 {
     struct slice key = SLICE_LIT(FOLLOWER_REPLICAS);
+    register_older_broker(f);
+    fly(f, 1);
     assert_true(image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), key).len > 0);
     keep_words(f, PRIVATE_PLAN, 10);
     keep_words(f, PRIVATE_PLAN_RUNNING, 5);
@@ -348,9 +359,8 @@ static void a_computed_plan_chooses_nothing(void **state)
     assert_int_equal(replicas_on(f, 1), 2);
 }
 
-static void a_lower_throttle_of_an_operator_wins_and_stays(void **state)
+static void heal_under_a_lower_throttle(struct flight *f, bool beside_older_broker)
 {
-    struct flight *f = *state;
     begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 4));
     flight_limit(f, "3", 1000000);
     cluster_set_config(&f->k, CONFIG_RESOURCE_TOPIC, "t", FOLLOWER_REPLICAS, "0:2");
@@ -358,13 +368,47 @@ static void a_lower_throttle_of_an_operator_wins_and_stays(void **state)
     fly(f, TIMEOUT + 15 * MINUTE);
     assert_int_equal(replicas_on(f, 4), 1);
     assert_true(flight_says(f, "holds its copies to 1.0 MB/s"));
-    assert_true(throttle_rate_is_autopilots(f->k.img, 1, "leader.replication.throttled.rate"));
+    if (beside_older_broker)
+        register_older_broker(f);
+    fly(f, 1);
+    assert_int_equal(throttle_rate_is_autopilots(f->k.img, 1, "leader.replication.throttled.rate"),
+                     beside_older_broker);
     fly(f, 5 * MINUTE);
     assert_on(f, 0, ON(1, 2, 3));
     assert_int_equal(throttle_rate_between(f->k.img, 1, 3), 1000000);
     assert_true(slice_equal_str(
         image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), SLICE_LIT(FOLLOWER_REPLICAS)),
         "0:2"));
+}
+
+static void a_lower_throttle_of_an_operator_wins_and_stays(void **state)
+{
+    heal_under_a_lower_throttle(*state, false);
+}
+
+static void a_lower_throttle_wins_and_stays_beside_an_older_broker(void **state)
+{
+    heal_under_a_lower_throttle(*state, true);
+}
+
+static void any_move_is_stalled_only_while_no_copy_to_its_broker_gains(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_ADVISE, 3, 0, 2, ON(1, 2));
+    flight_limit(f, "3", 1000000);
+    flight_reassign(f, 0, ON(1, 3));
+    flight_reassign(f, 1, ON(1, 3));
+    struct uuid t = topic_id(flight_topic(f));
+    fly(f, 2 * MINUTE);
+    assert_false(move_is_stalled(cluster_op(&f->k), t, 1)); // it waits for its turn
+    f->brokers[3].stalls = true;
+    fly(f, 20);
+    assert_false(move_is_stalled(cluster_op(&f->k), t, 0));
+    fly(f, 40);
+    assert_true(move_is_stalled(cluster_op(&f->k), t, 0));
+    f->brokers[3].stalls = false;
+    fly(f, 10);
+    assert_false(move_is_stalled(cluster_op(&f->k), t, 0));
 }
 
 static void a_cancelled_plan_leaves_the_marks_of_brokers_as_they_were(void **state)
@@ -743,6 +787,8 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_chosen_placement_is_only_advised_against),
         flight_test(a_computed_plan_chooses_nothing),
         flight_test(a_lower_throttle_of_an_operator_wins_and_stays),
+        flight_test(a_lower_throttle_wins_and_stays_beside_an_older_broker),
+        flight_test(any_move_is_stalled_only_while_no_copy_to_its_broker_gains),
         flight_test(healing_runs_beside_a_paused_plan_which_then_reaches_its_goal),
         flight_test(a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker),
         flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The move plan on the controller: its steps, its throttle, drains, and internal topics that grow.
 #include "core/controller/moves/intent.h"
+#include "core/controller/moves/plan_throttle.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
@@ -114,9 +115,73 @@ static void a_plan_runs_within_its_concurrency_and_elects_the_new_leaders(void *
     assert_int_equal(image_config_each(k->img, is_leftover, NULL), 0);
 }
 
-static void the_throttle_ends_with_the_plan_and_earlier_settings_return(void **state)
+// It is fenced, and holds nothing.
+static void register_older_broker(struct cluster *k)
+{
+    struct kp_broker_registration_request *in = cluster_registration(k, 6, 600, NULL);
+    in->features[in->features_count - 1].max_supported_version = RELEASE_0_6;
+    assert_int_equal(cluster_register(k, in), KE_NONE);
+}
+
+static void a_plan_with_a_throttle_changes_no_config(void **state)
 {
     struct cluster *k = *state;
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", LEADER_REPLICAS, "0:1");
+    request in = plan_of(k, "a", ON(1, 3));
+    in.throttle = 1000;
+    submit(k, in);
+    assert_int_equal(throttle_rate_between(k->img, 1, 3), 1000);
+    assert_config(k, BROKER, "1", LEADER_RATE, NULL);
+    assert_config(k, TOPIC, "a", FOLLOWER_REPLICAS, NULL);
+    catch_up(k, "a");
+    assert_int_equal(throttle_rate_between(k->img, 1, 3), INT64_MAX);
+    assert_config(k, TOPIC, "a", LEADER_REPLICAS, "0:1");
+}
+
+static void configs_for_an_older_broker_come_with_it_return_when_removed_and_end_after_it(void **state)
+{
+    struct cluster *k = *state;
+    request in = plan_of(k, "a", ON(1, 3));
+    in.throttle = 1000;
+    submit(k, in);
+    register_older_broker(k);
+    run(k);
+    assert_config(k, BROKER, "3", FOLLOWER_RATE, "1000");
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", FOLLOWER_REPLICAS, NULL);
+    run(k);
+    assert_config(k, TOPIC, "a", LEADER_REPLICAS, "0:1,0:2");
+    assert_config(k, TOPIC, "a", FOLLOWER_REPLICAS, "0:3");
+    unregister(k, 6);
+    catch_up(k, "a");
+    assert_config(k, TOPIC, "a", LEADER_REPLICAS, NULL);
+    assert_config(k, TOPIC, "a", FOLLOWER_REPLICAS, NULL);
+    assert_config(k, BROKER, "1", LEADER_RATE, NULL);
+    assert_config(k, BROKER, "3", FOLLOWER_RATE, NULL);
+}
+
+static void the_status_lists_moves_outside_the_plan_with_their_throttle(void **state)
+{
+    struct cluster *k = *state;
+    submit(k, plan_of(k, "a", ON(1, 3)));
+    cluster_set_config(k, CONFIG_RESOURCE_BROKER, "4", FOLLOWER_RATE, "500");
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "b", FOLLOWER_REPLICAS, "0:4");
+    reassign(k, "b", ON(1, 4), true);
+    reassign(k, "c", ON(1, 4), true);
+    reassign(k, "c", CANCEL, true);
+    assert_int_equal(status(k).moves_count, 1);
+    struct kp_describe_move_plan_response out;
+    controller_describe_plan(cluster_op(k), &(struct kp_describe_move_plan_request){.with_others = true},
+                             &out, &k->records);
+    assert_int_equal(out.moves_count, 2);
+    assert_int_equal(out.others_total, 1);
+    assert_true(!out.moves[0].is_other && out.moves[1].is_other && slice_equal_str(out.moves[1].topic, "b"));
+    assert_int_equal(out.moves[1].throttle, 500);
+}
+
+static void beside_an_older_broker_the_throttle_is_in_configs_and_earlier_settings_return(void **state)
+{
+    struct cluster *k = *state;
+    register_older_broker(k);
     cluster_set_config(k, CONFIG_RESOURCE_BROKER, "1", LEADER_RATE, "7");
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", LEADER_REPLICAS, "*");
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", FOLLOWER_REPLICAS, "10:5");
@@ -314,7 +379,10 @@ TEST_GROUP("move_plan")
 {
     const struct CMUnitTest tests[] = {
         moves_test(a_plan_runs_within_its_concurrency_and_elects_the_new_leaders),
-        moves_test(the_throttle_ends_with_the_plan_and_earlier_settings_return),
+        moves_test(a_plan_with_a_throttle_changes_no_config),
+        moves_test(configs_for_an_older_broker_come_with_it_return_when_removed_and_end_after_it),
+        moves_test(the_status_lists_moves_outside_the_plan_with_their_throttle),
+        moves_test(beside_an_older_broker_the_throttle_is_in_configs_and_earlier_settings_return),
         moves_test(a_plan_can_be_paused_resumed_and_cancelled),
         moves_test(a_second_plan_is_joined_added_or_refused),
         moves_test(invalid_and_outdated_plans_are_refused),

@@ -31,6 +31,7 @@ groups = [
   'broker_reports',
   'broker_unpack',
   'broker_write_behind',
+  'catch_up',
   'dead_letters',
   'failover',
   'fetch_session',
@@ -60,7 +61,7 @@ foreach group : groups
 endforeach
 test_server = executable('test_server', sources, override_options: test_options,
   dependencies: [test_group_dep, server_fixture_dep, vectors_dep])
-slow = ['follower_backlog', 'tier_clones', 'tier_replicas']
+slow = ['catch_up', 'follower_backlog', 'tier_clones', 'tier_replicas']
 foreach group : groups
   test('server_' + group, test_server, args: group, suite: group in slow ? 'slow' : 'quick')
 endforeach

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides which replicas a catch-up fetches next, in how large a response, and when it rests.
+//
+// Within a fetcher, partitions are ranked by their need, and those below min.insync.replicas by the bytes
+// that they lack. A fetch asks for the first rank, and for later ones only to fill its response. The others
+// are *held*: they stay in the session, so both sides know their lag, but they get no records.
+//
+// A broker's fetchers share its link, and tell each other through `struct catch_up_signals`:
+// - One that copies for a lesser need than another rests for most of the time.
+// - While fetches of in-sync partitions come late, responses shrink. A catch-up has one response under way,
+//   so its size is all that an in-sync partition can find in front of it.
+//
+// Nothing starves: held partitions get every TURNS-th response, and sizes and rests have limits.
+#include "core/server/replication/fetcher.h"
+
+#include "core/config/server_config.h"
+#include "core/server/broker/data_plane.h"
+
+// A response occupies the loops of both nodes for a fraction of a millisecond. On a slow link, where
+// acknowledgements take longer anyway, it grows with the round trip so that the copy keeps its rate.
+#define BYTES_MIN (256 << 10)
+#define BYTES_PER_US 256
+#define IDLE_US 10000000       // without other appends on the loop
+#define BYTES_IDLE (2 << 20)   // from then on; the next write may wait for one such response
+#define RESPONSE_US_MAX 200000 // beyond two round trips; a partition in greater need may wait for one
+
+#define NEAR_BYTES (64 << 10) // partitions that lack less share the first rank; each further one lacks double
+#define DISTANCES 24
+#define RANKS (DISTANCES + NEEDS - 1)
+#define TURNS 8
+#define REST_US_MAX 2000000
+#define BUSY_SLACK_US 10000 // between two responses of a fetcher that is copying
+
+#define LATE_US 50000      // beyond the fetch's wait and two round trips
+#define WATCH_US 1000000   // after a catch-up's response, a late fetch may be its fault
+#define HALVING_US 3000000 // for which each late fetch halves the responses
+#define HALVINGS_MAX 3
+
+// ---- the size of a response ----
+
+static unsigned halvings(const struct fetcher *f)
+{
+    mono_us now = node_now(f->loop), until = atomic_load(&f->owner->signals->yields_until);
+    mono_us count = until > now ? (until - now) / HALVING_US + 1 : 0;
+    return count < HALVINGS_MAX ? (unsigned)count : HALVINGS_MAX;
+}
+
+static int32_t response_bytes(const struct fetcher *f)
+{
+    unsigned halved = halvings(f);
+    bool idle = halved == 0 && node_now(f->loop) >= f->home->data->awaited_at + IDLE_US;
+    uint64_t bytes = f->round_trip * BYTES_PER_US;
+    if (idle && bytes < BYTES_IDLE)
+        bytes = BYTES_IDLE;
+    if (f->catch_up.timely_bytes > 0 && bytes > f->catch_up.timely_bytes)
+        bytes = f->catch_up.timely_bytes;
+    bytes = (bytes > BYTES_MIN ? bytes : BYTES_MIN) >> halved;
+    int32_t allowed = f->broker->config->replica_fetch_response_max_bytes;
+    return bytes < (uint64_t)allowed ? (int32_t)bytes : allowed;
+}
+
+// ---- the order ----
+
+// An estimate, from the size of the records that the replica has.
+static int64_t bytes_behind(const struct followed *e)
+{
+    int64_t records = e->leader_mark > e->at.log_end ? e->leader_mark - e->at.log_end : 0;
+    return (records < INT32_MAX ? records : INT32_MAX) * e->at.record_bytes;
+}
+
+static int64_t bytes_expected(const struct followed *e)
+{
+    int64_t behind = bytes_behind(e), allowed = followed__bytes_max(e);
+    return behind < allowed ? behind : allowed;
+}
+
+static unsigned rank_of(const struct followed *e)
+{
+    if (e->at.need != NEED_MIN_ISR)
+        return DISTANCES - 1 + e->at.need;
+    unsigned rank = 0;
+    for (int64_t far = bytes_behind(e) / NEAR_BYTES; far > 0 && rank < DISTANCES - 1; far /= 2)
+        rank++;
+    return rank;
+}
+
+// Ranks below `whole` are fetched, and partitions of that rank as far as they fit into `room` bytes. One that
+// did not fit could fill the response, because the leader has its own order.
+struct cut {
+    unsigned whole;
+    int64_t room;
+};
+
+static struct cut find_cut(struct fetcher *f)
+{
+    int64_t bytes[RANKS] = {0};
+    unsigned first = RANKS - 1;
+    f->catch_up.need = NEED_MOVE;
+    LIST_FOR_EACH(node, &f->in_state[FOLLOWED_FETCHING])
+    {
+        const struct followed *e = LIST_ENTRY(node, struct followed, link);
+        unsigned rank = rank_of(e);
+        int64_t expected = bytes_expected(e);
+        bytes[rank] += expected;
+        if (expected > 0 && rank < first)
+            first = rank;
+        if ((expected > 0 || e->leader_mark == 0) && e->at.need < f->catch_up.need)
+            f->catch_up.need = e->at.need;
+    }
+    struct cut cut = {first + 1, f->catch_up.bytes_max - bytes[first]};
+    while (cut.whole < RANKS && bytes[cut.whole] < cut.room)
+        cut.room -= bytes[cut.whole++];
+    return cut;
+}
+
+void fetcher__plan_catch_up(struct fetcher *f)
+{
+    struct catch_up *c = &f->catch_up;
+    c->bytes_max = response_bytes(f);
+    struct cut cut = find_cut(f);
+    // If the leader did not send what came first, as under its throttle, the others need not wait for it.
+    c->is_turn_of_held = ++c->fetches % TURNS == 0 || c->fell_short;
+    int64_t turn_room = c->is_turn_of_held ? c->bytes_max : 0;
+    struct list had_turn;
+    list_init(&had_turn);
+    c->expected_bytes = 0;
+    c->holds = false;
+    LIST_FOR_EACH_SAFE(node, &f->in_state[FOLLOWED_FETCHING])
+    {
+        struct followed *e = LIST_ENTRY(node, struct followed, link);
+        unsigned rank = rank_of(e);
+        int64_t bytes = bytes_expected(e);
+        bool fits = rank < cut.whole || bytes == 0 || (rank == cut.whole && bytes <= cut.room);
+        bool has_turn = !fits && turn_room > 0;
+        if (fits && rank == cut.whole)
+            cut.room -= bytes;
+        if (has_turn) {
+            turn_room -= bytes;
+            list_remove(node);
+            list_add_tail(&had_turn, node);
+        }
+        followed__hold(e, !fits && !has_turn);
+        c->holds |= e->held;
+        c->expected_bytes += e->held ? 0 : bytes;
+    }
+    list_splice_tail(&f->in_state[FOLLOWED_FETCHING], &had_turn);
+}
+
+// ---- rests ----
+
+// Until when some fetcher is expected to copy for a need below `bound`; 0 if none ever has.
+static mono_us busy_until(const struct fetcher *f, enum follower_need bound)
+{
+    mono_us latest = 0;
+    for (enum follower_need need = 0; need < bound; need++) {
+        mono_us until = atomic_load(&f->owner->signals->busy_until[need]);
+        latest = until > latest ? until : latest;
+    }
+    return latest;
+}
+
+// The earlier signal is taken back, or the fetcher would rest for a need that it has met itself.
+static void signal_busy(struct fetcher *f, mono_us until)
+{
+    struct catch_up *c = &f->catch_up;
+    _Atomic mono_us *signals = f->owner->signals->busy_until;
+    if (c->signalled_until > 0)
+        (void)atomic_compare_exchange_strong(&signals[c->signalled_need], &c->signalled_until,
+                                             node_now(f->loop));
+    if (until > atomic_load(&signals[c->need]))
+        atomic_store(&signals[c->need], until);
+    c->signalled_need = c->need;
+    c->signalled_until = until;
+}
+
+static bool rest_until(struct fetcher *f, mono_us until)
+{
+    mono_us now = node_now(f->loop);
+    if (until > now)
+        node_timer_start(f->loop, &f->catch_up.rest, (until - now + 999) / 1000);
+    return until > now;
+}
+
+// The rest ends early once the greater need is met.
+static bool give_way(struct fetcher *f)
+{
+    mono_us busy = busy_until(f, f->catch_up.need), limit = f->catch_up.gives_way_until;
+    return rest_until(f, busy < limit ? busy : limit);
+}
+
+static void rest_cb(struct node_timer *t)
+{
+    struct fetcher *f = LIST_ENTRY(t, struct fetcher, catch_up.rest);
+    if (!give_way(f))
+        fetcher_advance(f);
+}
+
+static mono_us end_of_rest(const struct fetcher *f, mono_us us)
+{
+    return node_now(f->loop) + (us < REST_US_MAX ? us : REST_US_MAX);
+}
+
+static void review_catch_up(struct fetcher *f, mono_us took, size_t bytes)
+{
+    struct catch_up *c = &f->catch_up;
+    int64_t expected = c->expected_bytes < c->bytes_max ? c->expected_bytes : c->bytes_max;
+    c->fell_short = (int64_t)bytes < expected / 2;
+    if (c->fell_short || bytes == 0) // the time was not spent on copying
+        return;
+    c->timely_bytes = bytes * (RESPONSE_US_MAX + 2 * fetcher__round_trip_of_set(f)) / (took + 1);
+    signal_busy(f, node_now(f->loop) + 2 * took + BUSY_SLACK_US);
+    c->gives_way_until = end_of_rest(f, took * (TURNS - 1));
+    c->rest.fire = rest_cb;
+    // A response has at least one batch, so with large ones only a rest frees the link for in-sync
+    // partitions. A partition that refuses writes does not rest for those that are only slow.
+    bool is_oversized = halvings(f) == HALVINGS_MAX && bytes / 2 > (size_t)c->bytes_max;
+    if (!give_way(f) && is_oversized && c->need != NEED_MIN_ISR)
+        (void)rest_until(f, end_of_rest(f, took));
+}
+
+void followed__note_need(struct followed *e)
+{
+    if (e->at.need < e->fetcher->catch_up.need)
+        node_timer_stop(e->fetcher->loop, &e->fetcher->catch_up.rest);
+}
+
+// ---- the fetchers of in-sync partitions ----
+
+// The time of a long poll says nothing about the link. So while the broker catches up, a response with
+// records is followed by a fetch that waits little.
+static void review_in_sync(struct fetcher *f, mono_us took, size_t bytes)
+{
+    mono_us now = node_now(f->loop), busy = busy_until(f, NEEDS);
+    bool catches_up = busy > 0 && now < busy + WATCH_US;
+    f->probes = catches_up && bytes > 0;
+    if (!catches_up ||
+        took < (mono_us)f->pending.wait_ms * 1000 + 2 * fetcher__round_trip_of_set(f) + LATE_US)
+        return;
+    mono_us until = atomic_load(&f->owner->signals->yields_until);
+    mono_us latest = now + (mono_us)(HALVINGS_MAX + 1) * HALVING_US;
+    until = (until > now ? until : now) + HALVING_US;
+    atomic_store(&f->owner->signals->yields_until, until < latest ? until : latest);
+}
+
+void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes)
+{
+    mono_us took = node_now(f->loop) - f->pending.sent;
+    if (f->kind == FETCHER_CATCH_UP)
+        review_catch_up(f, took, record_bytes);
+    else
+        review_in_sync(f, took, record_bytes);
+}

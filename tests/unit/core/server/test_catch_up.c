@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+// Replicas catch up in the order of need, and yield to in-sync partitions. Broker 13 is the one that returns.
+#include "core/protocol/gen/alter_partition_reassignments_request.h"
+#include "core/protocol/gen/alter_partition_reassignments_response.h"
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "core/protocol/gen/incremental_alter_configs_response.h"
+#include "tests/unit/core/server/replicated_topics.h"
+#include "tests/unit/test_group.h"
+
+#define ON(...)                                                                                              \
+    broker_list_of((broker_id[]){__VA_ARGS__}, sizeof((broker_id[]){__VA_ARGS__}) / sizeof(broker_id))
+#define BATCH_BYTES (16 << 10)
+#define BATCHES_PER_MIB 64
+#define MIN_ISR "min.insync.replicas"
+#define THROTTLED "leader.replication.throttled.replicas"
+
+static void begin(struct nodes *n)
+{
+    nodes_init(n, 1, 1, 3, false, "kraft.demotion.mode=advise");
+    nodes_start_all(n);
+    assert_true(nodes_wait_running(n, LONG_MS));
+}
+
+// Its first record shows every replica how large they are.
+static void create(struct nodes *n, const char *topic, struct broker_list brokers, const char *key,
+                   const char *value)
+{
+    struct sim_node *leader = nodes_get(n, brokers.ids[0]);
+    create_partitions_on(leader, topic, 1, brokers, key, value);
+    world_run(n->world, 500);
+    produce(leader, topic, -1, BATCH_BYTES);
+}
+
+static void fill(struct nodes *n, broker_id leader, const char *topic, int mib)
+{
+    for (int i = 0; i < mib * BATCHES_PER_MIB; i++)
+        produce(nodes_get(n, leader), topic, -1, BATCH_BYTES);
+}
+
+static void start_on_narrow_link(struct nodes *n)
+{
+    world_host_set_link_rates(nodes_get(n, 13)->host, MIB, 0);
+    node_start(nodes_get(n, 13));
+    assert_true(nodes_wait_running(n, LONG_MS));
+}
+
+static bool is_in_sync(struct nodes *n, const char *topic, broker_id id)
+{
+    const struct image *image = nodes_get(n, 11)->server->broker.image;
+    return partition_in_isr(topic_partition(image_topic_named(image, slice_str(topic)), 0), id);
+}
+
+static int ms_until_in_sync(struct nodes *n, const char *topic)
+{
+    int ms = 0;
+    for (; ms < LONG_MS && !is_in_sync(n, topic, 13); ms += 10)
+        world_run(n->world, 10);
+    assert_true(is_in_sync(n, topic, 13));
+    return ms;
+}
+
+static log_offset batches_on(struct nodes *n, broker_id id, const char *topic)
+{
+    return replica_of(nodes_get(n, id), topic)->state.log_end;
+}
+
+static void reassign(struct nodes *n, const char *topic, struct broker_list to)
+{
+    struct kp_alter_partition_reassignments_request_reassignable_partition p = {.replicas = to.ids,
+                                                                                .replicas_count = to.count};
+    struct kp_alter_partition_reassignments_request_reassignable_topic t = {
+        .name = slice_str(topic), .partitions = &p, .partitions_count = 1};
+    struct kp_alter_partition_reassignments_request in = {
+        .timeout_ms = LONG_MS, .allow_replication_factor_change = true, .topics = &t, .topics_count = 1};
+    const struct kp_alter_partition_reassignments_response *out =
+        nodes_ask(n, nodes_get(n, 11), KP_API_ALTER_PARTITION_REASSIGNMENTS, 1, &in, LONG_MS);
+    assert_non_null(out);
+    assert_int_equal(out->responses[0].partitions[0].error_code, KE_NONE);
+}
+
+static void throttle_leader(struct nodes *n, const char *rate)
+{
+    struct kp_incremental_alter_configs_request_alterable_config config = {
+        .name = SLICE_LIT("leader.replication.throttled.rate"), .value = slice_str(rate)};
+    struct kp_incremental_alter_configs_request_alter_configs_resource broker = {
+        .resource_type = CONFIG_RESOURCE_BROKER,
+        .resource_name = SLICE_LIT("11"),
+        .configs = &config,
+        .configs_count = 1};
+    struct kp_incremental_alter_configs_request in = {.resources = &broker, .resources_count = 1};
+    const struct kp_incremental_alter_configs_response *out =
+        nodes_ask(n, nodes_get(n, 11), KP_API_INCREMENTAL_ALTER_CONFIGS, 1, &in, LONG_MS);
+    assert_non_null(out);
+    assert_int_equal(out->responses[0].error_code, KE_NONE);
+}
+
+static void partitions_that_refuse_writes_come_first_and_the_nearest_of_them_first(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "short", ON(11, 13), NULL, NULL);
+    create(&n, "far", ON(11, 12, 13), MIN_ISR, "2");
+    create(&n, "near", ON(11, 12, 13), MIN_ISR, "2");
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "short", 4);
+    fill(&n, 11, "far", 8);
+    fill(&n, 11, "near", 2);
+    node_end(nodes_get(&n, 12));
+    start_on_narrow_link(&n);
+
+    int ms = ms_until_in_sync(&n, "near");
+    assert_in_range(batches_on(&n, 13, "far") + batches_on(&n, 13, "short"), 0, BATCHES_PER_MIB);
+    ms += ms_until_in_sync(&n, "far");
+    assert_in_range(batches_on(&n, 13, "short"), BATCHES_PER_MIB / 2,
+                    2 * BATCHES_PER_MIB); // it had its turns
+    ms += ms_until_in_sync(&n, "short");
+    assert_in_range(ms, 0, 16000); // 14 MiB, and a response that comes again once its log is loaded
+    nodes_free(&n);
+}
+
+static void lost_redundancy_comes_before_a_move_from(broker_id source)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "moved", ON(source), NULL, NULL);
+    create(&n, "short", ON(11, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, source, "moved", 6);
+    fill(&n, 11, "short", 6);
+    reassign(&n, "moved", ON(source, 13));
+    start_on_narrow_link(&n);
+    (void)ms_until_in_sync(&n, "short");
+    assert_in_range(batches_on(&n, 13, "moved"), BATCHES_PER_MIB / 4, 2 * BATCHES_PER_MIB);
+    (void)ms_until_in_sync(&n, "moved");
+    nodes_free(&n);
+}
+
+static void lost_redundancy_comes_before_a_move_from_any_leader(void **state)
+{
+    lost_redundancy_comes_before_a_move_from(11);
+    lost_redundancy_comes_before_a_move_from(12);
+}
+
+static void a_throttled_partition_in_greater_need_holds_up_no_other(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "moved", ON(11), NULL, NULL);
+    create(&n, "short", ON(11, 13), THROTTLED, "*");
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "moved", 4);
+    fill(&n, 11, "short", 4);
+    throttle_leader(&n, "10000");
+    reassign(&n, "moved", ON(11, 13));
+    start_on_narrow_link(&n);
+    assert_in_range(ms_until_in_sync(&n, "moved"), 0, 5000);
+    assert_false(is_in_sync(&n, "short", 13));
+    nodes_free(&n);
+}
+
+static void under_kafkas_throttle_an_old_replica_comes_before_a_new_one(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "t", ON(11, 13), THROTTLED, "0:11");
+    fill(&n, 11, "t", 4);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "t", 2);
+    throttle_leader(&n, "500000");
+    reassign(&n, "t", ON(11, 13, 12));
+    node_start(nodes_get(&n, 13));
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    log_offset before = batches_on(&n, 12, "t");
+    assert_in_range(ms_until_in_sync(&n, "t"), 3000, 5000);
+    assert_in_range(batches_on(&n, 12, "t") - before, 0, BATCHES_PER_MIB / 2);
+    nodes_free(&n);
+}
+
+static void a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "bulk", ON(11, 13), NULL, NULL);
+    create(&n, "small", ON(12, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "bulk", 16);
+    start_on_narrow_link(&n);
+    mono_us began = world_now(n.world);
+    (void)ms_until_in_sync(&n, "small");
+    int writes = 0, slow = 0;
+    for (; !is_in_sync(&n, "bulk", 13) && world_now(n.world) < began + 1000ULL * LONG_MS; writes++) {
+        mono_us sent = world_now(n.world);
+        produce(nodes_get(&n, 12), "small", -1, 10);
+        slow += world_now(n.world) - sent > 100000; // a full response takes 250 ms
+        world_run(n.world, 37);
+    }
+    assert_in_range(slow, 0, writes / 10);
+    assert_in_range(world_now(n.world) - began, 0, 18000000);
+    nodes_free(&n);
+}
+
+TEST_GROUP("catch_up")
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(partitions_that_refuse_writes_come_first_and_the_nearest_of_them_first),
+        cmocka_unit_test(lost_redundancy_comes_before_a_move_from_any_leader),
+        cmocka_unit_test(a_throttled_partition_in_greater_need_holds_up_no_other),
+        cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
+        cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
