@@ -58,6 +58,7 @@ bool partition_is_adding_locked(const struct partition *p, broker_id replica)
 // So only "*" counts for a partition that the plan throttles.
 bool partition_throttle_locked(const struct partition *p, broker_id replica, enum throttle_kind *out)
 {
+    MUST_HOLD(&p->lock);
     bool receives = replica == p->state.self;
     const struct throttled_partitions *listed =
         receives ? &p->rules->throttled_followers : &p->rules->throttled_leaders;

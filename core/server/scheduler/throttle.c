@@ -52,6 +52,7 @@ static void refill(struct throttle *t, mono_us now)
 
 static struct throttle_grant ask_locked(struct throttle *t, mono_us now)
 {
+    MUST_HOLD(&t->lock);
     struct throttle_grant grant = {0, 0};
     refill(t, now);
     if (t->rate > 0 && t->balance >= 0) {
