@@ -49,6 +49,7 @@ void partition_set_reassignment(struct partition *p, const struct image *image)
 
 bool partition_is_adding_locked(const struct partition *p, broker_id replica)
 {
+    MUST_HOLD(&p->lock);
     struct partition_reassignment *r = p->reassignment;
     return r != NULL && broker_list_has(broker_list_of(r->added, r->added_count), replica);
 }
