@@ -112,6 +112,7 @@ static void add_broker(struct model *m, int32_t at, const struct broker_load *lo
                          .away_ms = watch->up ? -1 : watch->missed_ms,
                          .replicas = (int32_t)image_set_count(d->image, IMAGE_SET_REPLICA, watch->id),
                          .leaders = (int32_t)image_set_count(d->image, IMAGE_SET_LEADER, watch->id),
+                         .demoted = broker_is_demoted(d->image, watch->id),
                          .disk_percent = -1};
     if (load)
         summarize_load(b);

@@ -101,6 +101,11 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
                                   "The replicas are still reading their logs; ask again.");
     bool preferred = partition_in_isr(p, partition_preferred(p)) &&
                      partition_change__acceptable(&b, partition_preferred(p));
+    if (type == ELECT_PREFERRED && !preferred &&
+        demotion_of_replica(c->image, p, partition_preferred(p)) != DEMOTION_NONE)
+        return controller__refuse(c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
+                                  "The preferred replica %d is demoted; 'kraft-admin health' says why.",
+                                  partition_preferred(p));
     if (type == ELECT_PREFERRED && !preferred)
         return controller__refuse(c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
                                   "The preferred replica %d is not in sync or not available.",

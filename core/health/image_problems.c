@@ -13,6 +13,7 @@
 #include "core/health/config_problems.h"
 #include "core/health/layout_problems.h"
 #include "core/metadata/backup_restores.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
@@ -26,12 +27,21 @@ static int32_t min_isr_of(const struct image *image, enum config_resource_type t
     return text.len > 0 && config_read_long(text, &value) ? (int32_t)value : otherwise;
 }
 
+// An operator has asked for that, and broker_demoted tells what it costs. A demotion never leaves one member.
+static bool is_out_for_maintenance(const struct image *image, const struct image_partition *p, broker_id id)
+{
+    const struct image_broker *b = image_broker(image, id);
+    return p->isr_count > 1 && demotion_of(image, id).state == DEMOTION_MAINTENANCE &&
+           image_broker_active(b) && image_broker_dir_online(b, partition_directory_of(p, id));
+}
+
 // Unlike Kafka's count, this is not made up for by a move's new replicas.
-static bool lacks_an_original_replica(const struct image_partition *p)
+static bool lacks_an_original_replica(const struct image *image, const struct image_partition *p)
 {
     for (int32_t i = 0; i < p->replicas_count; i++) {
         broker_id id = partition_replicas(p)[i];
-        if (!partition_in_isr(p, id) && !broker_list_has(PARTITION_LIST(p, adding), id))
+        if (!partition_in_isr(p, id) && !broker_list_has(PARTITION_LIST(p, adding), id) &&
+            !is_out_for_maintenance(image, p, id))
             return true;
     }
     return false;
@@ -66,7 +76,7 @@ static void examine_topic(struct problems *list, const struct image *image, cons
         }
         if (p->isr_count < min_isr_effective_of(image, p, min_isr))
             problems_add_partition(list, PROBLEM_UNDER_MIN_ISR, -1, topic_name(t), i);
-        if (lacks_an_original_replica(p))
+        if (lacks_an_original_replica(image, p))
             problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(t), i);
     }
 }

@@ -36,6 +36,10 @@ PROBLEM(WRITES_STALLED, "writes_stalled", CRITICAL, "brokers",
     "writes to 1 broker have been waiting for seconds", "writes to {count} brokers have been waiting for seconds",
     "repair the broker that is listed as slow, or else lower the load; 'kraft-admin brokers list' shows "
     "whether a demoted broker is still in an ISR")
+PROBLEM(DEMOTED_BROKER_BEHIND, "demoted_broker_behind", CRITICAL, "brokers",
+    "{detail}", "{count} demoted brokers are so far behind that another failure would stop writes for long",
+    "restart no other broker. Repair the demoted one, or lower the load until it has caught up; "
+    "'kraft-admin brokers list' shows what it still serves")
 PROBLEM(WRONG_LISTENERS, "wrong_listeners", CRITICAL, "brokers",
     "{detail}", "clients cannot reach {count} brokers",
     "give each broker the listener that the clients use, with an address of its own in "

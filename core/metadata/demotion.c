@@ -8,10 +8,6 @@
 #include "core/metadata/private_state.h"
 
 #define ISR_MEMBERS_MIN 2
-#define COPY_ROUND_TRIPS 3 // a record may just miss a fetch, and TCP may have to open its window
-// A follower has one fetch in flight, so under load its waits grow with its distance.
-#define NEAR_MS 2
-#define DISTANCE_FACTOR_MAX 16
 
 static const char *const state_names[DEMOTION_STATES] = {"none",        "returned", "rejoined", "probation",
                                                          "maintenance", "slow",     "hung"};
@@ -117,12 +113,4 @@ void demotion_choose_leavers(struct isr_follower *followers, int32_t count, enum
             spare--;
         }
     }
-}
-
-bool wait_is_outlier(int64_t wait_ms, int64_t usual_ms, int32_t distance_ms)
-{
-    int64_t beyond = wait_ms - ((int64_t)COPY_ROUND_TRIPS * distance_ms),
-            factor = 1 + (distance_ms / NEAR_MS);
-    return beyond >= SLOW_FLOOR_MS &&
-           beyond >= SLOW_FACTOR * usual_ms * (factor < DISTANCE_FACTOR_MAX ? factor : DISTANCE_FACTOR_MAX);
 }

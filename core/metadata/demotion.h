@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // The stored mark of a demoted broker or log directory, and the rules that controller and leaders share.
 //
-//   NONE or RETURNED --an outlier--> SLOW or HUNG --keeps pace--> PROBATION --> REJOINED --> RETURNED -->
-//   NONE
+// A demotion has two steps. In the first (REJOINED) a broker only gives up its leaderships. In the second
+// (PROBATION and above) it also leaves the ISRs.
 //
-// It falls back to SLOW or HUNG from each later state. Only an operator begins and ends MAINTENANCE.
-// core/controller/demotion/demotions.h decides.
+//   NONE or RETURNED --commits wait for it for a small share of the time--> REJOINED
+//   any state        --for a large share, or it hangs--> SLOW or HUNG
+//   SLOW or HUNG     --keeps pace--> PROBATION --> REJOINED --> RETURNED --> NONE
+//
+// Only an operator begins and ends MAINTENANCE. core/controller/demotion/demotions.h decides.
 #ifndef KRAFT_METADATA_DEMOTION_H
 #define KRAFT_METADATA_DEMOTION_H
 
 #include "core/metadata/image.h"
 #include "core/metadata/record_list.h"
+#include "core/metadata/slow_wait.h"
 
 // Where a partition needs one of two demoted replicas, it takes the one whose state comes first.
 enum demotion_state {
@@ -78,14 +82,8 @@ bool brokers_differ_in_rack(const struct image_broker *a, const struct image_bro
 void demotion_choose_leavers(struct isr_follower *followers, int32_t count, enum demotion_state leader,
                              int32_t min_isr);
 
-// ---- what counts as slow ----
-#define SLOW_FLOOR_MS 50 // a shorter wait is never slow
-#define SLOW_FACTOR 4    // nor is one of fewer times the usual one
-
-enum pace_hang { PACE_HANG_NONE, PACE_HANG_DIR, PACE_HANG_NODE }; // in a PaceReport
-#define PACE_REPLICAS_MAX 64                                      // rows of one
-
-// Whether a wait for a broker whose round trip is `distance_ms` is far above the usual one.
-bool wait_is_outlier(int64_t wait_ms, int64_t usual_ms, int32_t distance_ms);
+// ---- in a PaceReport ----
+enum pace_hang { PACE_HANG_NONE, PACE_HANG_DIR, PACE_HANG_NODE };
+#define PACE_REPLICAS_MAX 64 // rows of each kind
 
 #endif

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Metrics about fencings, ISR removals and stalls, by reason.
+// Metrics about fencings, demotions, ISR removals and stalls, by reason.
+#include "core/metadata/demotion.h"
 #include "core/metrics/exposition.h"
 #include "core/replica/isr_removal.h"
 #include "core/server/replicas/replica_manager.h"
@@ -19,6 +20,33 @@ static void write_fencings(struct exposition *e)
         if (b->fenced)
             exposition_sample(e, exposition_number_label(e, reason, "broker", b->id), 1);
     }
+}
+
+static void write_demotions(struct exposition *e)
+{
+    const struct monitor *m = e->monitor;
+    const struct demoted_stats *rows = m->controller_stats.demoted;
+    int32_t count = m->controller_stats.demoted_count;
+    exposition_family(e, "kraft_broker_demoted", "1 for each demoted broker, from the active controller.");
+    for (const struct image_broker *b = NULL; (b = image_broker_next(m->image, b));) {
+        struct demotion d = demotion_of(m->image, b->id);
+        if (d.state < DEMOTION_REJOINED)
+            continue;
+        struct slice labels =
+            LABEL(e, "reason",
+                  d.state == DEMOTION_MAINTENANCE ? "maintenance" : slow_resource_name(d.cause.resource));
+        labels = exposition_number_label(e, labels, "step", d.state >= DEMOTION_PROBATION ? 2 : 1);
+        exposition_sample(e, exposition_number_label(e, labels, "broker", b->id), 1);
+    }
+    exposition_family(e, "kraft_demoted_behind_bytes", "Bytes that a demoted broker has yet to copy.");
+    for (int32_t i = 0; i < count; i++)
+        exposition_sample(e, exposition_number_label(e, NO_LABELS, "broker", rows[i].broker),
+                          rows[i].behind_bytes);
+    exposition_family(e, "kraft_demoted_write_stop_seconds",
+                      "How long writes would wait for a demoted broker to catch up if another broker died.");
+    for (int32_t i = 0; i < count; i++)
+        exposition_real(e, exposition_number_label(e, NO_LABELS, "broker", rows[i].broker),
+                        (double)rows[i].stop_ms / 1000);
 }
 
 static void write_removals(struct exposition *e)
@@ -46,6 +74,8 @@ void metrics_failover(struct exposition *e)
 {
     if (e->monitor->controller_watch)
         write_fencings(e);
+    if (e->monitor->controller_watch && e->monitor->controller_watch->latest.active)
+        write_demotions(e);
     write_removals(e);
     exposition_single(e, "kraft_stalled", watchdog_level(e->monitor->server->watchdog) != STALL_NONE,
                       "1 while a disk or an event loop of this node does not respond.");

@@ -224,6 +224,7 @@ static void rebuild_others(struct partition_state *s, bool new_epoch)
                                        .registered_epoch = -1,
                                        .log_end = -1,
                                        .log_start = -1,
+                                       .count.end = -1,
                                        .leader_end_at_fetch = -1};
         for (int32_t k = 0; k < old_count; k++) {
             if (old[k].id != o->id) {
@@ -378,6 +379,14 @@ void partition_state_set_disk_full(struct partition_state *s, broker_id id)
     }
 }
 
+void partition_state_sent(struct partition_state *s, broker_id id, size_t bytes)
+{
+    struct replica_progress *o = find_other(s, id);
+    if (o != NULL) {
+        o->count.sent = (int64_t)bytes;
+    }
+}
+
 bool partition_state_appended(struct partition_state *s, log_offset log_end, time_ms now)
 {
     MUST(log_end >= s->log_end);
@@ -452,6 +461,8 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
         o->caught_up_ms = o->caught_up_ms > o->last_fetch_ms ? o->caught_up_ms : o->last_fetch_ms;
     }
     copy_timer_reached(&o->timer, offset, s->log_end, now);
+    o->count.copied += offset > o->log_end ? o->count.sent : 0;
+    o->count.sent = 0;
     o->disk_full = o->disk_full && offset == o->log_end;
     o->lacks_backlog = !has_backlog(s, o, offset, now);
     o->backlog_at_fetch = backlog_end(s);

@@ -26,6 +26,14 @@ enum replica_role {
     REPLICA_FOLLOWER, // copies the leader
 };
 
+// For core/server/replication/backlog_meter.h.
+struct copy_count {
+    int64_t sent;   // in answer to its last fetch
+    int64_t copied; // since the last reading: what was sent, once the next fetch has shown that it arrived
+    int64_t lacked; // of the log at the last reading
+    log_offset end; // its log end then; -1 unknown
+};
+
 // What the leader knows of another replica.
 struct replica_progress {
     broker_id id;
@@ -45,6 +53,7 @@ struct replica_progress {
     enum isr_removal_reason removal_reason; // why this leader has removed it from the ISR, or proposes to
     time_ms removed_at;                     // when this leader proposed the removal
     struct copy_timer timer;                // runs while it is in sync or demoted
+    struct copy_count count;                // of the bytes that it is sent
     uint8_t demotion;                       // enum demotion_state, by the newest image
     bool other_rack;                        // than the leader's
 };
@@ -143,6 +152,9 @@ void partition_state_set_standing(struct partition_state *s, broker_id id, struc
 
 // Records that a follower has no room for the next records, until it fetches at another offset.
 void partition_state_set_disk_full(struct partition_state *s, broker_id id);
+
+// Records the size of the records with which a follower's fetch is answered.
+void partition_state_sent(struct partition_state *s, broker_id id, size_t bytes);
 
 // Whether a fetch with this broker epoch comes from a process that has since been replaced, or from a new
 // process of an ISR member that our metadata does not have yet.

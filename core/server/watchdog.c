@@ -22,7 +22,8 @@
 #define LATE_TICK_MS 10
 #define SAMPLE_MS 23
 #define SAMPLED_TICKS 10
-#define TICK_JITTER 14 // ticks are in turn longer and shorter by this part
+#define STOP_COUNTED_MS 250 // commits wait no longer for a follower that stands still: it leaves the ISRs
+#define TICK_JITTER 14      // ticks are in turn longer and shorter by this part
 
 #define VERDICT_MS 1500 // for the controller to commit a demotion
 
@@ -88,8 +89,10 @@ struct watchdog {
     mono_us tick_due, sample_due;
     uint32_t ticks, sampled_until; // count of ticks
     int32_t late_ms[2];            // of the timers, in this tick and the one before
+    int32_t stopped_ms[2];         // the sum of the slow ones among them
+    mono_us stopped_until;         // one stop makes both timers late, and counts once
     // For the pace report.
-    _Atomic int32_t processor_ms, disk_ms, stalls;
+    _Atomic int32_t processor_ms, stopped_percent, disk_ms, stalls;
     _Atomic int32_t slow_dir; // index; -1 none
     _Atomic enum pace_hang hang;
 };
@@ -368,6 +371,10 @@ static void note_lateness(struct watchdog *w, mono_us due)
     mono_us now = node_clock(w->server->node), late_ms = now > due ? (now - due) / 1000 : 0;
     if (late_ms > (mono_us)w->late_ms[0])
         w->late_ms[0] = late_ms < INT32_MAX ? (int32_t)late_ms : INT32_MAX;
+    if (late_ms >= SLOW_FLOOR_MS && due >= w->stopped_until) {
+        w->stopped_ms[0] += late_ms < STOP_COUNTED_MS ? (int32_t)late_ms : STOP_COUNTED_MS;
+        w->stopped_until = now;
+    }
     if (late_ms >= LATE_TICK_MS && w->log_dirs_count > 0)
         w->sampled_until = w->ticks + SAMPLED_TICKS;
     if (w->ticks < w->sampled_until && !node_timer_running(&w->sampler)) {
@@ -388,6 +395,10 @@ static void measure_processor(struct watchdog *w)
     atomic_store(&w->processor_ms, w->late_ms[0] > w->late_ms[1] ? w->late_ms[0] : w->late_ms[1]);
     w->late_ms[1] = w->late_ms[0];
     w->late_ms[0] = 0;
+    int32_t percent = 100 * (w->stopped_ms[0] + w->stopped_ms[1]) / (2 * (int32_t)w->limits.tick_ms);
+    atomic_store(&w->stopped_percent, percent < 100 ? percent : 100);
+    w->stopped_ms[1] = w->stopped_ms[0];
+    w->stopped_ms[0] = 0;
 }
 
 static void await_tick(struct watchdog *w)
@@ -538,6 +549,7 @@ void watchdog_report(const struct watchdog *w, struct kp_pace_report *report)
     report->stalls = atomic_load(&w->stalls);
     report->hang = (int8_t)atomic_load(&w->hang);
     report->processor_ms = atomic_load(&w->processor_ms);
+    report->stopped_percent = atomic_load(&w->stopped_percent);
     report->disk_ms = atomic_load(&w->disk_ms);
     if (slow_dir >= 0)
         report->slow_dir = w->server->log_dir_ids[slow_dir];

@@ -5,6 +5,7 @@ N10l N10d N10p     one standby's link, disk or processor is slow: time until p99
 N10la N10da N10pa  the same for the active controller
 N11l N11d N11p     the standby's fault lasts for --duration seconds: demotions and fencings
 N12                a saturated cluster with one zone 30 ms away, for --duration seconds: the same
+N12r               the same with records of 900 kB
 N13                all disks take 300 ms a request, and the active controller is killed: time until all partitions take writes
 N14                2,000 TLS and SCRAM logins reach one broker at once: the producers' p99 over the usual one
 N15                an acks=1 topic gets more than the links can copy: latency of another topic
@@ -37,7 +38,7 @@ import slowness
 from delay_line import DelayLine
 
 RECOVERY_ROWS = [f'N10{resource}{role}' for role in ('', 'a') for resource in 'ldp']
-LASTING_ROWS = ['N11l', 'N11d', 'N11p', 'N12']
+LASTING_ROWS = ['N11l', 'N11d', 'N11p', 'N12', 'N12r']
 ROWS = [*RECOVERY_ROWS, *LASTING_ROWS, 'N13', 'N14', 'N15']
 FIGURES = [('until_usual_s', 'until p99 is within 3 times the usual, s', -1), ('usual_p99_ms', 'usual p99 ms', -1),
            ('fault_p50_ms', 'p50 ms under the fault', -1), ('fault_p99_ms', 'p99 ms under the fault', -1),
@@ -48,12 +49,15 @@ LIMITS = [*((f'{row}-{client}', key, f'{row}-{client} {kind}', limit)
             for rows, key, floor, goal in ((RECOVERY_ROWS, 'until_usual_s', 30, 10), (['N13'], 'pause_s', 10, 5), (['N14'], 'p99_over_usual', 10, 3))
             for row in rows for client in ('librdkafka', 'java') for kind, limit in (('floor', floor), ('goal', goal))),
           *((row, 'verdicts', f'{row} {kind}', limit) for row in LASTING_ROWS[:3] for kind, limit in (('floor', 5), ('goal', 1))),
-          ('N12', 'verdicts', 'N12 demotions and fencings', 0), ('N14', 'failed_logins', 'N14 failed logins', 0)]
+          *((row, 'verdicts', f'{row} demotions and fencings', 0) for row in LASTING_ROWS[3:]),
+          ('N14', 'failed_logins', 'N14 failed logins', 0)]
 RECORD_BYTES = 2000  # about 1 MB/s from both producers
 CAP_SECONDS = 60
 ONSET_SECONDS = 20  # a fault may take this long to show, so an earlier recovery must still hold then
 LINK_SHARE, DISK_SECONDS, PROCESSOR_SHARE = 0.75, 0.1, 0.03
 ZONE_ROUND_TRIP_SECONDS = 0.03
+# Two generators saturate. The third rests between its records, so that TCP has to open its window for each.
+LARGE_LOADS = [['--record-bytes', 900_000, '--batch-bytes', 900_000, *more] for more in (['--window', 5], ['--conns', 4, '--window', 1], ['--rate', 2])]
 ALL_DISKS_SECONDS = 0.3
 LOGINS, LOGIN_PORT = 2000, 9094
 NARROW_BYTES_PER_SECOND, FLOOD_BATCH_BYTES, FLOOD_SECONDS = 3_000_000, 16384, 45
@@ -174,7 +178,7 @@ def distant_zone(trial: Trial) -> None:
     for i, node in enumerate(trio.nodes):
         trio.create_topic(node.name, trio.nodes[i:] + trio.nodes[:i], PARTITIONS)
     loads = [trial.enter_context(contextlib.closing(Load(trial.bench, trio, node, options)))
-             for node, options in zip(trio.nodes, FULL_LOADS, strict=True)]
+             for node, options in zip(trio.nodes, LARGE_LOADS if trial.row == 'N12r' else FULL_LOADS, strict=True)]
     begun = trial.begin('the full load began')
     while time.monotonic() < begun + trial.bench.opts.duration:
         for load in loads:
@@ -182,7 +186,7 @@ def distant_zone(trial: Trial) -> None:
         pause(0.05)
     for load in loads:
         wait('end of the load', load.collect)
-    assert all(load.totals['acked_requests'] for load in loads), 'N12: a generator wrote nothing'
+    assert all(load.totals['acked_requests'] for load in loads), f'{trial.row}: a generator wrote nothing'
     trial.record_verdicts(gb_per_s=sum(load.totals['bytes'] for load in loads) / (time.monotonic() - begun) / 1e9)
     trial.record_latencies(begun, begun + trial.bench.opts.duration)
 

@@ -12,10 +12,11 @@ PERIOD_SECONDS = 0.1  # that of a container's CPU quota
 
 
 @contextlib.contextmanager
-def narrow_link(network: hosts.Hosts, name: str, bytes_per_second: float) -> Iterator[None]:
-    """Limits each direction of the host's link. It queues 50 ms of packets, and drops further ones."""
+def narrow_link(network: hosts.Hosts, name: str, bytes_per_second: float, sending_only: bool = False) -> Iterator[None]:
+    """Limits each direction of the host's link, or only what it sends. It queues 50 ms of packets, and drops further ones."""
+    sending, receiving = (name, 'eth0'), ('bridge', f'port{network.names.index(name)}')
     with contextlib.ExitStack() as undo:
-        for space, device in ((name, 'eth0'), ('bridge', f'port{network.names.index(name)}')):
+        for space, device in [sending] if sending_only else [sending, receiving]:
             network.inside(space, 'tc', 'qdisc', 'add', 'dev', device, 'root', 'tbf', 'rate', f'{bytes_per_second * 8:.0f}bit',
                            'burst', '32k', 'latency', '50ms')
             undo.callback(network.inside, space, 'tc', 'qdisc', 'del', 'dev', device, 'root')
@@ -23,14 +24,14 @@ def narrow_link(network: hosts.Hosts, name: str, bytes_per_second: float) -> Ite
 
 
 @contextlib.contextmanager
-def slow_processor(process: subprocess.Popen[bytes], share: float) -> Iterator[None]:
+def slow_processor(process: subprocess.Popen[bytes], share: float, period_seconds: float = PERIOD_SECONDS) -> Iterator[None]:
     """Lets the process run for that share of each period."""
     over = threading.Event()
 
     def stutter() -> None:
-        while not over.wait(PERIOD_SECONDS * share):
+        while not over.wait(period_seconds * share):
             process.send_signal(signal.SIGSTOP)
-            over.wait(PERIOD_SECONDS * (1 - share))
+            over.wait(period_seconds * (1 - share))
             process.send_signal(signal.SIGCONT)
 
     thread = threading.Thread(target=stutter, daemon=True)

@@ -21,6 +21,7 @@ FORMAT = 'tests/unit/tools/format_model --seeds 50'
 FLUSHES = 'tests/unit/core/server/test_server broker_flushes'
 BROKER_DAMAGE = 'tests/unit/core/server/test_server broker_damage'
 BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
+DEMOTION = 'tests/unit/core/controller/test_controller demotion'
 FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
 RAFT_WILD = 'tests/unit/raft/test_raft random wild 1 3'
@@ -278,6 +279,8 @@ BUGS = [
     # Slow nodes
     Bug('commits-wait-for-a-demoted-follower', 'core/replica/isr_removal.c', 'return followers[place].leaves;', 'return false;', SLOW.format(1)),
     Bug('demotion-has-no-memory', 'core/controller/demotion/demotions.c', 'd.state = DEMOTION_PROBATION;', 'd.state = DEMOTION_NONE;', SLOW.format(2)),
+    Bug('hiccups-cost-the-isrs', 'core/controller/demotion/demotions.c', 'note_share(t, found->held_percent);', 'note_share(t, 100);', DEMOTION),
+    Bug('catch-up-is-blamed', 'core/controller/demotion/backlogs.c', '(gains || b->seconds <= FIRST_COPY_S)', '(gains && b->seconds <= FIRST_COPY_S)', DEMOTION),
     Bug('hung-disk-is-given-up-for-good', 'core/server/watchdog.c', 'worst->hung_dirs++;',
         'worst->hung_dirs++; if (level == STALL_HUNG) log_dir_offline(replica_manager_dir(w->server->broker.replicas, i), "it hangs");',
         SLOW.format(3)),

@@ -38,7 +38,7 @@ PROCEDURES = {
     'reference/memory-budget.md#what-clients-leave-behind': 'forgotten_early',
     'secure/tls.md#renew-certificates': 'certificate_expired certificate_expiring key_store_refused',
     'scale/tiered-storage.md#when-the-store-fails': 'store_failing remote_segments_missing tier_failing',
-    'prepare/slow-brokers.md': 'writes_stalled slow_broker broker_demoted',
+    'prepare/slow-brokers.md': 'writes_stalled demoted_broker_behind slow_broker broker_demoted',
     'develop/transactions.md#when-committed-reads-stall': 'transaction_hanging transaction_blocking',
     'develop/share-groups.md#dead-letters': 'dead_letters_blocked',
     'scale/autopilot.md#the-autopilot-is-blocked-or-waiting': 'autopilot_blocked',

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Demotes brokers and log directories that hang or have long been outliers, and lets them return.
+// Demotes brokers and log directories by the share of time for which commits wait for them, and lets them
+// return.
 //
 // core/metadata/demotion.h has the states. The controller only writes the mark and moves the leaders; each
 // leader shrinks its own ISRs. All times count the seconds in which a broker has reported to this controller,
@@ -30,6 +31,8 @@ bool demotion_may_hand_over(const struct pace *pace);
 // For readers, who must not start a session. Zeros if the broker has none.
 const struct pace *pace_seen(const struct controller_sessions *sessions, const struct image_broker *b);
 bool pace_track_is_slow(const struct pace_track *t);
+int32_t
+pace_track_percent(const struct pace_track *t); // of the time in which commits have lately waited for it
 bool pace_is_fresh(const struct pace *pace, mono_us now);
 
 void controller_alter_demotion(struct controller *c, const struct kp_alter_demotion_request *in,

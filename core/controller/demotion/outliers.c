@@ -16,6 +16,7 @@ struct tally {
     int64_t partitions, slow, quick;
     int64_t slow_ms; // sum of the slow ones' waits
     int64_t wait_ms; // and of all waits
+    int64_t held; // sum of the leaders' shares of the second in percent, once for each one that is not quick
     int32_t leaders, accusers;
 };
 
@@ -78,6 +79,12 @@ static const row *rows_end(const struct subject *s)
     return s->of->pace->rows + s->of->pace->report.replicas_count;
 }
 
+// A broker before release 0.7.0 tells no share, so its slow seconds count in full, as they did there.
+static int32_t share_told(int32_t percent)
+{
+    return percent >= 0 ? percent : 100;
+}
+
 static struct tally with_row(struct tally t, const row *r, int32_t times)
 {
     t.partitions += (int64_t)times * r->partitions;
@@ -85,6 +92,7 @@ static struct tally with_row(struct tally t, const row *r, int32_t times)
     t.quick += (int64_t)times * r->quick;
     t.slow_ms += (int64_t)times * r->slow * r->slow_wait_ms;
     t.wait_ms += (int64_t)times * r->partitions * r->wait_ms;
+    t.held += (int64_t)times * (r->partitions - r->quick) * share_told(r->held_percent);
     t.leaders += times;
     t.accusers += times * (r->slow > 0);
     return t;
@@ -183,7 +191,18 @@ static struct pace_finding slow_by(const struct inquiry *q, const struct subject
             .resource = SLOW_PROCESSOR, .took_ms = r->processor_ms, .usual_ms = q->processor_ms};
     else if (has_slow_disk(q, s))
         cause = (struct slowness){SLOW_DISK, r->slow_dir, r->disk_ms, q->disk_ms};
-    return (struct pace_finding){SIGN_SLOW, cause};
+    int32_t stopped = has_slow_processor(q, s) ? share_told(r->stopped_percent) : 0;
+    return (struct pace_finding){.sign = SIGN_SLOW, .cause = cause, .held_percent = stopped};
+}
+
+static struct pace_finding slow_follower(const struct inquiry *q, const struct subject *s, struct tally t,
+                                         int32_t wait_ms)
+{
+    struct pace_finding found = slow_by(q, s, SLOW_NETWORK, wait_ms);
+    int64_t held = t.partitions > t.quick ? t.held / (t.partitions - t.quick) : 0;
+    if (held > found.held_percent)
+        found.held_percent = held < 100 ? (int32_t)held : 100;
+    return found;
 }
 
 static struct pace_finding judge_follower(const struct inquiry *q, const struct subject *s,
@@ -196,11 +215,11 @@ static struct pace_finding judge_follower(const struct inquiry *q, const struct 
         int32_t wait = (int32_t)(t.slow_ms / t.slow);
         bool contradicted = t.accusers == 1 && t.leaders > 1 && !one_dir && wait < ONE_WITNESS_FLOOR_MS;
         if (!contradicted && wait_is_outlier(wait, usual_wait(q, s), 0))
-            return slow_by(q, s, SLOW_NETWORK, wait);
+            return slow_follower(q, s, t, wait);
     }
     // With no third broker to compare, a long wait needs a second sign.
     if (q->count == 2 && 2 * t.quick < t.partitions && (part == PACE_DEMOTED || has_slow_disk(q, s)))
-        return slow_by(q, s, SLOW_NETWORK, (int32_t)(t.wait_ms / t.partitions));
+        return slow_follower(q, s, t, (int32_t)(t.wait_ms / t.partitions));
     return (struct pace_finding){.sign = t.partitions > 0 ? SIGN_WELL : SIGN_NONE};
 }
 
@@ -210,11 +229,14 @@ static void judge(const struct inquiry *q, struct subject *s)
         s->of->found[part] = judge_follower(q, s, part);
     struct pace_finding *own = &s->of->found[s->of->own_part];
     bool leads = s->of->pace->report.replicas_count > 0;
-    bool starves = has_slow_processor(q, s) && (leads || s->of->own_part == PACE_DEMOTED);
+    // A starved follower answers probes late too, so its leaders can take it for a distant one.
+    bool starves =
+        has_slow_processor(q, s) && (leads || own->sign != SIGN_NONE || s->of->own_part == PACE_DEMOTED);
     if (own->sign != SIGN_SLOW && (s->leader_ms > 0 || starves))
         *own = slow_by(q, s, SLOW_OUTBOUND, s->leader_ms);
     else if (own->sign == SIGN_NONE && leads)
         own->sign = SIGN_WELL;
+    own->led_percent = s->leader_ms < 1000 ? s->leader_ms / 10 : 100;
     if (own->sign == SIGN_SLOW)
         withdraw(q, s);
 }

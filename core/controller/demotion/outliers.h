@@ -4,8 +4,9 @@
 // - A leader is slow if it waits far longer than usual for all followers that other leaders find nothing
 // wrong with.
 // - A follower is slow if leaders wait far longer for it than for the other replicas of the same partitions.
-// - A broker that leads is also slow if its threads get the processor far later than those of its peers.
-// A link is slow at both ends, so what a slow broker says against an otherwise quick one is not counted.
+// - A broker that is written to is also slow if its threads get the processor far later than those of its
+// peers. A link is slow at both ends, so what a slow broker says against an otherwise quick one is not
+// counted.
 #ifndef KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
 #define KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
 
@@ -16,6 +17,8 @@ enum pace_sign { SIGN_NONE, SIGN_WELL, SIGN_SLOW };
 struct pace_finding {
     enum pace_sign sign;
     struct slowness cause; // if it is slow
+    int32_t held_percent;  // of the second, in which commits waited for it as one of their replicas
+    int32_t led_percent;   // in which they waited for it as their leader
 };
 
 struct paced_broker {

@@ -10,12 +10,28 @@
 // The replicas of a broker are judged in two parts. One is empty unless a single log directory is demoted.
 enum pace_part { PACE_SERVING, PACE_DEMOTED, PACE_PARTS };
 
+#define SHARE_SECONDS 12 // over which the share of time is taken that decides on the second step
+
 struct pace_track {
-    int32_t score;                 // rises in a slow second, and falls in others
-    int32_t calm_s;                // since the last slow one
+    int32_t score;               // whether the slowness lasts: rises in a slow second, and falls in others
+    int32_t calm_s;              // since the last slow one
+    uint8_t held[SHARE_SECONDS]; // percent of each recent second in which commits waited for it; newest first
+    int32_t light_s;             // since the last slow one that ended a considerable share
     int32_t blame[SLOW_RESOURCES]; // recent slow seconds that point to each resource
     struct slowness cause;
     mono_us began; // the first slow second that the score still counts
+};
+
+// What a broker lacks in the partitions whose ISR it is not in, by the reports of all leaders.
+struct broker_backlog {
+    int64_t bytes;
+    int64_t copy_rate;   // bytes per second
+    int64_t catch_up_ms; // at that rate; while it copies nothing, as long as the backlog has lasted
+    int64_t stop_ms;     // the part of that for which writes would stop if another broker died
+    int32_t limit_ms;    // the leaders' replica.lag.time.max.ms
+    int32_t seconds;     // for which it has had any
+    bool is_partial;     // a leader of an earlier release does not tell
+    bool loads_it;       // it is catching up, and that is a good part of what it copies
 };
 
 // Why a broker that has long been an outlier is, or is not, to be demoted.
@@ -29,11 +45,14 @@ enum pace_verdict {
 struct pace {
     struct kp_pace_report report; // the last one, without its rows
     struct kp_pace_report_replica rows[PACE_REPLICAS_MAX];
-    mono_us reported; // 0 never
+    struct kp_pace_report_backlog backlog_rows[PACE_REPLICAS_MAX];
+    struct broker_backlog backlog; // its own
+    mono_us reported;              // 0 never
     struct pace_track tracks[PACE_PARTS];
     enum pace_verdict verdict; // on the serving part
     int32_t lapses;            // weight of the recent times that it came back from a silence or a hang
     mono_us lapsed;            // the last of them
+    mono_us stalled;           // the last of them that was a hang; 0 none
     int64_t slow_under;        // its hot partition when it was last an outlier; 0 none
     int64_t leaders;           // partitions that it led a second ago
     mono_us handed_over;       // when its demotion last moved a leader; 0 never
@@ -42,12 +61,16 @@ struct pace {
     int32_t well_s;            // for which it has led its present hot partition well
     int32_t late_s, stuck_s;   // for which its commits have been late, or very late
     enum demotion_state state; // of its mark
+    bool was_on_probation;     // just before that state
     int32_t state_s;           // for which it has reported in that state
 };
 
+// kraft.demotion.mode, as far as all nodes can follow it.
+enum demotion_mode { DEMOTION_MODE_ADVISE, DEMOTION_MODE_LEADERS, DEMOTION_MODE_DEMOTE };
+
 struct cluster_pace {
-    mono_us due;    // of the next observation; 0: at once
-    bool acts;      // demotion does not only advise
+    mono_us due; // of the next observation; 0: at once
+    enum demotion_mode mode;
     int32_t late_s; // for which the commits of most leaders have been late
 };
 

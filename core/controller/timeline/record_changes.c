@@ -169,6 +169,9 @@ static void demotion_changed(struct step *s, broker_id id)
     else if (is.state >= DEMOTION_SLOW)
         deed = TEXT(s, "was demoted as %s (%s)", demotion_state_name(is.state),
                     slow_resource_name(is.cause.resource));
+    else if (is.state == DEMOTION_REJOINED && was.state < DEMOTION_REJOINED)
+        deed =
+            TEXT(s, "was demoted as slow (%s), and stays in the ISRs", slow_resource_name(is.cause.resource));
     else if (is.state < DEMOTION_REJOINED && was.state >= DEMOTION_REJOINED)
         deed = "is no longer demoted";
     if (deed)

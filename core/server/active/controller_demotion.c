@@ -40,13 +40,16 @@ static void log_change(struct log_sink *log, const struct image_broker *b, struc
         return;
     if (!uuid_is_zero(after.cause.dir))
         uuid_format(after.cause.dir, dir);
-    if (after.state >= DEMOTION_SLOW)
-        log_warn(log, "controller",
-                 before.state < DEMOTION_PROBATION || widens ? "broker demoted"
-                                                             : "a demoted broker is slow again",
-                 "broker=%d reason=%s resource=%s log_dir=%s took_ms=%d usual_ms=%d relapses=%d", b->id,
-                 demotion_state_name(after.state), slow_resource_name(after.cause.resource), dir,
-                 after.cause.took_ms, after.cause.usual_ms, after.relapses);
+    bool begins = after.state >= DEMOTION_REJOINED &&
+                  (before.state < DEMOTION_REJOINED || after.relapses > before.relapses || widens);
+    const char *worse = before.state == DEMOTION_REJOINED ? "a demoted broker leaves the ISRs"
+                                                          : "a demoted broker is slow again";
+    if (begins || after.state >= DEMOTION_SLOW)
+        log_warn(log, "controller", begins ? "broker demoted" : worse,
+                 "broker=%d step=%d reason=%s resource=%s log_dir=%s took_ms=%d usual_ms=%d relapses=%d",
+                 b->id, after.state >= DEMOTION_SLOW ? 2 : 1, after.state == DEMOTION_HUNG ? "hung" : "slow",
+                 slow_resource_name(after.cause.resource), dir, after.cause.took_ms, after.cause.usual_ms,
+                 after.relapses);
     else if (after.state >= DEMOTION_REJOINED)
         log_info(log, "controller", stages[after.state], "broker=%d next_stage_in_s=%d", b->id,
                  demotion_stage_s(&after, b));
@@ -67,17 +70,35 @@ static void reply(struct controller_op *op)
     mem_free(d);
 }
 
-static bool acts(const struct controller_node *cn)
+static enum demotion_mode mode_of(const struct controller_node *cn)
 {
     const struct server_config *config = cn->opts.config;
-    if (!config || !cn->committed)
-        return false;
+    if (!config || !cn->committed || !release_cluster_can(cn->committed, CAPABILITY_DEMOTION, NULL))
+        return DEMOTION_MODE_ADVISE;
     struct slice mode =
         image_config_value(cn->committed, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(MODE_KEY));
     if (mode.len == 0)
         mode = config_values_get(&config->values, MODE_KEY);
-    bool wanted = mode.len > 0 ? slice_equal_str(config_trim(mode), "demote") : config->quick_isr_ms > 0;
-    return wanted && release_cluster_can(cn->committed, CAPABILITY_DEMOTION, NULL);
+    if (mode.len > 0 ? slice_equal_str(config_trim(mode), "demote") : config->quick_isr_ms > 0)
+        return DEMOTION_MODE_DEMOTE;
+    return slice_equal_str(config_trim(mode), "leaders") ? DEMOTION_MODE_LEADERS : DEMOTION_MODE_ADVISE;
+}
+
+static void publish_backlogs(const struct controller *c, struct controller_stats *stats)
+{
+    int32_t count = 0;
+    broker_id id;
+    for (int32_t at = 0; count < DEMOTED_STATS_MAX && demotion_next(c->image, &at, &id);) {
+        const struct image_broker *b = image_broker(c->image, id);
+        if (!b || !broker_is_demoted(c->image, id))
+            continue;
+        const struct broker_backlog *backlog = &pace_seen(c->sessions, b)->backlog;
+        struct demoted_stats *row = &stats->demoted[count++];
+        row->broker = id;
+        row->behind_bytes = backlog->bytes;
+        row->stop_ms = backlog->stop_ms;
+    }
+    stats->demoted_count = count;
 }
 
 void controller_node_review_pace(struct controller_node *cn)
@@ -86,7 +107,7 @@ void controller_node_review_pace(struct controller_node *cn)
     if (node_now(cn->opts.loop) < cn->sessions.pace.due)
         return;
     cn->sessions.pace.due = node_now(cn->opts.loop) + OBSERVE_US;
-    cn->sessions.pace.acts = acts(cn);
+    cn->sessions.pace.mode = mode_of(cn);
     if (cn->state != CONTROLLER_SERVING)
         return;
     struct arena arena;
@@ -95,6 +116,8 @@ void controller_node_review_pace(struct controller_node *cn)
     controller_node_context(cn, &arena, &c);
     c.image = cn->latest;
     bool has_work = demotions_observe(&c);
+    if (cn->stats)
+        publish_backlogs(&c, cn->stats);
     arena_fini(&arena);
     if (!has_work || cn->demoting)
         return;

@@ -2,6 +2,7 @@
 // Puts the verdicts and marks of core/controller/demotion/ into words.
 #include "core/server/health/pace_problems.h"
 
+#include "core/controller/demotion/backlogs.h"
 #include "core/controller/demotion/demotions.h"
 #include "core/metadata/release.h"
 
@@ -31,11 +32,82 @@ static const char *why_spared(const struct controller *c, enum pace_verdict verd
         return "is not demoted, because most brokers are slow";
     if (verdict == PACE_LOAD_IS_HEAVY)
         return "is not demoted, because its load made another leader slow too";
-    if (c->sessions->pace.acts)
+    if (c->sessions->pace.mode != DEMOTION_MODE_ADVISE)
         return "is being demoted";
     return release_cluster_can(c->image, CAPABILITY_DEMOTION, NULL)
                ? "is not demoted, because kraft.demotion.mode only advises"
                : "is not demoted until all nodes are upgraded";
+}
+
+// ---- what a demotion has traded ----
+static const char *size_text(struct arena *arena, int64_t bytes)
+{
+    if (bytes < 1000000)
+        return arena_printf(arena, "%lld kB", (long long)(bytes + 999) / 1000);
+    return bytes < 1000000000 ? arena_printf(arena, "%.1f MB", (double)bytes / 1e6)
+                              : arena_printf(arena, "%.1f GB", (double)bytes / 1e9);
+}
+
+static const char *time_text(struct arena *arena, const struct demotion *d, const struct broker_backlog *b,
+                             int64_t ms)
+{
+    if (d->state == DEMOTION_HUNG || (b->copy_rate == 0 && b->seconds > 1))
+        return "until it copies again";
+    return ms < 1000 ? "for under 1 s"
+                     : arena_printf(arena, "for about %lld s", (long long)(ms + 500) / 1000);
+}
+
+// Continues a sentence whose subject is a broker that has left the ISRs.
+static const char *exposure(struct arena *arena, const struct demotion *d, const struct broker_backlog *b)
+{
+    if (b->is_partial && !backlog_is_critical(b))
+        return "may be behind, which is measured once all brokers are upgraded";
+    bool stops = b->stop_ms > 0 || b->bytes == 0;
+    return arena_printf(arena, "is %s behind, so if another broker died, writes would %s %s",
+                        size_text(arena, b->bytes), stops ? "stop" : "go on with fewer copies",
+                        time_text(arena, d, b, stops ? b->stop_ms : b->catch_up_ms));
+}
+
+// ---- one broker ----
+// Whether it is in the second step, or still copies what it has missed there.
+static bool is_exposed(const struct demotion *d, const struct pace *pace)
+{
+    return d->state >= DEMOTION_PROBATION ||
+           (d->state == DEMOTION_REJOINED && pace->was_on_probation && pace->backlog.bytes > 0);
+}
+
+// What the mark does to the broker now. NULL: nothing.
+static const char *effect_of(struct arena *arena, const struct controller *c, const struct image_broker *b,
+                             const struct demotion *d, const struct pace *pace)
+{
+    const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
+    const char *cause = describe(arena, &d->cause), *disk = uuid_is_zero(d->cause.dir) ? "" : "that disk ";
+    if (d->state == DEMOTION_MAINTENANCE)
+        return NULL;
+    if (d->state >= DEMOTION_SLOW || (is_exposed(d, pace) && pace->backlog.bytes > 0))
+        return arena_printf(arena, "%s %s, and %sis demoted. It %s",
+                            d->state >= DEMOTION_SLOW ? "has" : "had", cause, disk,
+                            exposure(arena, d, &pace->backlog));
+    if (d->state == DEMOTION_REJOINED && pace_track_is_slow(t))
+        return arena_printf(arena, "has %s, and %sis demoted from leading, but stays in the ISRs", cause,
+                            disk);
+    if (d->state == DEMOTION_PROBATION || d->state == DEMOTION_REJOINED) {
+        int32_t left = demotion_stage_s(d, b) - (pace->state == d->state ? pace->state_s : 0);
+        return arena_printf(arena, "was demoted for %s. It keeps pace as a follower, and may %s in %d s",
+                            cause, d->state == DEMOTION_PROBATION ? "rejoin the ISRs" : "lead again",
+                            left > 0 ? left : 1);
+    }
+    // A narrow sending link shows only under a leader's load, so nothing says yet that it has been repaired.
+    bool is_untried = (d->cause.resource == SLOW_OUTBOUND || d->cause.resource == SLOW_NETWORK) &&
+                      image_set_count(c->image, IMAGE_SET_LEADER, b->id) == 0 &&
+                      image_set_count(c->image, IMAGE_SET_NOT_PREFERRED, b->id) > 0;
+    if (d->state == DEMOTION_RETURNED && is_untried)
+        return arena_printf(
+            arena,
+            "was demoted for %s, and has not led since. The next leader balance or 'kraft-admin "
+            "topics elect' shows whether it is well",
+            cause);
+    return NULL;
 }
 
 // Returns whether the broker is slow now.
@@ -44,7 +116,8 @@ static bool examine(struct problems *list, struct controller *c, const struct im
 {
     struct demotion d = demotion_of(c->image, b->id);
     if (d.state == DEMOTION_MAINTENANCE)
-        problems_add(list, PROBLEM_BROKER_DEMOTED, OF_NODE(b->id), NULL);
+        problems_add(list, PROBLEM_BROKER_DEMOTED, OF_NODE(b->id), b->fenced ? NULL : "it %s",
+                     exposure(list->arena, &d, &pace->backlog));
     if (b->fenced && pace->report.hang != PACE_HANG_NONE && pace->report.disk_ms >= SLOW_FLOOR_MS &&
         pace_is_fresh(pace, c->now))
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),
@@ -52,25 +125,19 @@ static bool examine(struct problems *list, struct controller *c, const struct im
                      pace->report.disk_ms / 1000);
     if (b->fenced)
         return false;
+    if (is_exposed(&d, pace) && backlog_is_critical(&pace->backlog))
+        problems_add(list, PROBLEM_DEMOTED_BROKER_BEHIND, OF_NODE(b->id), "demoted broker %d %s", b->id,
+                     exposure(list->arena, &d, &pace->backlog));
     const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
-    if (d.state == DEMOTION_MAINTENANCE && pace_track_is_slow(t))
-        d = (struct demotion){.state = DEMOTION_SLOW, .cause = t->cause};
-    if (d.state >= DEMOTION_SLOW) {
-        if (t->score > 0 && t->cause.resource == d.cause.resource)
-            d.cause.took_ms = t->cause.took_ms;
-        problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d has %s, and %sis demoted", b->id,
-                     describe(list->arena, &d.cause), uuid_is_zero(d.cause.dir) ? "" : "that disk ");
-    } else if (pace->verdict != PACE_WELL) {
+    if (t->score > 0 && t->cause.resource == d.cause.resource)
+        d.cause.took_ms = t->cause.took_ms;
+    const char *effect = effect_of(list->arena, c, b, &d, pace);
+    if (d.state < DEMOTION_SLOW && pace->verdict != PACE_WELL)
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d has %s, and %s", b->id,
                      describe(list->arena, &pace->tracks[PACE_SERVING].cause), why_spared(c, pace->verdict));
-    } else if (d.state == DEMOTION_PROBATION || d.state == DEMOTION_REJOINED) {
-        int32_t left = demotion_stage_s(&d, b) - (pace->state == d.state ? pace->state_s : 0);
-        problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),
-                     "broker %d was demoted for %s. It keeps pace now, and may %s in %d s", b->id,
-                     describe(list->arena, &d.cause),
-                     d.state == DEMOTION_PROBATION ? "rejoin the ISRs" : "lead again", left > 0 ? left : 1);
-    }
-    return d.state >= DEMOTION_SLOW || pace->verdict != PACE_WELL;
+    else if (effect)
+        problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d %s", b->id, effect);
+    return d.state >= DEMOTION_SLOW || pace->verdict != PACE_WELL || pace_track_is_slow(t);
 }
 
 void problems_of_pace(struct problems *list, struct controller *c)

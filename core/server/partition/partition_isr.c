@@ -5,6 +5,7 @@
 #include "core/metadata/demotion.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_usage.h"
 
 #define STOP_LOCK_WAIT_MS 1000
 
@@ -122,6 +123,8 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
     if (partition_state_fetched(s, args->replica, args->replica_epoch, args->offset, args->replica_log_start,
                                 now))
         partition_high_watermark_moved_locked(p, 0, wl);
+    if (args->offset < s->high_watermark) // its backlog is measured even if nobody writes
+        partition_usage_time_copies_locked(p);
     if (has_suspect) // this fetch may show that writes now wait for a silent follower alone
         remove_stuck(p, now);
     if (!list_is_empty(&p->held))

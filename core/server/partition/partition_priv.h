@@ -75,6 +75,7 @@ struct partition_meter {
     int64_t rate_in, rate_out;                   // bytes per second
     _Atomic mono_us moved;                       // when the partition was last seen moving; 0 never
     int64_t paced;                               // `written` and `read` when the copy timers were last read
+    int64_t unpaced_bytes;                       // written since then
     bool timed;                                  // broker_ops.time_copies has it
     struct partition_counters *_Atomic counters; // NULL until a client has written or read
 };

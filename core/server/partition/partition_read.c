@@ -370,6 +370,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
             read_bytes(p, args, now, out);
         }
     }
+    if (follower && out->range.len > 0) {
+        partition_state_sent(&p->state, args->replica, out->range.len);
+    }
     if (!reader_is_replica(args->reader) && out->error == KE_NONE) {
         tell_end(p, out);
     }

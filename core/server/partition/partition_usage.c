@@ -46,8 +46,18 @@ void partition_usage_count_write_locked(struct partition *p, int64_t bytes, int6
     MUST_HOLD(&p->lock);
     struct partition_counters *c = counters_of(p);
     p->meter.written += bytes;
+    p->meter.unpaced_bytes += bytes;
     rate_counter_add(&c->bytes_in, (uint64_t)now * 1000, bytes);
     rate_counter_add(&c->records_in, (uint64_t)now * 1000, records);
+}
+
+void partition_usage_time_copies_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    if (!p->meter.timed && p->state.others_count > 0 && p->env && p->env->ops && p->env->ops->time_copies) {
+        p->meter.timed = true;
+        p->env->ops->time_copies(p->env->broker, p);
+    }
 }
 
 void partition_usage_count_read(struct partition *p, int64_t bytes)

@@ -80,9 +80,6 @@ void partition_led_locked(struct partition *p, size_t bytes, size_t visible_byte
     p->state.unsynced_from = partition_unsynced_from(p);
     if (partition_state_appended(&p->state, end, now))
         partition_high_watermark_moved_locked(p, visible_bytes, wl);
-    if (!p->meter.timed && p->state.others_count > 0 && p->env && p->env->ops && p->env->ops->time_copies) {
-        p->meter.timed = true;
-        p->env->ops->time_copies(p->env->broker, p);
-    }
+    partition_usage_time_copies_locked(p);
     partition_wake_watches_locked(p, bytes, false, wl);
 }

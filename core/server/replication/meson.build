@@ -10,6 +10,7 @@ server_sources += files(
   'fetcher_routes.c',
   'fetcher_session.c',
   'isr_proposals.c',
+  'backlog_meter.c',
   'pace_meter.c',
   'repair.c',
   'repair_attempt.c',

@@ -13,6 +13,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
+#include "core/server/replication/backlog_meter.h"
 
 #define WINDOW_MS 1000
 #define WINDOW_LIFE_US 2500000 // the pool may be stuck
@@ -31,12 +32,14 @@ struct sample {
     broker_id id;
     bool demoted;
     int32_t wait_ms;
-    int32_t others_ms; // the shortest wait for another follower; 0 there is none
+    int32_t others_ms;   // the shortest wait for another follower; 0 there is none
+    uint64_t slow_slots; // as in its timer
 };
 
 struct window {
     struct kp_pace_report report;
     row rows[PACE_REPLICAS_MAX];
+    struct kp_pace_report_backlog backlogs[PACE_REPLICAS_MAX];
     mono_us ended;
 };
 
@@ -53,17 +56,20 @@ struct pace_meter {
     struct node_timer timer;
     struct node_job job;
     bool stopped;
-    mono_us acked_early;      // 0 never
-    bool knows_demotion;      // as the timers were read
-    struct window last, next; // the second belongs to the job
-    struct mutex lock;        // guards the rest
-    struct strbuf timed;      // struct partition_key
-    struct hmap followers;    // broker id -> struct follower_waits
+    mono_us acked_early;           // 0 never
+    bool knows_demotion;           // as the timers were read
+    struct window last, next;      // the second belongs to the job
+    struct backlog_meter backlogs; // so does this
+    struct mutex lock;             // guards the rest
+    struct strbuf timed;           // struct partition_key
+    struct hmap followers;         // broker id -> struct follower_waits
 };
 
 // What the job has gathered.
 struct reading {
     struct kp_pace_report *report;
+    const struct window *last;
+    mono_us now;
     struct strbuf samples;
     int64_t bytes, hottest_bytes;
 };
@@ -76,9 +82,11 @@ void pace_meter_add(struct pace_meter *m, struct partition *p)
     mutex_unlock(&m->lock);
 }
 
-static void add_sample(struct reading *r, struct sample s)
+static void add_sample(struct reading *r, broker_id id, uint8_t demotion, int32_t wait_ms,
+                       struct copy_timer *t)
 {
-    if (s.wait_ms > 0)
+    struct sample s = {id, demotion != DEMOTION_NONE, wait_ms, 0, copy_timer_take_slow_slots(t)};
+    if (wait_ms > 0)
         strbuf_add(&r->samples, &s, sizeof s);
 }
 
@@ -98,6 +106,28 @@ static void pair_samples(struct strbuf *samples, size_t from, broker_id self)
                 all[i].others_ms = all[k].wait_ms;
 }
 
+static int32_t last_distance_to(const struct window *last, broker_id id)
+{
+    for (const row *r = last->rows; r < last->rows + last->report.replicas_count; r++)
+        if (r->broker_id == id)
+            return r->distance_ms;
+    return 0;
+}
+
+// The ordinary waits for a distant or busy replica can fill a whole second. If they counted, one hiccup would
+// look like a second of harm. So each timer learns from this reading which waits are slow in the next window.
+static void set_slow_waits(const struct reading *r, size_t from, struct partition_state *s)
+{
+    const struct sample *all = (const void *)r->samples.data;
+    for (size_t i = from; i < r->samples.len / sizeof *all; i++) {
+        struct copy_timer *t = &s->sync_timer;
+        for (struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
+            t = o->id == all[i].id ? &o->timer : t;
+        int64_t ms = slow_wait_ms(all[i].others_ms, last_distance_to(r->last, all[i].id));
+        t->slow_ms = ms < COPY_MS_MAX ? (int32_t)ms : COPY_MS_MAX;
+    }
+}
+
 // Returns whether there will be more to read without another append.
 static bool read_timers(struct reading *r, struct partition_state *s, time_ms now)
 {
@@ -115,14 +145,15 @@ static bool read_timers(struct reading *r, struct partition_state *s, time_ms no
         runs |= o->timer.end != 0;
     }
     // Producers stop while they wait for one follower, so the others keep their last reading.
-    for (const struct replica_progress *o = s->others; waited && o < s->others + s->others_count; o++)
-        add_sample(r, (struct sample){o->id, o->demotion != DEMOTION_NONE, o->timer.last_ms, 0});
+    for (struct replica_progress *o = s->others; waited && o < s->others + s->others_count; o++)
+        add_sample(r, o->id, o->demotion, o->timer.last_ms, &o->timer);
     if (s->unsynced_from == INT64_MAX)
         s->sync_timer.end = 0;
     int32_t sync_ms = copy_timer_read(&s->sync_timer, now);
     note_commit(r, sync_ms);
-    add_sample(r, (struct sample){s->self, s->demotion != DEMOTION_NONE, sync_ms, 0});
+    add_sample(r, s->self, s->demotion, sync_ms, &s->sync_timer);
     pair_samples(&r->samples, from, s->self);
+    set_slow_waits(r, from, s);
     r->report->acks_early |= s->lease.early_end != 0;
     if (s->high_watermark >= s->lease.early_end || s->lease.early_end > s->log_end)
         s->lease.early_end = 0;
@@ -155,6 +186,7 @@ static void read_partition(struct pace_meter *m, struct reading *r, struct parti
     if (leads && m->last.report.acks_early)
         partition_leave_demoted_locked(p);
     p->meter.timed = leads && read_timers(r, &p->state, node_wall(m->broker->node));
+    p->meter.timed |= leads && backlog_meter_read_locked(&m->backlogs, p, r->now);
     if (p->meter.timed)
         pace_meter_add(m, p);
     mutex_unlock(&p->lock);
@@ -203,6 +235,7 @@ static int32_t mean_of_others(const struct window *w, broker_id id, broker_id se
 static void sum_up(struct broker *b, struct window *w, const struct sample *samples, size_t count)
 {
     int64_t waits[PACE_REPLICAS_MAX] = {0}, slow_waits[PACE_REPLICAS_MAX] = {0};
+    uint64_t slow_slots[PACE_REPLICAS_MAX] = {0};
     for (size_t i = 0; i < count; i++) {
         int32_t at = row_of(w, &samples[i]);
         if (at < 0)
@@ -224,6 +257,8 @@ static void sum_up(struct broker *b, struct window *w, const struct sample *samp
             r->quick++;
             continue;
         }
+        slow_slots[at] |= s->slow_slots;
+        r->held_percent = copy_slots_percent(slow_slots[at]);
         int32_t usual = s->others_ms > 0 ? s->others_ms : mean_of_others(w, s->id, b->settings.id);
         if (usual > 0 && wait_is_outlier(s->wait_ms, usual, r->distance_ms)) {
             slow_waits[at] += s->wait_ms;
@@ -241,7 +276,7 @@ static void measure(struct node_job *job)
     strbuf_init(&m->timed);
     mutex_unlock(&m->lock);
     const struct partition_key *keys = (const void *)timed.data;
-    struct reading r = {.report = &m->next.report};
+    struct reading r = {.report = &m->next.report, .last = &m->last, .now = node_clock(m->broker->node)};
     time_ms deadline = node_wall(m->broker->node) + PARTITION_LOCK_WAIT_MS;
     for (size_t i = 0; i < timed.len / sizeof *keys; i++) {
         struct partition *p = replica_manager_find(m->broker->replicas, &keys[i].topic_id, keys[i].index);
@@ -299,6 +334,9 @@ static void publish(struct node_job *job)
     m->last = m->next;
     m->last.report.replicas = m->last.rows;
     m->last.ended = node_now(m->loop);
+    m->last.report.backlogs = m->last.backlogs;
+    m->last.report.backlogs_count =
+        backlog_meter_sum_up(&m->backlogs, node_clock(m->broker->node), m->last.backlogs);
     remember_waits(m, &m->last);
     if (m->last.report.acks_early)
         m->acked_early = m->last.ended;
@@ -327,9 +365,11 @@ static void window_cb(struct node_timer *t)
 
 struct kp_pace_report pace_meter_report(const struct pace_meter *m)
 {
-    return node_now(m->loop) < m->last.ended + WINDOW_LIFE_US
-               ? m->last.report
-               : (struct kp_pace_report){.acks_early = m->last.report.acks_early};
+    struct kp_pace_report report = m->last.report;
+    if (node_now(m->loop) >= m->last.ended + WINDOW_LIFE_US)
+        report = (struct kp_pace_report){.acks_early = report.acks_early};
+    report.lag_limit_ms = m->broker->settings.replica_lag_time_ms_max;
+    return report;
 }
 
 struct pace_meter *pace_meter_start(struct broker *b, struct node_loop *loop, void (*measured)(void *data),
@@ -344,6 +384,7 @@ struct pace_meter *pace_meter_start(struct broker *b, struct node_loop *loop, vo
                              .job = {.work = measure, .done = publish, .loop = loop}};
     mutex_init(&m->lock, LOCK_PACE_METER);
     hmap_init(&m->followers, HMAP_U64);
+    backlog_meter_init(&m->backlogs);
     node_timer_start(loop, &m->timer, WINDOW_MS);
     return m;
 }
@@ -362,6 +403,7 @@ void pace_meter_free(struct pace_meter *m)
     for (const struct hmap_slot *slot; (slot = hmap_next(&m->followers, &at));)
         mem_free(slot->value);
     hmap_fini(&m->followers);
+    backlog_meter_fini(&m->backlogs);
     strbuf_fini(&m->timed);
     mutex_fini(&m->lock);
     mem_free(m);

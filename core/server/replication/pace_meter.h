@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Sums up, once a second, how long this leader's appends took to reach each replica.
 //
-// It visits only the partitions that were written to. Replicas of one partition get the same bytes, so each
-// is compared with the others there, and a busy partition makes none of them look slow.
+// It visits only the partitions that were written to, or in which a follower has a backlog (backlog_meter.h).
+// Replicas of one partition get the same bytes, so each is compared with the others there, and a busy
+// partition makes none of them look slow.
 #ifndef KRAFT_SERVER_REPLICATION_PACE_METER_H
 #define KRAFT_SERVER_REPLICATION_PACE_METER_H
 

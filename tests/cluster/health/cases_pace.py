@@ -4,6 +4,7 @@ import json
 import threading
 
 import kraft
+import monitoring
 import replicated
 import slowness
 import wire
@@ -64,11 +65,34 @@ def broker_in_maintenance(cluster, operator):
     brokers.wait_isr('t', [11, 12])
     brokers.create_topic('moved', [[11, 12]])
     kraft.admin(brokers[11].address, 'partitions', 'move', 'moved', '0', '--to', '11,13', '--wait')
-    assert operator.sees(brokers[11]) == 'broker 13 is demoted for maintenance'
+    assert operator.sees(brokers[11]).startswith('broker 13 is demoted for maintenance: it is ')
+    operator.wait('a healthy cluster', lambda found: 'under_replicated_partitions' not in found)
+    elected = operator.admin('topics', 'elect')
+    assert 'replica 13 is demoted' in elected.stdout + elected.stderr
     assert 'brokers demote 13 --end' in operator.admin('partitions', 'explain', 't', '0').stdout
     assert operator.admin('brokers', 'demote', '99').returncode == 1
     operator.follows()
     brokers.wait_isr('t', [11, 12, 13])
+
+
+@case('demoted_broker_behind')
+def demoted_broker_that_copies_nothing(cluster, operator):
+    brokers = monitoring.trio(cluster, combined=False, settings={'kraft.failover.silence.ms': 0, 'broker.session.timeout.ms': 600000,
+                                                                 'replica.lag.time.max.ms': 4000})
+    brokers.create_topic('t', [[11, 12, 13]], {'min.insync.replicas': '2'})
+    kraft.admin(brokers[11].address, 'brokers', 'demote', '13')
+    controller, = brokers.controllers
+    with kraft.frozen(brokers[13]):
+        for _ in range(5):
+            brokers.produce('t', wire.batch([bytes(400000)]))
+        operator.sees(brokers[11], '--timeout', '1')
+        operator.wait('the whole backlog', lambda found: found.get('demoted_broker_behind', {}).get('message') ==
+                      'demoted broker 13 is 2.0 MB behind, so if another broker died, writes would stop until it copies again')
+        metrics = monitoring.Metrics(controller)
+        assert metrics.values('kraft_broker_demoted', broker=13, reason='maintenance', step=2) == [1]
+        assert 2000000 < metrics.values('kraft_demoted_behind_bytes', broker=13)[0] < 2010000
+        assert metrics.values('kraft_demoted_write_stop_seconds', broker=13)[0] > 4
+    operator.follows()
 
 
 @case('writes_stalled')

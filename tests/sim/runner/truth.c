@@ -39,6 +39,7 @@ static bool stops_clients(const struct finding *f)
     case PROBLEM_VOTER_NOT_SUPER_USER:
     case PROBLEM_QUORUM_SHRUNK:
     case PROBLEM_CLONED_CONTROLLER:
+    case PROBLEM_DEMOTED_BROKER_BEHIND:
         return false;
     case PROBLEM_BROKER_UNREACHABLE:
     case PROBLEM_BROKEN_LINK:

@@ -49,11 +49,12 @@ static json_t *proposal_json(const status_response *r)
 
 static json_t *broker_json(const struct kp_describe_autopilot_response_broker *b)
 {
-    return json_pack("{s:i, s:o, s:b, s:I, s:i, s:i, s:I, s:I, s:I, s:i}", "broker", b->broker_id, "rack",
-                     admin_text(b->rack), "up", b->away_ms < 0, "away_ms", (json_int_t)b->away_ms, "replicas",
-                     b->replicas, "leaders", b->leaders, "bytes", (json_int_t)b->bytes, "traffic",
+    const char *running = b->demoted ? "demoted" : "up";
+    return json_pack("{s:i, s:o, s:b, s:I, s:i, s:i, s:I, s:I, s:I, s:i, s:s}", "broker", b->broker_id,
+                     "rack", admin_text(b->rack), "up", b->away_ms < 0, "away_ms", (json_int_t)b->away_ms,
+                     "replicas", b->replicas, "leaders", b->leaders, "bytes", (json_int_t)b->bytes, "traffic",
                      (json_int_t)b->traffic, "capacity", (json_int_t)b->capacity, "disk_percent",
-                     b->disk_percent);
+                     b->disk_percent, "state", b->away_ms >= 0 ? "down" : running);
 }
 
 static json_t *event_json(const struct kp_describe_autopilot_response_event *e)
@@ -112,7 +113,7 @@ static void print_status(const status_response *r, json_t *status, bool all)
                              event = {.line = "  {time}  {message}"};
     static const struct view brokers = {.columns = {{"BROKER", "{broker}"},
                                                     {"RACK", "{rack|-}"},
-                                                    {"STATE", "{up?up:down}"},
+                                                    {"STATE", "{state}"},
                                                     {"REPLICAS", "{replicas}"},
                                                     {"LEADERS", "{leaders}"},
                                                     {"SIZE", "{bytes/size}"},

@@ -326,7 +326,7 @@ static void check_replication(struct health *h, const struct problems *lagging, 
     if (lagging->first && !controller_has_told)
         problems_merge(&h->found, lagging->first);
     int64_t count = count_found(h, PROBLEM_UNDER_REPLICATED);
-    h->is_in_doubt |= lagging->first && count == 0;
+    h->is_in_doubt |= lagging->first && count + count_found(h, PROBLEM_BROKER_DEMOTED) == 0;
     set_number(h, "under_replicated_partitions", count);
 }
 

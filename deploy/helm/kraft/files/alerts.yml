@@ -90,14 +90,27 @@ groups:
           runbook: "Run `kraft-admin health`. For `under_min_isr_partitions`: Bring a replica back; `kraft-admin partitions explain TOPIC PARTITION` says what each one needs."
 
       - alert: KraftUnderReplicated
-        expr: sum by (kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        expr: >-
+          sum by (kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+          unless on (kafka_cluster) (kraft_broker_demoted{reason="maintenance"}
+          unless on (kafka_cluster) kraft_problems{code="under_replicated_partitions"} > 0)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} partitions have a replica out of sync'
-          description: A replica has been out of sync for 5 minutes.
+          description: A replica has been out of sync for 5 minutes, and not because of a demotion for maintenance.
           problems: under_replicated_partitions
           runbook: "Run `kraft-admin health`. For `under_replicated_partitions`: Restart no other broker; `kraft-admin partitions explain TOPIC PARTITION` says what each replica needs."
+
+      - alert: KraftBrokerDemoted
+        expr: max by (kafka_cluster, broker) (kraft_demoted_write_stop_seconds and on (kafka_cluster, broker) kraft_broker_demoted{reason!="maintenance"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Broker {{ $labels.broker }} is demoted{{ with printf "max(kraft_demoted_behind_bytes{kafka_cluster=%q,broker=%q})" $labels.kafka_cluster $labels.broker | query }} and {{ . | first | value | humanize }}B behind{{ end }}. If another broker died, writes would stop for {{ $value | printf "%.0f" }} s'
+          description: A slow broker has been demoted for 1 minute. If writes would stop for longer than `replica.lag.time.max.ms`, `KraftCriticalProblem` fires too.
+          problems: slow_broker, demoted_broker_behind
+          runbook: "Run `kraft-admin health`. For `slow_broker`: Check that resource. A demoted broker returns by itself once it keeps pace; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md. For `demoted_broker_behind`: Restart no other broker. Repair the demoted one, or lower the load until it has caught up; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md."
 
       - alert: KraftAutopilotBlocked
         expr: max by (kafka_cluster) (kraft_autopilot_blocked) > 0
@@ -161,12 +174,12 @@ groups:
           runbook: Find the slow follower with `kraft-admin partitions explain`, then check its disk and network. Lower the throttle of a running move.
 
       - alert: KraftLeaderImbalance
-        expr: kafka_controller_kafkacontroller_preferredreplicaimbalancecount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1
+        expr: kafka_controller_kafkacontroller_preferredreplicaimbalancecount > 0 and kafka_controller_kafkacontroller_activecontrollercount == 1 unless on (kafka_cluster) kraft_broker_demoted
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} partitions are not led by their preferred replica'
-          description: Leaders have been away from their preferred brokers for 30 minutes.
+          description: Leaders have been away from their preferred brokers for 30 minutes, while no broker is demoted.
           runbook: Run `kraft-admin topics elect` once all replicas are in sync.
 
       - alert: KraftLogDirOffline

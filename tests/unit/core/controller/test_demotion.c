@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
+#include "core/controller/demotion/backlogs.h"
 #include "core/controller/demotion/demotions.h"
+#include "core/metadata/successor.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
 
@@ -15,12 +17,18 @@
 #define USUAL_MS 3
 #define SLOW_MS 900
 #define PARTITIONS 4
+#define LAG_LIMIT_MS 30000
+#define MB 1000000LL
 
 // A broker's faults.
 struct machine {
-    int32_t in_ms, out_ms; // added to the copies to it and from it
+    int32_t in_ms, out_ms;                 // added to the copies to it and from it
+    int32_t percent;                       // of a second that slow copies to it fill; 0: all of it
+    bool is_old;                           // it runs release 0.6.0
+    struct kp_pace_report_backlog backlog; // under each leader
     int32_t distance_ms;
     broker_id bad_link;
+    bool leads_nothing;
     bool mute; // its heartbeats are late
     struct kp_pace_report own;
 };
@@ -34,7 +42,7 @@ static void start(broker_id count)
     cluster_init(&k);
     cluster_brokers(&k, 1, brokers = count);
     cluster_create_on(&k, "t", (int32_t[]){1, 2, 3}, 3);
-    k.sessions.pace.acts = true;
+    k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
     memset(machines, 0, sizeof machines);
 }
 
@@ -68,6 +76,7 @@ static struct kp_pace_report_replica row_of(broker_id leader, broker_id follower
     for (broker_id id = 1; id <= brokers; id++)
         if (id != leader && id != follower && wait_for(leader, id) < others)
             others = wait_for(leader, id);
+    int32_t percent = machines[follower].percent > 0 ? machines[follower].percent : 100;
     return (struct kp_pace_report_replica){.broker_id = follower,
                                            .demoted = broker_is_demoted(k.img, follower) &&
                                                       uuid_is_zero(demotion_of(k.img, follower).cause.dir),
@@ -76,6 +85,7 @@ static struct kp_pace_report_replica row_of(broker_id leader, broker_id follower
                                            .quick = PARTITIONS * !wait_is_outlier(wait, 0, distance),
                                            .wait_ms = wait,
                                            .slow_wait_ms = wait,
+                                           .held_percent = machines[leader].is_old ? -1 : percent,
                                            .distance_ms = distance};
 }
 
@@ -84,10 +94,18 @@ static void report(broker_id id)
     struct kp_pace_report_replica rows[BROKERS_MAX];
     struct kp_pace_report r = machines[id].own;
     struct kp_unknown_tags tags = {0};
+    struct kp_pace_report_backlog backlogs[BROKERS_MAX];
     r.replicas = rows;
-    for (broker_id follower = 1; follower <= brokers && !broker_is_demoted(k.img, id); follower++)
-        if (follower != id)
-            rows[r.replicas_count++] = row_of(id, follower);
+    r.backlogs = backlogs;
+    r.lag_limit_ms = machines[id].is_old ? 0 : LAG_LIMIT_MS;
+    for (broker_id follower = 1; follower <= brokers && !broker_is_demoted(k.img, id); follower++) {
+        if (follower == id || machines[id].leads_nothing)
+            continue;
+        rows[r.replicas_count++] = row_of(id, follower);
+        backlogs[r.backlogs_count] = machines[follower].backlog;
+        backlogs[r.backlogs_count].broker_id = follower;
+        r.backlogs_count += machines[follower].backlog.bytes > 0 && !machines[id].is_old;
+    }
     kp_tag_add_pace(&tags, &r, k.c.arena);
     (void)demotions_note_heartbeat(&k.c, session_of(id), &tags);
 }
@@ -108,7 +126,8 @@ static int pass(int seconds)
             demotions_decide(&k.c, &k.records);
         cluster_commit(&k);
         for (broker_id id = 1; id <= brokers; id++)
-            began += before[id] < DEMOTION_PROBATION && state_of(id) >= DEMOTION_SLOW;
+            began += (before[id] < DEMOTION_PROBATION && state_of(id) >= DEMOTION_SLOW) ||
+                     (before[id] < DEMOTION_REJOINED && state_of(id) == DEMOTION_REJOINED);
     }
     return began;
 }
@@ -133,7 +152,9 @@ static void an_outlier_is_demoted_once_for_the_resource_that_is_slow(void **stat
         {{.in_ms = 70}, SLOW_NETWORK},
         {{.in_ms = SLOW_MS, .own.disk_ms = 300}, SLOW_DISK},
         {{.in_ms = 90, .own = {.disk_ms = 90, .processor_ms = 90}}, SLOW_PROCESSOR},
-        {{.own.processor_ms = 90}, SLOW_PROCESSOR},
+        {{.own = {.processor_ms = 90, .stopped_percent = 75}}, SLOW_PROCESSOR},
+        {{.own = {.processor_ms = 90, .stopped_percent = 75}, .distance_ms = 50, .leads_nothing = true},
+         SLOW_PROCESSOR},
         {{.in_ms = 5000, .distance_ms = 30}, SLOW_NETWORK},
     };
     for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
@@ -206,7 +227,8 @@ static void a_fault_that_only_a_leader_shows_is_tried_again_seldom(void **state)
 {
     start(3);
     machines[1].out_ms = SLOW_MS;
-    assert_int_equal(pass(1200), 4);
+    assert_int_equal(seconds_until(1, DEMOTION_REJOINED), 6);
+    assert_int_equal(pass(1200), 3);
     assert_int_equal(demotion_of(k.img, 1).cause.resource, SLOW_OUTBOUND);
     assert_int_equal(state_of(1), DEMOTION_REJOINED);
 }
@@ -325,16 +347,175 @@ static void advising_ends_automatic_demotions_but_not_maintenance(void **state)
     machines[1].in_ms = SLOW_MS;
     assert_int_equal(pass(10), 1);
     assert_int_equal(cluster_part(&k, "t", 0)->leader, 3);
-    k.sessions.pace.acts = false;
+    k.sessions.pace.mode = DEMOTION_MODE_ADVISE;
     assert_int_equal(pass(60), 0);
     assert_int_equal(state_of(1), DEMOTION_NONE);
     assert_int_equal(session_of(1)->pace.verdict, PACE_OUTLIER);
     assert_int_equal(state_of(2), DEMOTION_MAINTENANCE);
 }
 
+// Copies to broker `id` stall for `ms` in every third second. Returns the worst state that it had.
+static enum demotion_state hiccup(broker_id id, int32_t ms, int seconds)
+{
+    enum demotion_state worst = DEMOTION_NONE;
+    for (int i = 0; i < seconds; i++) {
+        machines[id].in_ms = i % 3 == 0 ? ms : 0;
+        machines[id].percent = ms / 10;
+        (void)pass(1);
+        worst = state_of(id) > worst ? state_of(id) : worst;
+    }
+    machines[id].in_ms = machines[id].percent = 0;
+    return worst;
+}
+
+static void the_step_follows_the_share_of_time_and_not_the_longest_wait(void **state)
+{
+    static const struct {
+        int32_t stall_ms;
+        enum demotion_state step;
+    } cases[] = {
+        {50, DEMOTION_NONE}, {80, DEMOTION_REJOINED}, {600, DEMOTION_REJOINED}, {900, DEMOTION_SLOW}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        start(3);
+        assert_int_equal(hiccup(1, cases[i].stall_ms, 300), cases[i].step);
+        assert_int_equal(state_of(1), cases[i].step);
+        assert_int_equal(demotion_of(k.img, 1).relapses, 0);
+        cluster_fini(&k);
+    }
+}
+
+static void leaders_that_tell_no_share_still_get_a_slow_follower_out_of_their_isrs(void **state)
+{
+    start(3);
+    machines[2].is_old = machines[3].is_old = true;
+    machines[1].in_ms = 100;
+    assert_int_equal(seconds_until(1, DEMOTION_SLOW), 6);
+}
+
+static void the_first_step_asks_for_a_hand_over_and_ends_with_its_cause(void **state)
+{
+    start(3);
+    assert_int_equal(hiccup(1, 80, 100), DEMOTION_REJOINED);
+    const struct image_partition *p = cluster_part(&k, "t", 0);
+    assert_true(p->leader == 2 || partition_successor(p) == 2);
+    assert_in_range(seconds_until(1, DEMOTION_RETURNED), 10, 15);
+}
+
+static void the_second_step_follows_the_first_and_falls_back_to_it(void **state)
+{
+    start(3);
+    assert_int_equal(hiccup(1, 80, 100), DEMOTION_REJOINED);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(seconds_until(1, DEMOTION_SLOW), 3);
+    assert_int_equal(demotion_of(k.img, 1).relapses, 0);
+    (void)pass(20);
+    (void)hiccup(1, 80, 30);
+    assert_true(hiccup(1, 80, 300) <= DEMOTION_REJOINED);
+}
+
+static void a_broker_with_hiccups_does_not_shield_a_slow_one(void **state)
+{
+    start(3);
+    machines[1] = (struct machine){.in_ms = 60, .percent = 8};
+    assert_int_equal(seconds_until(1, DEMOTION_REJOINED), 6);
+    machines[2].in_ms = SLOW_MS;
+    machines[1].own = (struct kp_pace_report){.processor_ms = 60, .stopped_percent = 6};
+    assert_int_equal(seconds_until(2, DEMOTION_SLOW), 6);
+    assert_int_equal(state_of(1), DEMOTION_REJOINED);
+}
+
+static void the_mode_leaders_takes_only_the_first_step(void **state)
+{
+    start(3);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(seconds_until(1, DEMOTION_SLOW), 6);
+    k.sessions.pace.mode = DEMOTION_MODE_LEADERS;
+    assert_int_equal(seconds_until(1, DEMOTION_REJOINED), 1);
+    machines[1].own = (struct kp_pace_report){.hang = PACE_HANG_NODE, .disk_ms = 5000};
+    assert_int_equal(pass(100), 0);
+    assert_int_equal(state_of(1), DEMOTION_REJOINED);
+}
+
+static void a_broker_is_not_blamed_while_its_own_catch_up_loads_it(void **state)
+{
+    static const struct {
+        struct kp_pace_report_backlog backlog;
+        int demotions;
+    } cases[] = {
+        {{.bytes = 40 * MB, .copy_rate = MB, .write_rate = MB / 2, .in_sync_rate = MB}, 0},
+        {{.bytes = 40 * MB, .copy_rate = MB, .write_rate = 2 * MB}, 1}, // it falls behind
+        {{.bytes = 40 * MB, .copy_rate = 1000, .in_sync_rate = MB}, 1}, // a throttled move
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        start(3);
+        machines[1] = (struct machine){.in_ms = SLOW_MS, .backlog = cases[i].backlog};
+        assert_int_equal(pass(60), cases[i].demotions);
+        assert_int_equal(session_of(1)->pace.verdict, PACE_WELL);
+        machines[1].backlog.bytes = 0;
+        assert_int_equal(pass(6), 1 - cases[i].demotions);
+        cluster_fini(&k);
+    }
+}
+
+static void the_backlog_tells_how_long_writes_would_stop(void **state)
+{
+    start(3);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(pass(10), 1);
+    const struct broker_backlog *b = &session_of(1)->pace.backlog;
+    machines[1].backlog =
+        (struct kp_pace_report_backlog){.bytes = 50 * MB, .needed_bytes = 20 * MB, .copy_rate = MB};
+    (void)pass(20);
+    assert_int_equal(state_of(1), DEMOTION_SLOW);
+    assert_int_equal(b->bytes, 100 * MB);
+    assert_int_equal(b->catch_up_ms / 1000, 50);
+    assert_int_equal(b->stop_ms / 1000, 20);
+    assert_false(backlog_is_critical(b) || b->is_partial);
+    machines[1].backlog.needed_bytes = 31 * MB;
+    (void)pass(1);
+    assert_true(backlog_is_critical(b));
+    machines[2].is_old = true;
+    (void)pass(1);
+    assert_true(b->is_partial);
+}
+
+static void a_backlog_that_is_not_copied_becomes_critical_with_its_age(void **state)
+{
+    start(3);
+    machines[1] = (struct machine){.in_ms = SLOW_MS, .backlog = {.bytes = 100, .needed_bytes = 100}};
+    (void)pass(LAG_LIMIT_MS / 1000);
+    assert_false(backlog_is_critical(&session_of(1)->pace.backlog));
+    (void)pass(1);
+    assert_true(backlog_is_critical(&session_of(1)->pace.backlog));
+}
+
+static void a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cost(void **state)
+{
+    start(3);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(pass(10), 1);
+    machines[1] = (struct machine){.backlog = {.bytes = 50 * MB, .needed_bytes = 50 * MB, .copy_rate = MB}};
+    (void)pass(100);
+    assert_int_equal(state_of(1), DEMOTION_REJOINED);
+    machines[1].backlog.bytes = 0;
+    assert_in_range(seconds_until(1, DEMOTION_RETURNED), 9, 11);
+}
+
 TEST_GROUP("demotion")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cost,
+                                  stop),
+        cmocka_unit_test_teardown(leaders_that_tell_no_share_still_get_a_slow_follower_out_of_their_isrs,
+                                  stop),
+        cmocka_unit_test(the_step_follows_the_share_of_time_and_not_the_longest_wait),
+        cmocka_unit_test_teardown(the_first_step_asks_for_a_hand_over_and_ends_with_its_cause, stop),
+        cmocka_unit_test_teardown(the_second_step_follows_the_first_and_falls_back_to_it, stop),
+        cmocka_unit_test_teardown(a_broker_with_hiccups_does_not_shield_a_slow_one, stop),
+        cmocka_unit_test_teardown(the_mode_leaders_takes_only_the_first_step, stop),
+        cmocka_unit_test(a_broker_is_not_blamed_while_its_own_catch_up_loads_it),
+        cmocka_unit_test_teardown(the_backlog_tells_how_long_writes_would_stop, stop),
+        cmocka_unit_test_teardown(a_backlog_that_is_not_copied_becomes_critical_with_its_age, stop),
         cmocka_unit_test_teardown(a_broker_whose_heartbeats_are_late_is_demoted_but_does_not_return, stop),
         cmocka_unit_test_teardown(the_loss_of_the_only_peer_to_compare_with_is_no_recovery, stop),
         cmocka_unit_test(an_outlier_is_demoted_once_for_the_resource_that_is_slow),

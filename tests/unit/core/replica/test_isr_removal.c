@@ -342,9 +342,38 @@ static void a_copy_is_timed_until_it_arrives(void **state)
     assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 2500), 0);
 }
 
+static int32_t slow_percent(struct copy_timer *t, time_ms now)
+{
+    (void)copy_timer_read(t, now);
+    return copy_slots_percent(copy_timer_take_slow_slots(t));
+}
+
+static void time_copy(struct copy_timer *t, time_ms from, time_ms to)
+{
+    copy_timer_start(t, 1, from);
+    copy_timer_reached(t, 1, 1, to);
+}
+
+static void only_slow_waits_count_towards_the_share_of_time_and_each_once(void **state)
+{
+    struct copy_timer t = {.slow_ms = 200}, other = {0};
+    for (time_ms at = NOW; at < NOW + 600; at += 100)
+        time_copy(&t, at, at + 100);
+    time_copy(&t, NOW + 600, NOW + 900);
+    assert_in_range(slow_percent(&t, NOW + 1000), 28, 32);
+    copy_timer_start(&t, 1, NOW + 1000);
+    assert_in_range(slow_percent(&t, NOW + 2000), 98, 100);
+    copy_timer_reached(&t, 1, 1, NOW + 2100);
+    assert_in_range(slow_percent(&t, NOW + 3000), 8, 12);
+    time_copy(&t, NOW + 3000, NOW + 3400);
+    time_copy(&other, NOW + 3200, NOW + 3500);
+    assert_in_range(copy_slots_percent(t.slow_slots | other.slow_slots), 48, 52);
+}
+
 TEST_GROUP("isr_removal")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_slow_waits_count_towards_the_share_of_time_and_each_once),
         cmocka_unit_test(a_demoted_follower_leaves_only_an_isr_that_can_do_without_it),
         cmocka_unit_test(a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed),
         cmocka_unit_test(a_copy_is_timed_until_it_arrives),
