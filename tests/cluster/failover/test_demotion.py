@@ -107,7 +107,7 @@ def test_a_broker_that_is_slow_only_as_a_leader_is_named_until_it_leads_again(li
         assert 'broker 3' in said
         return 'has not led since' in said
     with slowness.narrow_link(slow.hosts, slow.name, 100_000, sending_only=True):
-        until('the demotion', lambda: 'demoted' in write_and_ask())
+        until('the demotion', lambda: 'broker 3' in write_and_ask() and replicated.partitions(first, 't')[2].leader != 3)
         until('the end of its probation', is_named_as_untried)
     kraft.admin(first.address, 'topics', 'elect')
     until('its return', lambda: 'broker 3' not in write_and_ask())
