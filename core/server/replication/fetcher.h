@@ -68,16 +68,17 @@ struct catch_up_signals {
     _Atomic mono_us yields_until;      // in-sync partitions have waited; the later, the more often
 };
 
-// Of a FETCHER_CATCH_UP. The first five describe its last fetch.
+// Of a FETCHER_CATCH_UP. The first six describe its last fetch.
 struct catch_up {
     enum follower_need need;           // the greatest of its partitions
     int32_t bytes_max;                 // of the response
+    int32_t partition_bytes_max;       // of each partition in it
     int64_t expected_bytes;            // that its partitions could give
-    bool holds;                        // some partition was held
+    bool holds;                        // its partitions have several ranks
     bool is_turn_of_held;              // it also asked for some that are not due
     bool fell_short;                   // the last response had less than half of what was expected
     unsigned fetches;                  // so far
-    uint64_t timely_bytes;             // the size of a response that does not take too long; 0 not known
+    uint64_t bytes_per_ms;             // at which the last full response came; 0 not known
     enum follower_need signalled_need; // what it has last put into `busy_until`
     mono_us signalled_until;           // the same
     mono_us gives_way_until;           // to a greater need, at the longest

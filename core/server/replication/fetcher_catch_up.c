@@ -2,8 +2,8 @@
 // Decides which replicas a catch-up fetches next, in how large a response, and when it rests.
 //
 // Within a fetcher, partitions are ranked by their need, and those below min.insync.replicas by the bytes
-// that they lack. A fetch asks for the first rank, and for later ones only to fill its response. The others
-// are *held*: they stay in the session, so both sides know their lag, but they get no records.
+// that they lack. A fetch asks for the first rank. The others are *held*: they stay in the session, so both
+// sides know their lag, but they get no records.
 //
 // A broker's fetchers share its link, and tell each other through `struct catch_up_signals`:
 // - One that copies for a lesser need than another rests for most of the time.
@@ -12,6 +12,8 @@
 //
 // Nothing starves: held partitions get every TURNS-th response, and sizes and rests have limits.
 #include "core/server/replication/fetcher.h"
+
+#include <limits.h>
 
 #include "core/config/server_config.h"
 #include "core/server/broker/data_plane.h"
@@ -26,7 +28,6 @@
 
 #define NEAR_BYTES (64 << 10) // partitions that lack less share the first rank; each further one lacks double
 #define DISTANCES 24
-#define RANKS (DISTANCES + NEEDS - 1)
 #define TURNS 8
 #define REST_US_MAX 2000000
 #define BUSY_SLACK_US 10000 // between two responses of a fetcher that is copying
@@ -45,16 +46,18 @@ static unsigned halvings(const struct fetcher *f)
     return count < HALVINGS_MAX ? (unsigned)count : HALVINGS_MAX;
 }
 
+// The round trips are not halved: on a distant link that would leave next to nothing, and free no queue.
 static int32_t response_bytes(const struct fetcher *f)
 {
     unsigned halved = halvings(f);
     bool idle = halved == 0 && node_now(f->loop) >= f->home->data->awaited_at + IDLE_US;
-    uint64_t bytes = f->round_trip * BYTES_PER_US;
-    if (idle && bytes < BYTES_IDLE)
-        bytes = BYTES_IDLE;
-    if (f->catch_up.timely_bytes > 0 && bytes > f->catch_up.timely_bytes)
-        bytes = f->catch_up.timely_bytes;
-    bytes = (bytes > BYTES_MIN ? bytes : BYTES_MIN) >> halved;
+    uint64_t bytes = (f->round_trip * BYTES_PER_US) >> halved,
+             least = idle ? BYTES_IDLE : BYTES_MIN >> halved;
+    mono_us timely_us = (RESPONSE_US_MAX >> halved) + 2 * fetcher__round_trip_of_set(f);
+    uint64_t timely = f->catch_up.bytes_per_ms * timely_us / 1000;
+    if (f->catch_up.bytes_per_ms > 0 && bytes > timely)
+        bytes = timely;
+    bytes = bytes > least ? bytes : least;
     int32_t allowed = f->broker->config->replica_fetch_response_max_bytes;
     return bytes < (uint64_t)allowed ? (int32_t)bytes : allowed;
 }
@@ -84,64 +87,64 @@ static unsigned rank_of(const struct followed *e)
     return rank;
 }
 
-// Ranks below `whole` are fetched, and partitions of that rank as far as they fit into `room` bytes. One that
-// did not fit could fill the response, because the leader has its own order.
-struct cut {
-    unsigned whole;
-    int64_t room;
-};
-
-static struct cut find_cut(struct fetcher *f)
+// Returns the first rank of those that lack records, and notes the greatest need and whether others follow.
+//
+// With only replica.fetch.max.bytes for each, a few first partitions would leave a distant link idle, and the
+// order would cost speed. So they also get what that limit allows the held ones.
+static unsigned find_first_rank(struct fetcher *f)
 {
-    int64_t bytes[RANKS] = {0};
-    unsigned first = RANKS - 1;
-    f->catch_up.need = NEED_MOVE;
+    struct catch_up *c = &f->catch_up;
+    unsigned first = UINT_MAX;
+    int64_t lacking_count = 0, first_count = 0;
+    c->need = NEED_MOVE;
     LIST_FOR_EACH(node, &f->in_state[FOLLOWED_FETCHING])
     {
         const struct followed *e = LIST_ENTRY(node, struct followed, link);
+        bool lacks = bytes_behind(e) > 0;
+        if ((lacks || e->leader_mark == 0) && e->at.need < c->need)
+            c->need = e->at.need;
+        if (!lacks)
+            continue;
         unsigned rank = rank_of(e);
-        int64_t expected = bytes_expected(e);
-        bytes[rank] += expected;
-        if (expected > 0 && rank < first)
+        if (rank < first) {
             first = rank;
-        if ((expected > 0 || e->leader_mark == 0) && e->at.need < f->catch_up.need)
-            f->catch_up.need = e->at.need;
+            first_count = 0;
+        }
+        first_count += rank == first;
+        lacking_count++;
     }
-    struct cut cut = {first + 1, f->catch_up.bytes_max - bytes[first]};
-    while (cut.whole < RANKS && bytes[cut.whole] < cut.room)
-        cut.room -= bytes[cut.whole++];
-    return cut;
+    c->holds = lacking_count > first_count;
+    int64_t allowed = f->broker->config->replica_fetch_max_bytes;
+    int64_t share = c->holds ? allowed * lacking_count / first_count : allowed;
+    c->partition_bytes_max = share < INT32_MAX ? (int32_t)share : INT32_MAX;
+    return first;
 }
 
 void fetcher__plan_catch_up(struct fetcher *f)
 {
     struct catch_up *c = &f->catch_up;
+    unsigned first = find_first_rank(f);
     c->bytes_max = response_bytes(f);
-    struct cut cut = find_cut(f);
     // If the leader did not send what came first, as under its throttle, the others need not wait for it.
     c->is_turn_of_held = ++c->fetches % TURNS == 0 || c->fell_short;
+    c->expected_bytes = 0;
     int64_t turn_room = c->is_turn_of_held ? c->bytes_max : 0;
     struct list had_turn;
     list_init(&had_turn);
-    c->expected_bytes = 0;
-    c->holds = false;
     LIST_FOR_EACH_SAFE(node, &f->in_state[FOLLOWED_FETCHING])
     {
         struct followed *e = LIST_ENTRY(node, struct followed, link);
-        unsigned rank = rank_of(e);
         int64_t bytes = bytes_expected(e);
-        bool fits = rank < cut.whole || bytes == 0 || (rank == cut.whole && bytes <= cut.room);
-        bool has_turn = !fits && turn_room > 0;
-        if (fits && rank == cut.whole)
-            cut.room -= bytes;
-        if (has_turn) {
+        bool is_later = bytes > 0 && rank_of(e) > first;
+        followed__hold(e, is_later && turn_room <= 0);
+        if (e->held)
+            continue;
+        c->expected_bytes += bytes;
+        if (is_later) {
             turn_room -= bytes;
             list_remove(node);
             list_add_tail(&had_turn, node);
         }
-        followed__hold(e, !fits && !has_turn);
-        c->holds |= e->held;
-        c->expected_bytes += e->held ? 0 : bytes;
     }
     list_splice_tail(&f->in_state[FOLLOWED_FETCHING], &had_turn);
 }
@@ -207,7 +210,7 @@ static void review_catch_up(struct fetcher *f, mono_us took, size_t bytes)
     c->fell_short = (int64_t)bytes < expected / 2;
     if (c->fell_short || bytes == 0) // the time was not spent on copying
         return;
-    c->timely_bytes = bytes * (RESPONSE_US_MAX + 2 * fetcher__round_trip_of_set(f)) / (took + 1);
+    c->bytes_per_ms = bytes * 1000 / (took + 1) + 1;
     signal_busy(f, node_now(f->loop) + 2 * took + BUSY_SLACK_US);
     c->gives_way_until = end_of_rest(f, took * (TURNS - 1));
     c->rest.fire = rest_cb;

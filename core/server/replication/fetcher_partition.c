@@ -230,7 +230,9 @@ void fetcher__apply_throttle(struct fetcher *f)
 
 int32_t followed__bytes_max(const struct followed *e)
 {
-    int32_t allowed = e->fetcher->broker->config->replica_fetch_max_bytes;
+    const struct fetcher *f = e->fetcher;
+    int32_t allowed =
+        catches_up(e) ? f->catch_up.partition_bytes_max : f->broker->config->replica_fetch_max_bytes;
     return list_is_linked(&e->throttle_link) && e->granted_bytes < allowed ? e->granted_bytes : allowed;
 }
 

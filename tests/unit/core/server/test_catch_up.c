@@ -13,12 +13,18 @@
 #define BATCHES_PER_MIB 64
 #define MIN_ISR "min.insync.replicas"
 #define THROTTLED "leader.replication.throttled.replicas"
+#define SETTINGS "kraft.demotion.mode=advise"
+
+static void begin_with(struct nodes *n, const char *settings)
+{
+    nodes_init(n, 1, 1, 3, false, settings);
+    nodes_start_all(n);
+    assert_true(nodes_wait_running(n, LONG_MS));
+}
 
 static void begin(struct nodes *n)
 {
-    nodes_init(n, 1, 1, 3, false, "kraft.demotion.mode=advise");
-    nodes_start_all(n);
-    assert_true(nodes_wait_running(n, LONG_MS));
+    begin_with(n, SETTINGS);
 }
 
 // Its first record shows every replica how large they are.
@@ -199,6 +205,52 @@ static void a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link(voi
     nodes_free(&n);
 }
 
+// The writes to "small" are late for a reason of their own, so the catch-up yields in vain.
+static void a_distant_catch_up_that_yields_keeps_much_of_its_rate(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    struct world_host *returning = nodes_get(&n, 13)->host;
+    create(&n, "bulk", ON(11, 13), NULL, NULL);
+    create(&n, "small", ON(12, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "bulk", 12);
+    world_set_link_us(n.world, nodes_get(&n, 11)->host, returning, 150000, 150000);
+    world_set_link_us(n.world, nodes_get(&n, 12)->host, returning, 0, 200000);
+    start_on_narrow_link(&n);
+    mono_us began = world_now(n.world);
+    while (!is_in_sync(&n, "bulk", 13) && world_now(n.world) < began + 1000ULL * LONG_MS) {
+        produce(nodes_get(&n, 12), "small", -1, 10);
+        world_run(n.world, 37);
+    }
+    assert_true(is_in_sync(&n, "bulk", 13));
+    nodes_free(&n);
+}
+
+// The limit allows each of the four partitions four batches in a round trip of 100 ms.
+static void the_first_partition_gets_what_the_fetch_limit_allows_all_and_no_more(void **state)
+{
+    struct nodes n;
+    begin_with(&n, SETTINGS "\nreplica.fetch.max.bytes=66000");
+    const char *moved[] = {"a", "b", "c"};
+    create(&n, "short", ON(11, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "short", 10);
+    for (size_t i = 0; i < sizeof moved / sizeof *moved; i++) {
+        create(&n, moved[i], ON(11), NULL, NULL);
+        fill(&n, 11, moved[i], 2);
+        reassign(&n, moved[i], ON(11, 13));
+    }
+    world_set_link_us(n.world, nodes_get(&n, 11)->host, nodes_get(&n, 13)->host, 100000, 100000);
+    node_start(nodes_get(&n, 13));
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    world_run(n.world, 1000);
+    log_offset before = batches_on(&n, 13, "short");
+    world_run(n.world, 1000);
+    assert_in_range(batches_on(&n, 13, "short") - before, 100, 160);
+    nodes_free(&n);
+}
+
 TEST_GROUP("catch_up")
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +258,8 @@ TEST_GROUP("catch_up")
         cmocka_unit_test(lost_redundancy_comes_before_a_move_from_any_leader),
         cmocka_unit_test(a_throttled_partition_in_greater_need_holds_up_no_other),
         cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
-        cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link)};
+        cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link),
+        cmocka_unit_test(a_distant_catch_up_that_yields_keeps_much_of_its_rate),
+        cmocka_unit_test(the_first_partition_gets_what_the_fetch_limit_allows_all_and_no_more)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
