@@ -34,7 +34,7 @@
 
 #define LATE_US 50000      // beyond the fetch's wait and two round trips
 #define WATCH_US 1000000   // after a catch-up's response, a late fetch may be its fault
-#define HALVING_US 3000000 // for which each late fetch halves the responses
+#define HALVING_US 3000000 // for which each late fetch halves the time of a response
 #define HALVINGS_MAX 3
 
 // ---- the size of a response ----
@@ -46,18 +46,23 @@ static unsigned halvings(const struct fetcher *f)
     return count < HALVINGS_MAX ? (unsigned)count : HALVINGS_MAX;
 }
 
-// The round trips are not halved: on a distant link that would leave next to nothing, and free no queue.
+// In-sync fetches also come late for reasons of their own, such as a busy machine. Halving the bytes would
+// then slow a copy on a fast or a distant link to an eighth, and free no queue. So what is halved is the time
+// that a response may take beyond its round trips.
+static mono_us response_us_max(const struct fetcher *f)
+{
+    return (RESPONSE_US_MAX >> halvings(f)) + 2 * fetcher__round_trip_of_set(f);
+}
+
 static int32_t response_bytes(const struct fetcher *f)
 {
     unsigned halved = halvings(f);
-    bool idle = halved == 0 && node_now(f->loop) >= f->home->data->awaited_at + IDLE_US;
-    uint64_t bytes = (f->round_trip * BYTES_PER_US) >> halved,
-             least = idle ? BYTES_IDLE : BYTES_MIN >> halved;
-    mono_us timely_us = (RESPONSE_US_MAX >> halved) + 2 * fetcher__round_trip_of_set(f);
-    uint64_t timely = f->catch_up.bytes_per_ms * timely_us / 1000;
+    uint64_t usual = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US ? BYTES_IDLE : BYTES_MIN;
+    uint64_t bytes = f->round_trip * BYTES_PER_US > usual ? f->round_trip * BYTES_PER_US : usual;
+    uint64_t timely = f->catch_up.bytes_per_ms * response_us_max(f) / 1000;
+    uint64_t least = halved > 0 ? (uint64_t)BYTES_MIN >> halved : usual;
     if (f->catch_up.bytes_per_ms > 0 && bytes > timely)
-        bytes = timely;
-    bytes = bytes > least ? bytes : least;
+        bytes = timely > least ? timely : least;
     int32_t allowed = f->broker->config->replica_fetch_response_max_bytes;
     return bytes < (uint64_t)allowed ? (int32_t)bytes : allowed;
 }
@@ -216,7 +221,8 @@ static void review_catch_up(struct fetcher *f, mono_us took, size_t bytes)
     c->rest.fire = rest_cb;
     // A response has at least one batch, so with large ones only a rest frees the link for in-sync
     // partitions. A partition that refuses writes does not rest for those that are only slow.
-    bool is_oversized = halvings(f) == HALVINGS_MAX && bytes / 2 > (size_t)c->bytes_max;
+    bool is_oversized =
+        halvings(f) == HALVINGS_MAX && bytes / 2 > (size_t)c->bytes_max && took > response_us_max(f);
     if (!give_way(f) && is_oversized && c->need != NEED_MIN_ISR)
         (void)rest_until(f, end_of_rest(f, took));
 }

@@ -227,6 +227,26 @@ static void a_distant_catch_up_that_yields_keeps_much_of_its_rate(void **state)
     nodes_free(&n);
 }
 
+// It still yields when its link is fast again, but no response is long enough to delay anybody.
+static void a_catch_up_that_yields_keeps_its_rate_on_a_fast_link(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    struct world_host *returning = nodes_get(&n, 13)->host;
+    create(&n, "bulk", ON(11, 13), NULL, NULL);
+    create(&n, "small", ON(12, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "bulk", 20);
+    world_set_link_us(n.world, nodes_get(&n, 11)->host, returning, 2000, 2000);
+    world_set_link_us(n.world, nodes_get(&n, 12)->host, returning, 0, 200000);
+    start_on_narrow_link(&n);
+    for (mono_us until = world_now(n.world) + 6000000; world_now(n.world) < until; world_run(n.world, 37))
+        produce(nodes_get(&n, 12), "small", -1, 10);
+    world_host_set_link_rates(returning, 0, 0);
+    assert_in_range(ms_until_in_sync(&n, "bulk"), 0, 250); // responses of an eighth would need 450 ms
+    nodes_free(&n);
+}
+
 // The limit allows each of the four partitions four batches in a round trip of 100 ms.
 static void the_first_partition_gets_what_the_fetch_limit_allows_all_and_no_more(void **state)
 {
@@ -260,6 +280,7 @@ TEST_GROUP("catch_up")
         cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
         cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link),
         cmocka_unit_test(a_distant_catch_up_that_yields_keeps_much_of_its_rate),
+        cmocka_unit_test(a_catch_up_that_yields_keeps_its_rate_on_a_fast_link),
         cmocka_unit_test(the_first_partition_gets_what_the_fetch_limit_allows_all_and_no_more)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
