@@ -14,7 +14,8 @@
 #include "core/config/store_config.h"
 #include "core/config/variables.h"
 
-#define SILENCE_MS_MIN 50 // below it, ordinary scheduling delays look like failures
+#define SILENCE_MS_MIN 50   // below it, ordinary scheduling delays look like failures
+#define PAUSE_GRACE_MS 1650 // after an unanswered probe and a roll call, that makes just over two seconds
 
 struct slice config__text(const struct server_config *c, const char *name)
 {
@@ -425,6 +426,8 @@ static void make_quick_paths(struct server_config *c)
     c->silence_ms = (uint32_t)config__long(c, "kraft.failover.silence.ms");
     c->quick_isr_ms = quick_path_ms(c, "replica.lag.time.max.ms");
     c->quick_fencing_ms = quick_path_ms(c, "broker.session.timeout.ms");
+    // Whoever sets the key has chosen how soon leaders move.
+    c->pause_grace_ms = config__given(c, "kraft.failover.silence.ms") ? 0 : PAUSE_GRACE_MS;
     if (quick_path_ms(c, "controller.quorum.fetch.timeout.ms") > 0) {
         c->quick_election_ms = quick_path_ms(c, "controller.quorum.election.timeout.ms");
     }

@@ -66,6 +66,9 @@ struct server_config {
 
     const char *initial_autopilot_mode; // kraft.autopilot.initial.mode
 
+    // How much longer a silent broker keeps its leaders than `quick_fencing_ms` alone would let it.
+    uint32_t pause_grace_ms;
+
     // Silent failures. The last three are `silence_ms`, or 0 where that quick path is off.
     uint32_t silence_ms;        // kraft.failover.silence.ms; 0 = no failure detector
     uint32_t quick_isr_ms;      // ISR removal; goes with replica.lag.time.max.ms

@@ -12,10 +12,12 @@ struct attendee {
     struct uuid incarnation; // of its broker
     mono_us answered;        // when it last did
     mono_us asked;           // start of the wait for an answer, if `waiting`
+    mono_us owed;            // the same, but no heartbeat restarts it
     mono_us polled;          // time of the last poll
     bool waiting;            // a question is open
     bool missing;            // and has been for a whole timeout
     bool heard;              // in another way since its last answer
+    bool hung_up;            // since then
 };
 
 void roll_call_init(struct roll_call *r)
@@ -69,6 +71,19 @@ void roll_call_heard(struct roll_call *r, node_id id, mono_us now)
     }
 }
 
+void roll_call_hung_up(struct roll_call *r, node_id id)
+{
+    struct attendee *a = hmap_get_u64(&r->nodes, (uint32_t)id);
+    if (a)
+        a->hung_up = true;
+}
+
+bool roll_call_may_be_paused(const struct roll_call *r, node_id id, uint32_t pause_ms, mono_us now)
+{
+    const struct attendee *a = hmap_get_u64(&r->nodes, (uint32_t)id);
+    return a && !a->hung_up && now - a->owed < (mono_us)pause_ms * 1000;
+}
+
 struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const struct uuid *incarnation,
                                        uint32_t timeout_ms, mono_us now)
 {
@@ -84,7 +99,7 @@ struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const st
     if (pause > VERDICT_TIMEOUTS * timeout)
         a->missing = false;
     if (ask || (paused && !a->missing))
-        a->asked = now;
+        a->asked = a->owed = now;
     a->waiting |= ask;
     a->missing |= a->waiting && now - a->asked >= timeout;
     if (a->missing && !paused) // after a pause, its answer may still be unread

@@ -40,8 +40,13 @@ void roll_call_answered(struct roll_call *r, node_id id, struct uuid incarnation
 // receives nothing can still send one. The second shows that it got the response, so the fault is in the roll
 // call's own connection, and the node does not take part until it answers again.
 void roll_call_heard(struct roll_call *r, node_id id, mono_us now);
+// The connection on which the node waited for the next question has closed.
+void roll_call_hung_up(struct roll_call *r, node_id id);
 // `incarnation`: the broker process that is meant; NULL for whatever runs on that node.
 struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const struct uuid *incarnation,
                                        uint32_t timeout_ms, mono_us now);
+// Whether a missing node may only stand still for a moment: it has not hung up, and has owed its answer for
+// less than `pause_ms`.
+bool roll_call_may_be_paused(const struct roll_call *r, node_id id, uint32_t pause_ms, mono_us now);
 
 #endif

@@ -39,6 +39,7 @@ struct controller_session {
     struct pace pace;
 
     enum attendance attendance;                   // at the last roll call
+    bool may_be_paused;                           // it is missing, but see roll_call_may_be_paused
     broker_id missed[SESSION_MISSED_MAX];         // brokers that its last heartbeat named as silent, sorted
     uint32_t missed_count;                        // of them
     struct uuid full_dirs[SESSION_FULL_DIRS_MAX]; // in its last heartbeat

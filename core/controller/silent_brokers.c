@@ -6,6 +6,7 @@
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/loss/lost_logs.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 #include "core/protocol/kraft_tags.h"
 
@@ -135,6 +136,24 @@ static bool is_needed(struct controller *c, broker_id id, struct broker_list res
     return false;
 }
 
+// A leader removes a silent follower itself, but not its last one (core/replica/isr_removal.h).
+static void remove_last_follower(struct controller *c, broker_id id, struct broker_list responsive,
+                                 struct record_list *records)
+{
+    struct image_walk w = {0};
+    while (records->count + 1 < CONTROLLER_RECORDS_MAX && image_walk_next(c->image, IMAGE_SET_ISR, id, &w)) {
+        const struct image_partition *p = w.partition;
+        if (p->isr_count != 2 || p->leader == id || p->leader == LEADER_NONE ||
+            min_isr_effective_of(c->image, p, controller__min_isr(c, w.topic)) > 1)
+            continue;
+        struct partition_change change;
+        partition_change__init(&change, c, w.topic, w.index, p);
+        partition_change__retire(&change, id, false);
+        if (has_successor(&change, responsive))
+            (void)partition_change__finish(&change, records);
+    }
+}
+
 void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
                                     struct record_list *records)
 {
@@ -144,6 +163,10 @@ void controller_fence_silent_broker(struct controller *c, broker_id id, broker_e
     struct census census = take_census(c);
     if (2 * census.responsive.count < census.members)
         return;
+    if (session_of(c, b)->may_be_paused) {
+        remove_last_follower(c, id, census.responsive, records);
+        return;
+    }
     // The verdict is stored first if the rest takes several batches, whose pauses would restart the roll
     // call.
     if (image_set_count(c->image, IMAGE_SET_ISR, id) + 1 >= CONTROLLER_RECORDS_MAX &&

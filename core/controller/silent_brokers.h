@@ -2,11 +2,14 @@
 // Fences a silent broker before its session expires.
 //
 // A broker is silent if it is missing at this controller's roll call, and a broker that is present, on
-// another node than this controller, names it in its heartbeats. Two limits keep a wrong verdict cheap:
+// another node than this controller, names it in its heartbeats. Three limits keep a wrong verdict cheap:
 //  - Nothing happens unless at least half of the brokers are responsive.
+//  - A broker that may only be paused keeps its leaders, and takes no ISR below its minimum. Its clients wait
+//    for their requests whoever leads. If it woke up deposed, it would append the requests in its sockets and
+//    truncate them, which loses those with acks=0 and has the others sent again, out of order.
 //  - The broker leaves only the ISRs that have a responsive member which can lead. While it is in any other,
 //    it stays unfenced, and its session decides.
-// The caller keeps `attendance` in the sessions current.
+// The caller keeps `attendance` and `may_be_paused` in the sessions current.
 #ifndef KRAFT_CONTROLLER_SILENT_BROKERS_H
 #define KRAFT_CONTROLLER_SILENT_BROKERS_H
 

@@ -12,6 +12,14 @@ static void enter(struct isolation *i, enum isolation_phase phase, mono_us now)
     i->since = now;
 }
 
+// Clients that are sent away earlier find no other leader, and a cut that heals in time need not cost them
+// their connections. A grace covers the change of controller, so only the roll call adds to it.
+static mono_us doubt_us(const struct isolation *i)
+{
+    mono_us quick = DOUBT_PERIODS * i->period, with_grace = i->period + i->grace;
+    return quick > with_grace ? quick : with_grace;
+}
+
 void isolation_step(struct isolation *i, bool replicas_silent, mono_us now)
 {
     bool paused = now > i->stepped + PAUSE_PERIODS * i->period;
@@ -24,7 +32,7 @@ void isolation_step(struct isolation *i, bool replicas_silent, mono_us now)
     case ISOLATION_DOUBTING:
         if (!replicas_silent || paused)
             enter(i, replicas_silent ? ISOLATION_DOUBTING : ISOLATION_CONNECTED, now);
-        else if (now >= i->since + DOUBT_PERIODS * i->period)
+        else if (now >= i->since + doubt_us(i))
             enter(i, ISOLATION_TURNING_AWAY, now);
         break;
     case ISOLATION_TURNING_AWAY:

@@ -2,7 +2,7 @@
 // Decides when a broker that is cut off from the cluster sends its clients away, and for how long.
 //
 //   CONNECTED    --all other replicas of its partitions are silent--> DOUBTING: it asks the controller
-//   DOUBTING     --no answer for three periods--> TURNING_AWAY: it closes and refuses connections
+//   DOUBTING     --no answer until the leaders have moved--> TURNING_AWAY: it closes and refuses connections
 //   TURNING_AWAY --eight periods--> ALONE: it may be the last survivor, and serves what it can
 //   any phase    --another node is heard--> CONNECTED
 //
@@ -17,6 +17,7 @@ enum isolation_phase { ISOLATION_CONNECTED, ISOLATION_DOUBTING, ISOLATION_TURNIN
 struct isolation {
     enum isolation_phase phase; // see above
     mono_us period;             // kraft.failover.silence.ms, in microseconds
+    mono_us grace;              // for which a silent broker keeps its leaders, on top of the periods
     mono_us since;              // start of the phase
     mono_us stepped;            // last step; a long gap is a pause of this node
 };

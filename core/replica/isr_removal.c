@@ -8,7 +8,9 @@
 
 #define QUICK_ISR_MIN 2 // a leader that is wrong about its followers must not end up with the only copy
 #define REJOIN_DOUBLINGS_MAX 7 // 32 s by default
-#define FORGIVE_US 30000000    // each such time without a removal halves the next wait
+// A removal costs the producers about a period. That is worth a short ISR only if it comes again and again,
+// so each such time without one halves the next wait.
+#define FORGIVE_PERIODS 8
 
 const char *isr_removal_reason_name(enum isr_removal_reason reason)
 {
@@ -119,11 +121,11 @@ int32_t isr_without_demoted(const struct partition_state *s, broker_id *out)
     return left;
 }
 
-void rejoin_backoff_removed(struct rejoin_backoff *b, mono_us now)
+void rejoin_backoff_removed(struct rejoin_backoff *b, uint32_t period_ms, mono_us now)
 {
     if (b->pending)
         return;
-    uint64_t forgiven = now > b->until ? (uint64_t)(now - b->until) / FORGIVE_US : 0;
+    uint64_t forgiven = now > b->until ? (now - b->until) / ((mono_us)period_ms * 1000 * FORGIVE_PERIODS) : 0;
     b->removals = forgiven < b->removals ? b->removals - (uint32_t)forgiven : 0;
     if (b->removals <= REJOIN_DOUBLINGS_MAX)
         b->removals++;

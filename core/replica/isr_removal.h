@@ -49,7 +49,7 @@ struct rejoin_backoff {
     mono_us until;     // end of the last wait
 };
 // Counts a removal for silence. Those of one silence count once.
-void rejoin_backoff_removed(struct rejoin_backoff *b, mono_us now);
+void rejoin_backoff_removed(struct rejoin_backoff *b, uint32_t period_ms, mono_us now);
 // The follower shows signs of life: a pending wait begins, of one period after the first removal.
 void rejoin_backoff_returned(struct rejoin_backoff *b, uint32_t period_ms, mono_us now);
 static inline bool rejoin_backoff_bars(const struct rejoin_backoff *b, mono_us now)

@@ -3,6 +3,8 @@
 #include "core/server/liveness/failure_detector.h"
 #include "core/server/server_priv.h"
 
+#define HOLD_AHEAD_MS 150 // of the grace's end, so that the hold covers a client's timeout of two seconds
+
 // Metadata responses avoid a broker that is about to be fenced, because it is silent or its process has died.
 static void note_presence(void *server, broker_id id, bool present)
 {
@@ -10,6 +12,13 @@ static void note_presence(void *server, broker_id id, bool present)
     struct presence p = {
         .id = id, .state = present ? PRESENCE_REACHED : PRESENCE_BROKEN, .since = node_now(s->broker_loop)};
     suspects_note(&s->suspects, &p);
+}
+
+static void note_silence(struct server *s, broker_id id)
+{
+    uint32_t grace_ms = s->config->pause_grace_ms;
+    suspects_note_silence(&s->suspects, id, grace_ms > HOLD_AHEAD_MS ? grace_ms - HOLD_AHEAD_MS : 0,
+                          node_now(s->broker_loop));
 }
 
 static enum broker_link link_of(enum peer_state state)
@@ -42,8 +51,10 @@ static void peers_changed(void *data, broker_id id, enum peer_state state)
     if (s->config->quick_isr_ms > 0)
         isr_proposals_review(s->proposals);
     if (s->config->quick_fencing_ms > 0) {
-        if (state == PEER_SILENT || state == PEER_ALIVE)
-            note_presence(s, id, state == PEER_ALIVE);
+        if (state == PEER_SILENT)
+            note_silence(s, id);
+        else if (state == PEER_ALIVE)
+            note_presence(s, id, true);
         server_isolation_note(s->isolation, state);
     }
 }

@@ -181,6 +181,7 @@ struct server_isolation *server_isolation_start(struct server *s)
     *w = (struct server_isolation){
         .server = s,
         .state.period = (mono_us)s->config->quick_fencing_ms * 1000,
+        .state.grace = (mono_us)s->config->pause_grace_ms * 1000,
         .timer.fire = step_cb,
         .question = {.api = KP_API_API_VERSIONS, .encode = encode_question, .answer = answer_cb},
         .confirm.run = confirm_cb,

@@ -131,7 +131,7 @@ def wait_until_quiet(nodes: list[kraft.Node]) -> None:
 
 def time_to_fence(topics: int) -> float:
     with kraft.Cluster() as cluster:
-        controllers, nodes = large.start(cluster, 1, 12)
+        controllers, nodes = large.start(cluster, 1, 12, {'kraft.failover.silence.ms': 250})  # the default's wait would hide the growth
         large.create_topics(controllers, range(topics), TOPIC_PARTITIONS)
         wait_until_quiet(cluster.nodes)
         time.sleep(20)  # the patience of the probes has grown under that load

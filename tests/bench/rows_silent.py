@@ -63,10 +63,10 @@ Failure = namedtuple('Failure', 'cause leads is_controller figure floor goal')
 FAILURES = {
     **{f'N1{c.__name__[0]}': Failure(c, False, False, 'pause_s', 1, 0.3) for c in (unplug, freeze, cut)},
     **{f'N2{c.__name__[0]}': Failure(c, False, True, 'pause_s', 2, 1) for c in (unplug, freeze, cut)},
-    'N3': Failure(unplug, True, False, 'successor_s', 2, 1),
-    'N3a': Failure(unplug, True, True, 'successor_s', 2, 1),
-    'N4': Failure(isolate, True, False, 'pause_s', 3, 1.5),
-    'N4a': Failure(isolate, True, True, 'pause_s', 3, 1.5),
+    'N3': Failure(unplug, True, False, 'successor_s', 3, 2.5),
+    'N3a': Failure(unplug, True, True, 'successor_s', 3, 2.5),
+    'N4': Failure(isolate, True, False, 'pause_s', 4, 3),
+    'N4a': Failure(isolate, True, True, 'pause_s', 4, 3),
     'N5': Failure(unplug, True, False, 'pause_s', None, None),
     'N5d': Failure(unplug, True, False, 'pause_s', None, None),
 }

@@ -32,6 +32,19 @@ static void respond(struct controller_node *cn, struct request *rq, node_id send
     REQUEST_REPLY(rq, roll_call_response, &out);
 }
 
+// The newest: an older one may be on a connection that is dead.
+static struct held_call *call_of(struct controller_node *cn, node_id id)
+{
+    struct held_call *found = NULL;
+    LIST_FOR_EACH(n, &cn->held_calls)
+    {
+        struct held_call *call = LIST_ENTRY(n, struct held_call, link);
+        if (call->sender == id)
+            found = call;
+    }
+    return found;
+}
+
 static void unhold(struct held_call *call, bool closed)
 {
     reach_asked(call->node->opts.reach, call->sender, call->answer, closed, node_now(call->node->opts.loop));
@@ -52,7 +65,10 @@ static void timer_cb(struct node_timer *t)
 
 static void cancel_cb(struct request *rq)
 {
-    unhold(rq->state, true);
+    struct held_call *call = rq->state;
+    unhold(call, true);
+    if (!call_of(call->node, call->sender))
+        roll_call_hung_up(&call->node->roll_call, call->sender);
     request_abandon(rq);
 }
 
@@ -109,19 +125,6 @@ void controller_roll_call_start(struct controller_node *cn)
     cn->reach_timer.fire = review_cb;
     if (cn->opts.config->silence_ms > 0)
         node_timer_start(cn->opts.loop, &cn->reach_timer, 0);
-}
-
-// The newest: an older one may be on a connection that is dead.
-static struct held_call *call_of(struct controller_node *cn, node_id id)
-{
-    struct held_call *found = NULL;
-    LIST_FOR_EACH(n, &cn->held_calls)
-    {
-        struct held_call *call = LIST_ENTRY(n, struct held_call, link);
-        if (call->sender == id)
-            found = call;
-    }
-    return found;
 }
 
 enum attendance controller_roll_call_poll(struct controller_node *cn, node_id id,

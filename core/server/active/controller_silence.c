@@ -2,6 +2,7 @@
 // Holds a roll call of the brokers for as long as one of them names another as silent, and queues the fencing
 // of those that it confirms. core/controller/silent_brokers.h has the rules.
 #include "core/base/mem.h"
+#include "core/config/server_config.h"
 #include "core/controller/silent_brokers.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/controller_roll_call.h"
@@ -79,16 +80,24 @@ static bool submit_batch(struct controller_node *cn, broker_id after)
     return records > 0;
 }
 
-static void take_attendance(struct controller_node *cn, bool suspected)
+static enum attendance call_broker(struct controller_node *cn, const struct image_broker *b)
 {
+    if (uuid_equal(b->incarnation, cn->opts.controller->local_broker))
+        return ATTENDANCE_PRESENT;
+    return controller_roll_call_poll(cn, b->id, &b->incarnation, cn->opts.quick_fencing_ms);
+}
+
+static void take_attendance(struct controller_node *cn, bool suspected, mono_us now)
+{
+    uint32_t pause_ms = cn->opts.quick_fencing_ms + cn->opts.config->pause_grace_ms;
     for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
-        enum attendance *attendance = &controller_session_of(&cn->sessions, b->id, b->epoch)->attendance;
-        if (!suspected || b->fenced)
-            *attendance = ATTENDANCE_UNKNOWN;
-        else if (uuid_equal(b->incarnation, cn->opts.controller->local_broker))
-            *attendance = ATTENDANCE_PRESENT;
-        else
-            *attendance = controller_roll_call_poll(cn, b->id, &b->incarnation, cn->opts.quick_fencing_ms);
+        struct controller_session *s = controller_session_of(&cn->sessions, b->id, b->epoch);
+        bool was_spared = s->may_be_paused;
+        s->attendance = suspected && !b->fenced ? call_broker(cn, b) : ATTENDANCE_UNKNOWN;
+        s->may_be_paused = s->attendance == ATTENDANCE_MISSING &&
+                           roll_call_may_be_paused(&cn->roll_call, b->id, pause_ms, now);
+        if (was_spared && !s->may_be_paused)
+            cn->silence_next = now;
     }
 }
 
@@ -101,7 +110,7 @@ static void poll_cb(struct node_timer *t)
     controller_node_context(cn, NULL, &c);
     c.image = cn->latest;
     bool suspected = silent_brokers_suspected(&c);
-    take_attendance(cn, suspected);
+    take_attendance(cn, suspected, c.now);
     if (!suspected)
         return;
     node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / ROLL_CALL_POLLS_PER_TIMEOUT);

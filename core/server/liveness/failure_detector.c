@@ -177,7 +177,7 @@ void failure_detector_removed(struct failure_detector *d, broker_id id)
     struct peer *p = lock_peer(d, id);
     if (!p)
         return;
-    rejoin_backoff_removed(&p->backoff, clock_of(d));
+    rejoin_backoff_removed(&p->backoff, d->opts.period_ms, clock_of(d));
     mutex_unlock(&d->lock);
 }
 

@@ -5,6 +5,8 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 
+#define CLOCK_SKEW_US 20000 // a loop reads the clock once a turn, so a reader's `now` may be behind
+
 void suspects_init(struct suspects *s, uint32_t hold_ms, uint32_t linger_ms)
 {
     *s = (struct suspects){.hold_ms = hold_ms, .linger_ms = linger_ms};
@@ -26,21 +28,35 @@ void suspects_fini(struct suspects *s)
     mutex_fini(&s->lock);
 }
 
+static void add(struct suspects *s, const struct presence *p, mono_us now)
+{
+    mono_us until = p->since + (mono_us)(s->hold_ms > s->linger_ms ? s->hold_ms : s->linger_ms) * 1000;
+    mutex_lock(&s->lock);
+    if (now >= atomic_load(&s->until))
+        forget_all(s);
+    mem_free(hmap_remove_u64(&s->lost, (uint32_t)p->id));
+    (void)hmap_put_u64(&s->lost, (uint32_t)p->id, mem_dup(p, sizeof *p));
+    if (until > atomic_load(&s->until))
+        atomic_store(&s->until, until);
+    mutex_unlock(&s->lock);
+}
+
 void suspects_note(void *suspects, const struct presence *p)
 {
     struct suspects *s = suspects;
-    mutex_lock(&s->lock);
     if (p->state == PRESENCE_BROKEN) {
-        if (p->since >= atomic_load(&s->until))
-            forget_all(s);
-        mem_free(hmap_remove_u64(&s->lost, (uint32_t)p->id));
-        (void)hmap_put_u64(&s->lost, (uint32_t)p->id, mem_dup(p, sizeof *p));
-        atomic_store(&s->until,
-                     p->since + (mono_us)(s->hold_ms > s->linger_ms ? s->hold_ms : s->linger_ms) * 1000);
+        add(s, p, p->since);
     } else if (p->state == PRESENCE_REACHED) {
+        mutex_lock(&s->lock);
         mem_free(hmap_remove_u64(&s->lost, (uint32_t)p->id));
+        mutex_unlock(&s->lock);
     }
-    mutex_unlock(&s->lock);
+}
+
+void suspects_note_silence(struct suspects *s, broker_id id, uint32_t wait_ms, mono_us now)
+{
+    add(s, &(struct presence){.id = id, .state = PRESENCE_BROKEN, .since = now + (mono_us)wait_ms * 1000},
+        now);
 }
 
 struct suspect suspects_find(struct suspects *s, mono_us now, broker_id id)
@@ -52,7 +68,8 @@ struct suspect suspects_find(struct suspects *s, mono_us now, broker_id id)
     const struct presence *entry = hmap_get_u64(&s->lost, (uint32_t)id);
     if (entry) {
         mono_us age_ms = now > entry->since ? (now - entry->since) / 1000 : 0;
-        found = (struct suspect){.hold = age_ms < s->hold_ms, .linger = age_ms < s->linger_ms};
+        bool has_begun = now + CLOCK_SKEW_US >= entry->since;
+        found = (struct suspect){.hold = has_begun && age_ms < s->hold_ms, .linger = age_ms < s->linger_ms};
     }
     mutex_unlock(&s->lock);
     return found;

@@ -12,6 +12,7 @@
 
 #define ABOUT(ms) ((ms)*3 / 2)
 #define RETRY_MS 200 // the wait before one retry is up to 120 ms, and before two at least 240
+#define NAMED_MS 2600 // half a second after the client has given up, on the settings of the manual
 #define HUNG_MS 5000 // for a disk that answers nothing at all
 
 #define AT(place) (1u << PLAN_CONTROLLER_##place)
@@ -78,10 +79,10 @@ const struct pause_promise pause_promises[] = {
     {"A follower is cut from the leader alone", "about 0.3 s", ABOUT(300), false, 0, ELSEWHERE, cut_follower},
     {"The active controller is cut from the leader alone", "about 1 s", ABOUT(1000), false, 0,
      AT(ON_FOLLOWER), cut_follower},
-    {"The leader is cut from the other nodes but not from clients", "about 1.1 s", ABOUT(1100), false, 0,
+    {"The leader is cut from the other nodes but not from clients", "about 2.3 s", ABOUT(2300), false, 0,
      ANYWHERE, cut_leader},
     {"The leader is silent", "[the client's request timeout](#client-settings-for-a-silent-leader)", RETRY_MS,
-     true, ABOUT(600), ANYWHERE, silent_leader},
+     true, NAMED_MS, ANYWHERE, silent_leader},
     {"A disk hangs", "5 to 30 s; the request timeout for a request that waits for the disk", ABOUT(HUNG_MS),
      false, 0, ANYWHERE, hung_disks},
     {"The leader's disk is full, or its followers cannot reach it", "about 1 s", ABOUT(1000), false, 0,

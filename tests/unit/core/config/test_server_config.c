@@ -317,6 +317,22 @@ static void a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set(void
     refused(COMBINED "kraft.failover.silence.ms=1\n", "write 50 or more");
 }
 
+static uint32_t grace_of(const char *file)
+{
+    struct server_config *c = make(file, NULL, NULL);
+    assert_non_null(c);
+    uint32_t ms = c->pause_grace_ms;
+    server_config_free(c);
+    return ms;
+}
+
+static void a_silence_that_is_set_gets_no_grace_on_top(void **state)
+{
+    assert_in_range(grace_of(COMBINED), 1500, 2000);
+    assert_int_equal(grace_of(COMBINED "kraft.failover.silence.ms=250\n"), 0);
+    assert_int_equal(grace_of(COMBINED "kraft.failover.silence.ms=3000\n"), 0);
+}
+
 TEST_GROUP("server_config")
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +352,7 @@ TEST_GROUP("server_config")
         cmocka_unit_test(the_hosts_of_a_mirror_may_have_ports),
         cmocka_unit_test(times_must_fit),
         cmocka_unit_test(a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set),
+        cmocka_unit_test(a_silence_that_is_set_gets_no_grace_on_top),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -107,6 +107,34 @@ static void a_verdict_outlasts_a_short_pause_but_not_a_long_one(void **state)
     assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
 }
 
+static uint32_t ms_until_no_pause(struct caller *c)
+{
+    uint32_t ms = 0;
+    for (; roll_call_may_be_paused(&c->table, 2, 2000, c->now); ms += POLL_MS)
+        (void)poll_after(c, POLL_MS);
+    return ms;
+}
+
+static void a_pause_counts_from_the_question_whatever_heartbeat_was_under_way(void **state)
+{
+    struct caller *c = *state;
+    (void)poll_after(c, 0);
+    assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
+    roll_call_heard(&c->table, 2, c->now);
+    assert_int_equal(ms_until_no_pause(c), 2000 - TIMEOUT_MS);
+}
+
+static void a_node_that_has_hung_up_is_not_paused_until_it_answers_again(void **state)
+{
+    struct caller *c = *state;
+    roll_call_hung_up(&c->table, 2);
+    (void)ms_until_missing(c);
+    assert_int_equal(ms_until_no_pause(c), 0);
+    roll_call_answered(&c->table, 2, uuid_number(2), c->now);
+    (void)poll_after(c, TIMEOUT_MS);
+    assert_int_equal(ms_until_no_pause(c), 2000);
+}
+
 static void only_the_process_that_has_answered_takes_part(void **state)
 {
     struct caller *c = *state;
@@ -227,6 +255,25 @@ static void a_broker_that_both_miss_is_fenced_and_may_return(void **state)
     (void)cluster_beat(k, 3, false, false);
     assert_int_equal(decide(k, 3), 0);
     assert_reason(k, 3, FENCE_NONE);
+}
+
+static void a_broker_that_may_be_paused_leaves_only_where_it_is_a_last_follower_to_spare(void **state)
+{
+    struct cluster *k = *state;
+    cluster_create_on(k, "leads-pair", (int32_t[]){3, 1}, 2);
+    cluster_create_on(k, "pair", (int32_t[]){1, 3}, 2);
+    cluster_create_on(k, "strict-pair", (int32_t[]){1, 3}, 2);
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "strict-pair", "min.insync.replicas", "2");
+    fall_silent(k, 3, 2);
+    struct controller_session *s = controller_session_of(&k->sessions, 3, image_broker(k->img, 3)->epoch);
+    s->may_be_paused = true;
+    assert_int_equal(decide(k, 3), 1);
+    assert_false(partition_in_isr(cluster_part(k, "pair", 0), 3));
+    assert_int_equal(decide(k, 3), 0);
+    assert_reason(k, 3, FENCE_NONE);
+    s->may_be_paused = false;
+    (void)decide(k, 3);
+    assert_reason(k, 3, FENCE_SILENT);
 }
 
 static void neither_the_controller_nor_a_witness_decides_alone(void **state)
@@ -362,8 +409,11 @@ TEST_GROUP("silent_brokers")
         R(a_paused_controller_waits_the_whole_timeout_again),
         R(a_verdict_outlasts_a_short_pause_but_not_a_long_one),
         R(only_the_process_that_has_answered_takes_part),
+        R(a_pause_counts_from_the_question_whatever_heartbeat_was_under_way),
+        R(a_node_that_has_hung_up_is_not_paused_until_it_answers_again),
         R(the_table_is_bounded_and_makes_room_again),
         T(a_broker_that_both_miss_is_fenced_and_may_return),
+        T(a_broker_that_may_be_paused_leaves_only_where_it_is_a_last_follower_to_spare),
         T(neither_the_controller_nor_a_witness_decides_alone),
         T(a_witness_must_be_present_and_on_another_node),
         T(most_brokers_are_never_fenced_together_or_one_by_one),

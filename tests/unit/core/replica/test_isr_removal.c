@@ -269,8 +269,8 @@ static void the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr(voi
 // Returns the wait in milliseconds, and lets it pass.
 static uint64_t flap(struct rejoin_backoff *b, mono_us *now)
 {
-    rejoin_backoff_removed(b, *now);
-    rejoin_backoff_removed(b, *now); // from another partition
+    rejoin_backoff_removed(b, PERIOD_MS, *now);
+    rejoin_backoff_removed(b, PERIOD_MS, *now); // from another partition
     *now += 90000000;
     assert_true(rejoin_backoff_bars(b, *now));
     rejoin_backoff_returned(b, PERIOD_MS, *now);
@@ -288,10 +288,11 @@ static void the_wait_doubles_up_to_a_limit_and_is_forgiven(void **state)
     for (uint64_t ms = PERIOD_MS; ms <= 32000; ms *= 2)
         assert_int_equal(flap(&b, &now), ms);
     assert_int_equal(flap(&b, &now), 32000);
-    now += 90000000;
+    now += 6000000;
     assert_int_equal(flap(&b, &now), 8000);
     now += 3600000000;
-    assert_int_equal(flap(&b, &now), PERIOD_MS);
+    for (int pause = 0; pause < 10; pause++, now += 2000000) // these are too rare to keep it out
+        assert_int_equal(flap(&b, &now), PERIOD_MS);
 }
 
 static void a_demoted_follower_leaves_only_an_isr_that_can_do_without_it(void **state)

@@ -342,6 +342,14 @@ static void a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients(vo
     assert_int_equal(after_periods(1, false), ISOLATION_CONNECTED);
 }
 
+static void clients_stay_for_as_long_as_the_broker_keeps_its_leaders(void **state)
+{
+    isolation.grace = 1650000;
+    assert_int_equal(after_periods(8, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
+    isolation.grace = 0;
+}
+
 static void a_paused_broker_begins_to_doubt_anew(void **state)
 {
     assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
@@ -380,6 +388,7 @@ TEST_GROUP("liveness")
         cmocka_unit_test_setup(a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients,
                                connect_peer),
         cmocka_unit_test_setup(a_paused_broker_begins_to_doubt_anew, connect_peer),
+        cmocka_unit_test_setup(clients_stay_for_as_long_as_the_broker_keeps_its_leaders, connect_peer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,6 +227,68 @@ static void metadata_is_held_only_once_when_no_election_follows(void **state)
     nodes_free(&n);
 }
 
+// A paused controller still takes itself for the active one.
+static bool is_fenced_for_its_neighbor(void *node)
+{
+    struct sim_node *s = node, *neighbor = &s->all->node[(s - s->all->node + 1) % s->all->count];
+    return image_broker(neighbor->server->published, s->id)->fenced;
+}
+
+static void a_silent_node_is_fenced_after_two_seconds_whatever_its_role(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 3, 1, true, NULL);
+    start_all(&n);
+    for (unsigned round = 0; round < 8; round++) {
+        struct sim_node *victim = round % 2 ? nodes_active(&n) : &n.node[round / 2];
+        mono_us before = world_now(n.world);
+        world_pause(victim->host);
+        assert_true(world_run_until(n.world, LONG_MS, is_fenced_for_its_neighbor, victim));
+        assert_in_range(world_now(n.world) - before, 2000000, 2500000);
+        world_resume(victim->host);
+        world_run(n.world, 5000 + (37 * round));
+    }
+    nodes_free(&n);
+}
+
+static void a_silence_that_is_set_decides_when_leaders_move(void **state)
+{
+    struct nodes n;
+    (void)start_with_topic(&n, "kraft.failover.silence.ms=250");
+    world_pause(nodes_get(&n, 11)->host);
+    assert_true(world_run_until(n.world, 900, is_fenced, nodes_get(&n, 11)));
+    nodes_free(&n);
+}
+
+static void a_death_is_no_pause_even_if_the_controller_cannot_dial_the_broker(void **state)
+{
+    struct nodes n;
+    (void)start_with_topic(&n, NULL);
+    struct sim_node *broker = nodes_get(&n, 11);
+    world_set_port(n.world, nodes_get(&n, 1)->host, broker->host, BROKER_PORT, WORLD_PORT_DROPS);
+    node_crash(broker, false);
+    assert_false(world_run_until(n.world, 200, is_fenced, broker));
+    assert_true(world_run_until(n.world, 700, is_fenced, broker));
+    nodes_free(&n);
+}
+
+// That is when a client on the manual's settings gives up its request and asks.
+static void metadata_waits_for_the_successor_of_a_silent_leader_only_after_two_seconds(void **state)
+{
+    struct nodes n;
+    struct sim_node *bystander = start_with_topic(&n, NULL);
+    mono_us before = world_now(n.world);
+    world_pause(nodes_get(&n, 11)->host);
+    world_run(n.world, 600);
+    assert_int_equal(leader_in(metadata(bystander, 1)), 11);
+    assert_in_range(world_now(n.world) - before, 600000, 650000);
+    world_run(n.world, 1400);
+    struct kp_metadata_response *late = metadata(bystander, 1);
+    assert_int_equal(leader_in(late), 12);
+    assert_int_equal(late->brokers_count, 3);
+    nodes_free(&n);
+}
+
 static void a_controlled_shutdown_hands_over_and_ends_without_a_successor_too(void **state)
 {
     struct nodes n;
@@ -326,6 +388,10 @@ TEST_GROUP("failover")
         cmocka_unit_test(the_first_metadata_after_a_kill_names_the_new_leader_and_lists_the_old),
         cmocka_unit_test(holding_and_lingering_can_be_turned_off),
         cmocka_unit_test(metadata_is_held_only_once_when_no_election_follows),
+        cmocka_unit_test(a_silent_node_is_fenced_after_two_seconds_whatever_its_role),
+        cmocka_unit_test(a_silence_that_is_set_decides_when_leaders_move),
+        cmocka_unit_test(a_death_is_no_pause_even_if_the_controller_cannot_dial_the_broker),
+        cmocka_unit_test(metadata_waits_for_the_successor_of_a_silent_leader_only_after_two_seconds),
         cmocka_unit_test(a_controlled_shutdown_hands_over_and_ends_without_a_successor_too),
         cmocka_unit_test(a_broker_serves_only_once_its_own_image_shows_it_unfenced),
         cmocka_unit_test(two_large_operations_on_a_full_disk_are_both_refused),
