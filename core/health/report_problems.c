@@ -31,12 +31,31 @@ struct broker_list voters_of_quorum(const struct kp_describe_quorum_response_par
     return voters;
 }
 
+// A leader whose own link or loop is slow gets every answer late, when its log has grown again. A person
+// would be sent to repair sound voters, so one that answers gets longer than one that does not.
+static void examine_voters(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
+                           time_ms now)
+{
+    int32_t lagging = 0;
+    for (int32_t i = 0; i < q->current_voters_count; i++)
+        lagging += q->current_voters[i].last_caught_up_timestamp < now - VOTER_BEHIND_MS;
+    for (int32_t i = 0; i < q->current_voters_count; i++) {
+        const struct kp_describe_quorum_response_replica_state *v = &q->current_voters[i];
+        bool answers = v->last_fetch_timestamp >= now - VOTER_BEHIND_MS;
+        if (v->last_caught_up_timestamp >= now - (answers ? VOTER_LAG_MS : VOTER_BEHIND_MS))
+            continue;
+        if (answers && 2 * lagging > q->current_voters_count)
+            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(v->replica_id),
+                         "so are most voters, so check the active controller %d first", q->leader_id);
+        else
+            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(v->replica_id), NULL);
+    }
+}
+
 void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
                         time_ms now, bool recovered)
 {
-    for (int32_t i = 0; i < q->current_voters_count; i++)
-        if (q->current_voters[i].last_caught_up_timestamp < now - VOTER_BEHIND_MS)
-            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(q->current_voters[i].replica_id), NULL);
+    examine_voters(list, q, now);
     if (q->current_voters_count >= VOTERS_FOR_A_FAILURE)
         return;
     // After a recovery this is an unfinished step. Otherwise it may be meant.

@@ -12,6 +12,7 @@
 #include "core/protocol/mirror_report.h"
 
 #define VOTER_BEHIND_MS 2000   // the default of controller.quorum.fetch.timeout.ms
+#define VOTER_LAG_MS 10000     // for one that answers; by then a leader that is slow has been found
 #define VOTERS_FOR_A_FAILURE 3 // fewer do not survive one
 #define UPLOAD_LATE_MS 900000  // as in the alert KraftTierUploadsLate
 

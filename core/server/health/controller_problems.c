@@ -8,6 +8,7 @@
 #include "core/controller/security/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
 #include "core/security/audit.h"
 #include "core/security/scram.h"
@@ -43,10 +44,19 @@ static struct broker_list examine_quorum(struct problems *list, struct controlle
     quorum_describe(controller_node_quorum(cn), d);
     struct kp_describe_quorum_response_partition_data state = {0};
     quorum_list_replicas(cn, d, list->arena, &state);
-    // A voter that answers a slow leader is behind through no fault of its own.
-    for (int32_t i = 0; i < state.current_voters_count && is_slow_itself(cn); i++)
-        state.current_voters[i].last_caught_up_timestamp = state.current_voters[i].last_fetch_timestamp;
-    problems_of_quorum(list, &state, node_wall(cn->opts.node), d->term >= FOUNDING_TERM_JUMP);
+    state.leader_id = d->leader;
+    time_ms now = node_wall(cn->opts.node);
+    time_ms elected = now - (time_ms)((node_clock(cn->opts.node) - cn->sessions.started) / 1000);
+    // A voter is behind through no fault of its own if it answers a slow leader, or has yet to answer a new
+    // one.
+    for (int32_t i = 0; i < state.current_voters_count; i++) {
+        struct kp_describe_quorum_response_replica_state *v = &state.current_voters[i];
+        if (is_slow_itself(cn))
+            v->last_caught_up_timestamp = v->last_fetch_timestamp;
+        if (v->last_caught_up_timestamp < elected && !kp_tag_has(&v->unknown_tags, KP_TAG_VOTER_AWAY))
+            v->last_caught_up_timestamp = elected;
+    }
+    problems_of_quorum(list, &state, now, d->term >= FOUNDING_TERM_JUMP);
     return voters_of_quorum(&state, list->arena);
 }
 

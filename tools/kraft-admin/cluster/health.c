@@ -115,7 +115,8 @@ static bool check_quorum(struct health *h)
     if (is_full)
         problems_add(&h->found, PROBLEM_METADATA_DISK_FULL, OF_NODE(quorum.leader), NULL);
     for (int32_t i = 0; i < quorum.voters.count; i++)
-        if (!broker_list_has(quorum.caught_up, quorum.voters.ids[i]))
+        if (!broker_list_has(quorum.caught_up, quorum.voters.ids[i]) &&
+            !broker_list_has(quorum.lagging, quorum.voters.ids[i]))
             problems_add(&h->found, PROBLEM_VOTER_BEHIND, OF_NODE(quorum.voters.ids[i]), NULL);
     // After a recovery this is an unfinished step. Otherwise it may be meant.
     bool recovered = quorum.epoch >= FOUNDING_TERM_JUMP;

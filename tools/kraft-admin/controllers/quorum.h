@@ -22,6 +22,8 @@ struct quorum_health {
     node_id idle_controller;      // one that runs as an observer; -1 none
     int32_t silent;               // voters that had been silent for too long to wait for them
     int32_t away;                 // further ones that the leader does not expect to answer soon
+    struct broker_list
+        lagging; // further ones that answered during the check, and were caught up not long ago
 };
 
 // These return ADMIN_OK, or an exit code after printing the error.

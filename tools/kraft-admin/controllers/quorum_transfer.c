@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which voters are caught up; kraft-admin quorum transfer.
+#include "core/health/report_problems.h"
 #include "core/protocol/gen/transfer_quorum_leader_request.h"
 #include "core/protocol/gen/transfer_quorum_leader_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -28,7 +29,8 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
                                   broker_list_create(&a->arena, s->observers_count),
                                   -1,
                                   0,
-                                  0};
+                                  0,
+                                  broker_list_create(&a->arena, s->current_voters_count)};
     for (int32_t i = 0; *since < 0 && i < s->current_voters_count; i++)
         if (s->current_voters[i].replica_id == s->leader_id)
             *since = s->current_voters[i].last_caught_up_timestamp;
@@ -41,6 +43,9 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
             out->silent++;
         else if (kp_tag_has(&voter->unknown_tags, KP_TAG_VOTER_AWAY))
             out->away++;
+        else if (*since >= 0 && voter->last_fetch_timestamp >= *since &&
+                 voter->last_caught_up_timestamp >= *since - VOTER_LAG_MS)
+            out->lagging.ids[out->lagging.count++] = voter->replica_id;
     }
     for (const replica_state *o = s->observers; o < s->observers + s->observers_count; o++) {
         out->observers.ids[out->observers.count++] = o->replica_id;

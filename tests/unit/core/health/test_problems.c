@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/health/problems_wire.h"
+#include "core/health/report_problems.h"
 #include "tests/unit/test_group.h"
 
 static struct arena arena;
@@ -112,6 +113,42 @@ static void a_problem_of_a_newer_node_keeps_its_words_and_is_critical_if_in_doub
     assert_string_equal(finding_next_step(list.first, &arena), "replace it");
 }
 
+// Voter 1 leads, and the two others last had its whole log that long ago.
+static void examine_voters(time_ms second_ms, time_ms third_ms, bool third_answers)
+{
+    const time_ms now = 1000000;
+    struct kp_describe_quorum_response_replica_state voters[] = {
+        {.replica_id = 1, .last_caught_up_timestamp = now},
+        {.replica_id = 2, .last_caught_up_timestamp = now - second_ms},
+        {.replica_id = 3, .last_caught_up_timestamp = now - third_ms}};
+    for (int i = 0; i < 3; i++)
+        voters[i].last_fetch_timestamp = i < 2 || third_answers ? now : voters[i].last_caught_up_timestamp;
+    const struct kp_describe_quorum_response_partition_data q = {
+        .leader_id = 1, .current_voters = voters, .current_voters_count = 3};
+    list.first = NULL;
+    problems_of_quorum(&list, &q, now, false);
+}
+
+static void assert_only_the_third_is_behind(void)
+{
+    assert_string_equal(finding_message(list.first, &arena), "voter 3 is down or behind");
+    assert_null(list.first->next);
+}
+
+static void voters_that_answer_are_not_blamed_for_a_slow_leader(void **state)
+{
+    examine_voters(100, 2500, false);
+    assert_only_the_third_is_behind();
+    examine_voters(100, 2500, true);
+    assert_null(list.first);
+    examine_voters(3000, 9000, true);
+    assert_null(list.first);
+    examine_voters(100, 11000, true);
+    assert_only_the_third_is_behind();
+    examine_voters(11000, 11000, true);
+    assert_non_null(strstr(finding_message(list.first, &arena), "check the active controller 1"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 TEST_GROUP("problems")
@@ -119,6 +156,7 @@ TEST_GROUP("problems")
     const struct CMUnitTest tests[] = {
         TEST(the_table_is_sorted_by_severity_and_has_each_code_once),
         TEST(the_worst_comes_first),
+        TEST(voters_that_answer_are_not_blamed_for_a_slow_leader),
         TEST(partitions_are_counted_and_the_first_ones_named),
         TEST(too_many_findings_are_still_counted_and_hide_no_other_problem),
         TEST(a_detail_stays_text_on_one_line),
