@@ -38,18 +38,19 @@
 #define RAFT_READ_BYTES_MAX (1u << 20) // read and checked at once for an observer: a heartbeat waits for it
 #define RAFT_ROLL_AT_SNAPSHOT_BYTES                                                                          \
     (1u << 20) // an active segment above this is rolled when a snapshot was made, so that it can be pruned
-#define RAFT_TAKE_OVER_RETRY_MS 5   // pause between attempts to stand at once
-#define RAFT_TAKE_OVER_RANK_MS 50   // head start of each rank before the next one
-#define RAFT_TAKE_OVER_AGAIN_MS 300 // per rank, until a split vote is repeated
-#define RAFT_VOTE_MS_SLOW 100       // from here on, a candidate prepares for its victory
-#define RAFT_VOTE_MS_MAX 2500       // that an election allows for storing a vote
-#define RAFT_TAKE_OVER_TRIES 20     // attempts before the election timeout is left to do it
-#define RAFT_SILENCE_POLLS 10       // of the owner per `silence_ms`, while the leader sends nothing
-#define RAFT_SILENCE_POLLS_MAX 100  // in all; by then the election timeout has taken over
-#define RAFT_SILENCE_MUTE 3         // times `silence_ms` without answers, after which a leader sends again
-#define RAFT_SILENCE_ROUNDS 2       // early candidacies after a leader fell silent
-#define RAFT_SUCCESSOR_TICKS 3      // within which a successor must have answered the leader
-#define RAFT_HOLD_BACK_ELECTIONS 3  // election timeouts in which a better voter can win
+#define RAFT_TAKE_OVER_RETRY_MS 5    // pause between attempts to stand at once
+#define RAFT_TAKE_OVER_RANK_MS 50    // head start of each rank before the next one
+#define RAFT_TAKE_OVER_AGAIN_MS 300  // per rank, until a split vote is repeated
+#define RAFT_VOTE_MS_SLOW 100        // from here on, a candidate prepares for its victory
+#define RAFT_VOTE_MS_MAX 2500        // that an election allows for storing a vote
+#define RAFT_TAKE_OVER_TRIES 20      // attempts before the election timeout is left to do it
+#define RAFT_SILENCE_POLLS 10        // of the owner per `silence_ms`, while the leader sends nothing
+#define RAFT_SILENCE_POLLS_MAX 100   // in all; by then the election timeout has taken over
+#define RAFT_SILENCE_MUTE 3          // times `silence_ms` without answers, after which a leader sends again
+#define RAFT_SILENCE_ROUNDS 2        // early candidacies after a leader fell silent
+#define RAFT_SUCCESSOR_TICKS 3       // within which a successor must have answered the leader
+#define RAFT_TRANSFER_REMIND_TICKS 5 // half of a transfer's time
+#define RAFT_HOLD_BACK_ELECTIONS 3   // election timeouts in which a better voter can win
 #define RAFT_HAND_OVER_PAUSE_MS_MIN 2000  // between hand-overs for one fault, since each stops proposals
 #define RAFT_HAND_OVER_PAUSE_MS_MAX 60000 // the pauses double up to here
 #define RAFT_CUT_OFF_MS 50        // for a leader that closed its connection to be heard again, or a successor

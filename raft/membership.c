@@ -438,6 +438,7 @@ static int transfer_to(struct quorum *q, raft_id id)
     if (q->raft.transfer != NULL || raft_transferee(&q->raft) != 0)
         return ERR_BUSY;
     memset(&q->transfer, 0, sizeof q->transfer);
+    q->transfer_ticks = 0;
     quorum__enter(q);
     int rv = raft_transfer(&q->raft, &q->transfer, id, NULL);
     quorum__leave(q);

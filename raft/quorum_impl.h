@@ -258,6 +258,7 @@ struct quorum {
     raft_index heard_commit;       // its commit index
     raft_term loss_told;           // term whose leader was said to have lost what is committed; 0: none
     struct raft_transfer transfer; // memory of it
+    uint32_t transfer_ticks;       // since it began
     raft_id timeout_now_to;        // transferee that is told to stand once it has everything; 0: none
     struct node_timer takeover_timer;
     raft_id takeover_leader; // whose process died

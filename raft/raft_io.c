@@ -364,6 +364,15 @@ static bool has_everything(struct quorum *q, raft_id id)
     return raft_match_index(&q->raft, id, &match) == 0 && match == raft_last_index(&q->raft);
 }
 
+static void send_timeout_now(struct quorum *q, struct peer *p)
+{
+    struct raft_message m = {.type = RAFT_TIMEOUT_NOW};
+    m.timeout_now.term = q->raft.current_term;
+    m.timeout_now.last_log_index = raft_last_index(&q->raft);
+    m.timeout_now.last_log_term = (raft_term)mlog_last_epoch(q->log_store);
+    send_small(q, p, &m);
+}
+
 void quorum__timeout_now_settle(struct quorum *q)
 {
     raft_id id = q->timeout_now_to;
@@ -376,12 +385,19 @@ void quorum__timeout_now_settle(struct quorum *q)
     struct peer *p = transport_peer(q, id);
     if (!p || !has_everything(q, id))
         return;
-    struct raft_message m = {.type = RAFT_TIMEOUT_NOW};
-    m.timeout_now.term = q->raft.current_term;
-    m.timeout_now.last_log_index = raft_last_index(&q->raft);
-    m.timeout_now.last_log_term = (raft_term)mlog_last_epoch(q->log_store);
     q->timeout_now_to = 0;
-    send_small(q, p, &m);
+    send_timeout_now(q, p);
+}
+
+// A leader may be handing over because its own link is slow. If answers then take longer than a transfer may,
+// every transfer would time out. So in its second half each tick tells the transferee anyway, which knows
+// whether it has everything.
+static void remind_transferee(struct quorum *q)
+{
+    raft_id id = q->raft.state == RAFT_LEADER ? raft_transferee(&q->raft) : 0;
+    struct peer *p = id != 0 ? transport_peer(q, id) : NULL;
+    if (p && ++q->transfer_ticks >= RAFT_TRANSFER_REMIND_TICKS && transport_connected(p))
+        send_timeout_now(q, p);
 }
 
 static int io_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *m,
@@ -566,6 +582,7 @@ static void tick_fire(struct node_timer *t)
     if (q->closing && q->close_begun)
         return;
     returning_report(q);
+    remind_transferee(q);
     quorum__hand_over_tick(q);
     quorum__presence_tick(q);
     quorum__snapshot_poll(q);

@@ -175,7 +175,7 @@ BUGS = [
     Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'times.period_ms == 0 ||', 'true ||', HALF_WORKING),
     Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', SILENT_BROKERS),
     Bug('death-gets-the-grace-of-a-pause', 'core/controller/roll_call.c', '!a->hung_up &&', '', SILENT_BROKERS),
-    Bug('transfer-waits-for-a-late-answer', 'raft/raft_io.c', 'transport_connected(p) && !has_everything(q, id))', 'false)',
+    Bug('transfer-waits-for-a-late-answer', 'raft/raft_io.c', '++q->transfer_ticks >= RAFT_TRANSFER_REMIND_TICKS', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/controller-on-a-narrow-link.plan'),
     Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),
     Bug('full-leader-stays', 'core/controller/leader_fitness.c', '|| is_on_full_disk(session, self, p)', '', HALF_WORKING),

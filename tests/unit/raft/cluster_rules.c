@@ -255,12 +255,14 @@ static void check_sent(struct cluster *c, const struct server *s, struct slice b
 
 // ---- what is said
 // ------------------------------------------------------------------------------------------------------------
-// Who is told to stand has all that the leader has, or it would only wait for an election timeout.
+// Who is told to stand has all that the leader has, or it would only wait for an election timeout. A leader
+// that has waited half of that for the answer tells it again and again.
 static void check_timeout_now(const struct server *s, const struct server *to,
                               const struct raft_timeout_now *t)
 {
     const struct raft *r = to && to->q ? &to->q->raft : NULL;
-    if (r && r->current_term <= t->term && !r->snapshot.installing &&
+    bool is_reminder = s->q && s->q->transfer_ticks >= RAFT_TRANSFER_REMIND_TICKS;
+    if (r && !is_reminder && r->current_term <= t->term && !r->snapshot.installing &&
         r->last_stored < cluster_frame_index(to, t->last_log_index))
         cluster_fail("transferee-has-everything", "server %u tells %u to stand, which has %llu of %llu",
                      s->number, to->number, r->last_stored, t->last_log_index);
