@@ -53,11 +53,12 @@ static bool is_hand_over(const struct image_partition *p, const proposal *in, co
            isr->ids[0] != p->leader && partition_in_isr(p, isr->ids[0]);
 }
 
+// A stopping broker may stay in an ISR while a demoted replica joins it, but it neither joins nor takes over.
 static bool eligible(const struct controller *c, const struct image_partition *p, broker_id id,
-                     broker_epoch epoch)
+                     broker_epoch epoch, bool stays)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    return image_broker_active(b) && (epoch == -1 || epoch == b->epoch) &&
+    return b && (stays ? !b->fenced : image_broker_active(b)) && (epoch == -1 || epoch == b->epoch) &&
            image_broker_dir_online(b, partition_directory_of(p, id));
 }
 
@@ -93,7 +94,8 @@ static enum kafka_error judge(const struct controller *c, broker_id leader, cons
         (isr->count > 1 || p->recovery == RECOVERY_RECOVERED))
         return KE_INVALID_REQUEST;
     for (int32_t i = 0; i < isr->count; i++)
-        if (!eligible(c, p, isr->ids[i], isr->epochs[i]))
+        if (!eligible(c, p, isr->ids[i], isr->epochs[i],
+                      !is_hand_over(p, in, isr) && partition_in_isr(p, isr->ids[i])))
             return KE_INELIGIBLE_REPLICA;
     return KE_NONE;
 }

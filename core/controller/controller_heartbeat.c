@@ -7,16 +7,19 @@
 //          |  ^                wants fence, or silent                   |
 //          |  +---------------------------------------------------------+
 //          | wants to stop                       wants to stop, leads partitions
+//          |                                 or awaits a demoted replica|
 //          v                                                            v
 //     SHUTDOWN_NOW  <--------------------------------------  CONTROLLED_SHUTDOWN
-//       (fenced)      leads nothing, and every active broker has
-//                     replayed what moved its leaders
+//       (fenced)      leads and awaits nothing, and every active
+//                     broker has replayed what moved its leaders
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/demotion/demotions.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/silent_brokers.h"
+#include "core/controller/restart_risk.h"
+#include "core/metadata/min_isr.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
 
@@ -24,6 +27,9 @@
     4000 // further brokers wait for the next tick, so that a lost zone does not pause the loop
 
 #define TAKE_OVER_US 2000000 // for a stopping broker to learn of a hand-over to it
+#define REJOIN_US 5000000 // for a demoted replica that lags; half of the time that Docker allows for a stop
+#define SPARE_REJOIN_US                                                                                      \
+    20000000 // for one that can-restart counts on; a broker gives up its stop after a minute
 
 enum state { FENCED, UNFENCED, CONTROLLED_SHUTDOWN, SHUTDOWN_NOW };
 
@@ -55,6 +61,41 @@ static bool has_missed_a_hand_over(const struct controller *c, const struct cont
            session->metadata_offset < session->took_over_offset;
 }
 
+static bool needs_demoted_replica(struct controller *c, const struct image_walk *w, broker_id leaving,
+                                  bool only_spare)
+{
+    const struct image_partition *p = w->partition;
+    int32_t staying = 0, outside = 0;
+    for (const broker_id *id = partition_replicas(p); id < partition_replicas(p) + p->replicas_count; id++) {
+        if (*id == leaving)
+            continue;
+        staying += partition_in_isr(p, *id) && image_broker_active(image_broker(c->image, *id));
+        outside += only_spare ? restart_replica_is_spare(c->image, p, *id)
+                              : restart_replica_may_rejoin(c->image, p, *id);
+    }
+    return outside > 0 &&
+           restart_spares_taken(outside, staying,
+                                min_isr_effective_of(c->image, p, controller__min_isr(c, w->topic))) > 0;
+}
+
+// An ISR that has let a demoted replica go has no member to spare. If a stopping broker left it at once,
+// writes would be refused, or rest on one copy, until that replica was back. A leader takes it back as soon
+// as it learns of the controlled shutdown (isr_spares_demoted), so the broker stays in its ISRs for that
+// long.
+static bool awaits_rejoin(struct controller *c, const struct controller_session *session)
+{
+    int32_t at = 0;
+    broker_id marked;
+    if (c->now >= session->stop_asked + SPARE_REJOIN_US || !demotion_next(c->image, &at, &marked))
+        return false;
+    bool only_spare = c->now >= session->stop_asked + REJOIN_US;
+    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_ISR, session->id, &w);)
+        if (w.partition->isr_count < w.partition->replicas_count &&
+            needs_demoted_replica(c, &w, session->id, only_spare))
+            return true;
+    return false;
+}
+
 static enum state next_state(struct controller *c, const struct image_broker *b,
                              const struct kp_broker_heartbeat_request *in,
                              const struct controller_session *session)
@@ -73,10 +114,11 @@ static enum state next_state(struct controller *c, const struct image_broker *b,
             return in->want_shut_down ? SHUTDOWN_NOW : FENCED;
         if (!in->want_shut_down || has_missed_a_hand_over(c, session))
             return UNFENCED;
-        return leads ? CONTROLLED_SHUTDOWN : SHUTDOWN_NOW;
+        return leads || awaits_rejoin(c, session) ? CONTROLLED_SHUTDOWN : SHUTDOWN_NOW;
     case CONTROLLED_SHUTDOWN:
-        return !leads && session->shutdown_offset <= lowest_active_offset(c) ? SHUTDOWN_NOW
-                                                                             : CONTROLLED_SHUTDOWN;
+        return !leads && session->shutdown_offset <= lowest_active_offset(c) && !awaits_rejoin(c, session)
+                   ? SHUTDOWN_NOW
+                   : CONTROLLED_SHUTDOWN;
     case SHUTDOWN_NOW:
         break;
     }
@@ -142,6 +184,8 @@ static enum state enter(struct controller *c, const struct image_broker *b, enum
     case CONTROLLED_SHUTDOWN:
         if (!b->in_controlled_shutdown)
             change_record(c, b, records)->in_controlled_shutdown = 1;
+        if (awaits_rejoin(c, session))
+            break;
         controller__remove_from_isrs(c, b->id, false, records);
         if (records->count > 0)
             session->shutdown_offset = c->next_offset + records->count - 1;
@@ -224,6 +268,8 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     kp_tag_add_demotion(&out->unknown_tags, demotions_note_heartbeat(c, session, &in->unknown_tags),
                         c->arena);
     session->metadata_offset = in->current_metadata_offset;
+    if (in->want_shut_down && session->stop_asked == 0)
+        session->stop_asked = c->now;
     enum state now = state_of(b), next = next_state(c, b, in, session);
     if (next != now || now == CONTROLLED_SHUTDOWN)
         next = enter(c, b, next, session, records);

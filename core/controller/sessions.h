@@ -33,6 +33,7 @@ struct controller_session {
     bool gone; // its process is known to be dead: no session, however recent the last heartbeat
     log_offset
         shutdown_offset; // offset that all active brokers must have replayed before it may stop; -1 none
+    mono_us stop_asked;  // when it first asked this controller to let it stop; 0 never
     log_offset took_over_offset;      // of the last hand-over to it
     mono_us took_over;                // when that was decided; 0 never
     struct last_removal last_removal; // from an ISR, by this controller

@@ -6,6 +6,7 @@
 
 #include "core/base/broker_list.h"
 #include "core/metadata/private_state.h"
+#include "core/metadata/release.h"
 
 #define ISR_MEMBERS_MIN 2
 
@@ -51,6 +52,7 @@ struct demotion demotion_of(const struct image *img, broker_id id)
     d.epoch = private_state_take_number(&text);
     d.cause.took_ms = (int32_t)private_state_take_number(&text);
     d.cause.usual_ms = (int32_t)private_state_take_number(&text);
+    d.caught_up = text.len > 0 ? private_state_take_number(&text) : 0;
     return d;
 }
 
@@ -68,9 +70,9 @@ void demotion_write(struct record_list *records, broker_id id, const struct demo
 {
     char dir[UUID_TEXT_BYTES];
     uuid_format(d->cause.dir, dir);
-    const char *value = arena_printf(records->arena, "%s %s %s %d %lld %d %d", state_names[d->state],
+    const char *value = arena_printf(records->arena, "%s %s %s %d %lld %d %d %lld", state_names[d->state],
                                      resource_names[d->cause.resource], dir, d->relapses, (long long)d->epoch,
-                                     d->cause.took_ms, d->cause.usual_ms);
+                                     d->cause.took_ms, d->cause.usual_ms, (long long)d->caught_up);
     private_state_set(records, PRIVATE_DEMOTED, slice_str(arena_printf(records->arena, "%d", id)),
                       d->state == DEMOTION_NONE ? SLICE_NULL : slice_str(value));
 }
@@ -89,6 +91,13 @@ enum demotion_state demotion_of_follower(enum demotion_state state, const struct
     bool awaited = (broker_list_has(PARTITION_LIST(p, adding), id) || p->adding_count < p->removing_count) &&
                    !broker_list_has(PARTITION_LIST(p, removing), id);
     return awaited && state > DEMOTION_REJOINED && state < DEMOTION_HUNG ? DEMOTION_REJOINED : state;
+}
+
+// A controller of an earlier release would neither keep the mark up to date nor make a stop wait.
+bool demotion_has_caught_up(const struct image *img, const struct image_broker *b)
+{
+    return b->epoch > 0 && demotion_of(img, b->id).caught_up == b->epoch &&
+           release_cluster_can(img, CAPABILITY_HAND_OVER, NULL);
 }
 
 bool brokers_differ_in_rack(const struct image_broker *a, const struct image_broker *b)

@@ -48,7 +48,8 @@ struct demotion {
     enum demotion_state state;
     struct slowness cause;
     int32_t relapses;
-    broker_epoch epoch; // of the registration that was found slow
+    broker_epoch epoch;     // of the registration that was found slow
+    broker_epoch caught_up; // of the registration that could rejoin its ISRs at once; 0 none
 };
 
 const char *demotion_state_name(enum demotion_state state);
@@ -68,6 +69,10 @@ static inline bool broker_is_demoted(const struct image *img, broker_id id)
 {
     return demotion_of(img, id).state >= DEMOTION_REJOINED;
 }
+
+// Whether the broker's present process is outside ISRs only because of its mark. Every node can tell that
+// from its image, which the probes of a pod need.
+bool demotion_has_caught_up(const struct image *img, const struct image_broker *b);
 
 // ---- who leaves an ISR ----
 struct isr_follower {

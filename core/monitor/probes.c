@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Liveness, startup and readiness. Each is about this node only, so one failure never spreads to the others.
+#include "core/controller/restart_risk.h"
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
 #include "core/server/server_priv.h"
@@ -68,12 +69,14 @@ static struct readiness readiness_of(const struct monitor *m, const struct probe
     return (struct readiness){"running", NULL};
 }
 
-// A partition without a leader cannot be followed, and a replica that is being added is not missed yet.
+// A partition without a leader cannot be followed, and a replica that is being added is not missed yet. A
+// demoted broker stays outside the ISRs however well it has caught up, and would stop the rollout of a
+// StatefulSet.
 static bool is_in_sync(const struct image *image, broker_id id)
 {
     for (struct image_walk w = {0}; image_walk_next(image, IMAGE_SET_REPLICA, id, &w);) {
         const struct image_partition *p = w.partition;
-        bool excused = p->leader == LEADER_NONE;
+        bool excused = p->leader == LEADER_NONE || restart_replica_is_spare(image, p, id);
         for (uint16_t i = 0; i < p->adding_count; i++)
             excused = excused || partition_adding(p)[i] == id;
         if (!excused && !partition_in_isr(p, id))

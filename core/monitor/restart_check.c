@@ -5,7 +5,9 @@
 // arrived, and this node has applied what was committed then. So it never says yes from stale state.
 #include "core/monitor/restart_check.h"
 
+#include "core/base/broker_list.h"
 #include "core/base/mem.h"
+#include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/monitor/reply.h"
 
@@ -26,9 +28,41 @@ struct restart_check {
     bool blocked;
 };
 
-// `names` is NULL, or has an array for each risk.
+// The partitions that have one risk.
+struct risk_details {
+    json_t *names;
+    struct missing_brokers missing;
+};
+
+static int32_t count_spares(const struct image *img, const struct image_partition *p)
+{
+    int32_t count = 0;
+    for (int32_t i = 0; p->isr_count < p->replicas_count && i < p->replicas_count; i++)
+        count += restart_replica_is_spare(img, p, partition_replicas(p)[i]);
+    return count;
+}
+
+static void note_missing(const struct image *img, const struct image_partition *p, bool takes_spares,
+                         struct missing_brokers *out)
+{
+    for (const broker_id *id = partition_replicas(p); id < partition_replicas(p) + p->replicas_count; id++) {
+        bool spare = restart_replica_is_spare(img, p, *id);
+        if (partition_in_isr(p, *id) || (spare && takes_spares))
+            continue;
+        const struct image_broker *b = image_broker(img, *id);
+        struct missing_facts facts = {.down = !image_broker_active(b),
+                                      .dir_offline =
+                                          b && !image_broker_dir_online(b, partition_directory_of(p, *id)),
+                                      .copying = broker_list_has(PARTITION_LIST(p, adding), *id),
+                                      .demoted = broker_is_demoted(img, *id),
+                                      .spare = spare};
+        missing_brokers_add(out, *id, missing_cause_of(facts));
+    }
+}
+
+// `details` is NULL, or has an entry for each risk.
 static void count_risks(const struct monitor *m, node_id node, int32_t margin, int64_t counts[RISK_NONE],
-                        json_t **names)
+                        struct risk_details *details)
 {
     const struct image_topic *topic = NULL;
     int32_t min_isr = 1;
@@ -38,11 +72,16 @@ static void count_risks(const struct monitor *m, node_id node, int32_t margin, i
             topic = w.topic;
             min_isr = monitor_min_isr(m, topic);
         }
-        enum restart_risk risk = restart_risk_of(p->replicas_count, p->isr_count,
-                                                 min_isr_effective_of(m->image, p, min_isr), margin);
-        if (p->leader != LEADER_NONE && risk != RISK_NONE && ++counts[risk] <= RISK_PARTITIONS_LISTED &&
-            names)
-            json_array_append_new(names[risk],
+        int32_t minimum = min_isr_effective_of(m->image, p, min_isr), spares = count_spares(m->image, p);
+        int32_t taken = restart_spares_taken(spares, p->isr_count - 1, minimum);
+        enum restart_risk risk = restart_risk_of(p->replicas_count, p->isr_count + taken, minimum, margin);
+        if (p->leader == LEADER_NONE || risk == RISK_NONE)
+            continue;
+        counts[risk]++;
+        if (details)
+            note_missing(m->image, p, taken == spares, &details[risk].missing);
+        if (details && counts[risk] <= RISK_PARTITIONS_LISTED)
+            json_array_append_new(details[risk].names,
                                   json_sprintf(SLICE_FMT "-%d", SLICE_ARG(topic_name(w.topic)), w.index));
     }
 }
@@ -74,31 +113,56 @@ static json_t *add_reason(struct restart_check *c, const char *risk, bool avoida
     return reason;
 }
 
+static json_t *missing_json(const struct missing_brokers *list)
+{
+    json_t *rows = json_array();
+    for (const struct missing_broker *b = list->items; b < list->items + list->count; b++)
+        json_array_append_new(
+            rows, json_pack("{s:i, s:s}", "broker", b->id, "cause", missing_cause_name(b->cause)));
+    return rows;
+}
+
 static void judge_partitions(struct restart_check *c)
 {
     int64_t counts[RISK_NONE] = {0};
-    json_t *names[RISK_NONE];
+    struct risk_details details[RISK_NONE];
     for (int risk = 0; risk < RISK_NONE; risk++)
-        names[risk] = json_array();
-    count_risks(c->monitor, c->monitor->config->id, (int32_t)c->margin, counts, names);
+        details[risk] = (struct risk_details){.names = json_array()};
+    count_risks(c->monitor, c->monitor->config->id, (int32_t)c->margin, counts, details);
     for (int risk = 0; risk < RISK_NONE; risk++) {
         const struct restart_risk_info *info = &restart_risks[risk];
         json_int_t count = counts[risk];
-        const char *message = arena_printf(&c->arena, "%lld %s %s", count,
-                                           plural(count, "partition", "partitions"), info->effect);
+        const char *message =
+            arena_printf(&c->arena, "%lld %s %s%s", count, plural(count, "partition", "partitions"),
+                         info->effect, missing_brokers_text(&details[risk].missing, &c->arena));
         if (count > 0)
             json_object_update_new(add_reason(c, info->name, info->avoidable, message),
-                                   json_pack("{s:I, s:O}", "count", count, "partitions", names[risk]));
-        json_decref(names[risk]);
+                                   json_pack("{s:I, s:O, s:o}", "count", count, "partitions",
+                                             details[risk].names, "missing",
+                                             missing_json(&details[risk].missing)));
+        json_decref(details[risk].names);
     }
+}
+
+static const char *name_missing_voters(struct restart_check *c)
+{
+    const quorum_report *state = c->query.state;
+    const char *text = "the quorum would have no majority", *joint = ":";
+    for (int32_t i = 0; i < state->current_voters_count; i++) {
+        if (state->current_voters[i].last_caught_up_timestamp >= c->since)
+            continue;
+        text = arena_printf(&c->arena, "%s%s voter %d is down or behind", text, joint,
+                            state->current_voters[i].replica_id);
+        joint = ",";
+    }
+    return text;
 }
 
 static json_t *judge_quorum(struct restart_check *c, struct quorum_count count)
 {
     const quorum_report *state = c->query.state;
     if (quorum_blocks(count))
-        (void)add_reason(c, "quorum", true,
-                         "the quorum would have no majority: other voters are down or behind");
+        (void)add_reason(c, "quorum", true, name_missing_voters(c));
     else if (count.is_voter && count.voters == count.needed)
         (void)add_reason(c, "no_spare_voter", false,
                          "there will be no active controller meanwhile: the quorum needs every voter");

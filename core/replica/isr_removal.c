@@ -83,7 +83,7 @@ int32_t isr_without_full(const struct partition_state *s, broker_id *out)
     return left;
 }
 
-// Members that are about to leave for another reason cannot take its place.
+// Members that are about to leave for another reason cannot take its place, and nor can a leader that stops.
 bool isr_spares_demoted(const struct partition_state *s, broker_id id)
 {
     struct isr_follower followers[PARTITION_STATE_REPLICAS_MAX];
@@ -99,7 +99,8 @@ bool isr_spares_demoted(const struct partition_state *s, broker_id id)
     }
     if (place < 0)
         return false;
-    demotion_choose_leavers(followers, count, s->demotion, partition_state_min_isr(s));
+    int32_t needed = partition_state_min_isr(s) > QUICK_ISR_MIN ? partition_state_min_isr(s) : QUICK_ISR_MIN;
+    demotion_choose_leavers(followers, count, s->demotion, needed + s->hand_over.stopping);
     return followers[place].leaves;
 }
 

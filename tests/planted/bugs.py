@@ -23,6 +23,7 @@ BROKER_DAMAGE = 'tests/unit/core/server/test_server broker_damage'
 BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
 DEMOTION = 'tests/unit/core/controller/test_controller demotion'
 FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
+BESIDE_DEMOTED = 'tests/unit/core/controller/test_controller beside_demoted'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
 RAFT_WILD = 'tests/unit/raft/test_raft random wild 1 3'
 RAFT_STRANGERS = 'tests/unit/raft/test_raft random strangers 1 16'
@@ -284,6 +285,8 @@ BUGS = [
     Bug('demotion-has-no-memory', 'core/controller/demotion/demotions.c', 'd.state = DEMOTION_PROBATION;', 'd.state = DEMOTION_NONE;', SLOW.format(2)),
     Bug('hiccups-cost-the-isrs', 'core/controller/demotion/demotions.c', 'note_share(t, found->held_percent);', 'note_share(t, 100);', DEMOTION),
     Bug('catch-up-is-blamed', 'core/controller/demotion/backlogs.c', '(gains || b->seconds <= FIRST_COPY_S)', '(gains && b->seconds <= FIRST_COPY_S)', DEMOTION),
+    Bug('demoted-broker-gets-replicas', 'core/planner/openness.c', 'facts.demoted ? OPENNESS_DEMOTED : OPENNESS_OPEN', 'OPENNESS_OPEN', BESIDE_DEMOTED),
+    Bug('stop-does-not-await-a-demoted-replica', 'core/controller/controller_heartbeat.c', 'outside > 0 &&', 'outside > 9 &&', BESIDE_DEMOTED),
     Bug('hung-disk-is-given-up-for-good', 'core/server/watchdog.c', 'worst->hung_dirs++;',
         'worst->hung_dirs++; if (level == STALL_HUNG) log_dir_offline(replica_manager_dir(w->server->broker.replicas, i), "it hangs");',
         SLOW.format(3)),

@@ -9,6 +9,7 @@
 #define IN_SYNC_PER_COPIED 4       // a catch-up that is a smaller part of the load explains no wait
 #define CRITICAL_AFTER_S 5         // a younger estimate rests on one fetch or none
 #define ISR_MEMBERS 2              // that a demotion usually leaves
+#define CAUGHT_UP_MS 1000          // under steady writes, a follower always lacks the newest records
 #define TIME_MS_MAX 1e12
 
 typedef struct kp_pace_report_backlog row;
@@ -90,4 +91,9 @@ void backlogs_add_up(const struct paced_broker *brokers, int32_t count, struct a
 bool backlog_is_critical(const struct broker_backlog *b)
 {
     return b->seconds >= CRITICAL_AFTER_S && b->stop_ms > b->limit_ms;
+}
+
+bool backlog_is_caught_up(const struct broker_backlog *b)
+{
+    return !b->is_partial && b->catch_up_ms < CAUGHT_UP_MS;
 }

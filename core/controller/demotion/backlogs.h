@@ -10,5 +10,7 @@
 void backlogs_add_up(const struct paced_broker *brokers, int32_t count, struct arena *arena);
 // Whether writes would stop for longer than Kafka's rules let a follower lag.
 bool backlog_is_critical(const struct broker_backlog *b);
+// Whether the broker would copy all that it lacks in under a second.
+bool backlog_is_caught_up(const struct broker_backlog *b);
 
 #endif

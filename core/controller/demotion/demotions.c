@@ -39,6 +39,7 @@
 #define REMEMBERED_S 1800
 #define SETBACKS_MAX 4       // each doubles CALM_S
 #define INHERITED_US 4000000 // a successor that turns slow this soon has taken over the cause
+#define MEASURED_US 3000000  // for the leaders to learn of a follower, and to measure its backlog
 #define LATE_MS 500
 #define STUCK_MS 2000
 
@@ -455,6 +456,23 @@ static struct demotion next_mark(const struct image_broker *b, const struct pace
     return d;
 }
 
+// A leader that does not report, or has yet to see the broker unfenced, adds nothing to its backlog. That
+// must not pass for a broker that lacks nothing.
+static bool has_caught_up(struct controller *c, const struct image_broker *b, enum demotion_state state)
+{
+    const struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
+    if (state < DEMOTION_PROBATION || state == DEMOTION_HUNG || !image_broker_active(b) ||
+        !pace_is_fresh(&session->pace, c->now) || session->pace.report.hang != PACE_HANG_NONE)
+        return false;
+    for (const struct image_broker *leader = NULL; (leader = image_broker_next(c->image, leader)) != NULL;) {
+        const struct pace *pace = pace_seen(c->sessions, leader);
+        if (image_set_count(c->image, IMAGE_SET_LEADER, leader->id) > 0 &&
+            (!pace_is_fresh(pace, c->now) || pace->reported < session->unfenced + MEASURED_US))
+            return false;
+    }
+    return backlog_is_caught_up(&session->pace.backlog);
+}
+
 static void write_marks(struct controller *c, struct record_list *records)
 {
     broker_id id;
@@ -463,13 +481,16 @@ static void write_marks(struct controller *c, struct record_list *records)
             demotion_write(records, id, &(struct demotion){.state = DEMOTION_NONE});
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         struct demotion before = demotion_of(c->image, b->id), after = {.state = DEMOTION_NONE};
-        if (before.state == DEMOTION_MAINTENANCE)
-            continue;
         enum demotion_mode mode = c->sessions->pace.mode;
-        if (mode != DEMOTION_MODE_ADVISE &&
-            (uuid_is_zero(before.cause.dir) || image_broker_dir_online(b, before.cause.dir)))
+        if (before.state == DEMOTION_MAINTENANCE)
+            after = before;
+        else if (mode != DEMOTION_MODE_ADVISE &&
+                 (uuid_is_zero(before.cause.dir) || image_broker_dir_online(b, before.cause.dir)))
             after = next_mark(b, pace_of(c, b), before, mode);
-        if (after.state != before.state || !uuid_equal(after.cause.dir, before.cause.dir))
+        bool changes = after.state != before.state || !uuid_equal(after.cause.dir, before.cause.dir);
+        after = changes ? after : before;
+        after.caught_up = has_caught_up(c, b, after.state) ? b->epoch : 0;
+        if (changes || after.caught_up != before.caught_up)
             demotion_write(records, b->id, &after);
     }
 }

@@ -9,6 +9,7 @@
 #include "core/controller/moves/move_stalls.h"
 #include "core/controller/moves/plan_runner.h"
 #include "core/controller/moves/reassignment.h"
+#include "core/controller/restart_risk.h"
 #include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
@@ -68,6 +69,7 @@ static void describe_removals(struct controller *c, const struct image_topic *t,
             forced_removals_find(&c->sessions->removals, topic_id(t), out->partition_index, *id);
         out->removals[out->removals_count++] = (struct kp_describe_replicas_response_removal){
             .broker_id = *id,
+            .spare = restart_replica_is_spare(c->image, p, *id),
             .reason = last.reason != FORCED_NONE ? slice_str(forced_removal_name(last.reason)) : SLICE_NULL,
             .age_ms = last.reason != FORCED_NONE ? (int64_t)(c->now - last.at) / 1000 : -1};
     }

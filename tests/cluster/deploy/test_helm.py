@@ -15,7 +15,9 @@ import backups
 import certificates
 import chart
 import kraft
+import replicated
 import s3_mock
+import wire
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 PLAIN = f'{kraft.TOP}/deploy/kubernetes'
@@ -178,6 +180,29 @@ def test_the_guards_hold_while_no_pod_runs(tmp_path, job, values, said):
     done = subprocess.run(['bash', '-c', 'getent() { [ "$2" = kubernetes.default ]; }\n' + script, *args], capture_output=True, text=True,
                           env={variable['name']: variable.get('value', '') for variable in container['env']} | {'KRAFT_HEALTH_PROPERTIES': 'unused'})
     assert said in done.stdout + done.stderr and (done.returncode == 0) == ('running' in said)
+
+
+def test_an_upgrade_begins_beside_a_demoted_broker_unless_that_is_missing(cluster, tmp_path):
+    """Functions stand in for DNS, the pods' probes and the start script. The cluster counts as unhealthy throughout."""
+    brokers = replicated.start(cluster, 3, extra={'min.insync.replicas': 2})
+    brokers.create_topic('t', [[11, 12, 13]])
+    kraft.admin(brokers[11].address, 'brokers', 'demote', '12')
+    brokers.produce('t', wire.batch())
+    container, = pod_of(chart.objects(chart.template({})), 'kraft-before-upgrade')['spec']['containers']
+    script, *args = (arg.replace('$$', '$') for arg in container['args'][2:])
+    script = script.replace('/mnt/shared/config', str(tmp_path)).replace('run=/etc/kafka/docker/run', 'run=true')
+    stand_ins = 'getent() { :; }; nc() { false; }; kraft-admin() { [[ $* != *" health "* ]] && command kraft-admin "$@"; }\n'
+    (tmp_path / 'node.client').touch()
+    variables = {one['name']: one.get('value', '') for one in container['env']} | {
+        'PATH': f'{os.path.dirname(kraft.tool("kraft-admin"))}:{os.environ["PATH"]}', 'BROKERS': brokers[11].address,
+        'KRAFT_HEALTH_PROPERTIES': tmp_path / 'node', 'CONTROLLER_COUNT': str(brokers.controllers[0].id + 1)}
+
+    def hook():
+        return subprocess.run(['bash', '-c', stand_ins + script, *args], capture_output=True, text=True, env=variables)
+    kraft.wait_for('the consent of the hook', lambda: hook().returncode == 0)
+    brokers[12].stop()
+    refused = hook()
+    assert refused.returncode == 1 and re.search('(?s)cannot spare a node.*because broker 12 is down', refused.stderr), refused.stderr
 
 
 def test_the_backup_job_takes_and_expires_snapshots(cluster, tmp_path):

@@ -4,7 +4,10 @@
 #define KRAFT_TOOLS_ADMIN_BROKERS_H
 
 #include "core/base/broker_list.h"
-#include "tools/kraft-admin/session/admin.h"
+#include "core/controller/restart_risk.h"
+#include "tools/kraft-admin/session/inventory.h"
+
+#define INVENTORY_NONE INT32_MAX // as the holder, for an inventory of the brokers alone
 
 // clang-format off
 #define RESTART_OPTIONS \
@@ -20,6 +23,11 @@ int brokers_can_restart(struct admin *a);
 // The JSON answer of can-restart for stopping the nodes together, under RESTART_OPTIONS, which the caller
 // frees. ADMIN_OK whatever the verdict, or an exit code after printing the error; *out is then NULL.
 int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **out);
+// Whether a replica is in sync, or spare (core/controller/restart_risk.h).
+bool brokers_replica_counts(const partition_info *p, broker_id id);
+// Adds a replica that is outside the ISR, with the cause.
+void brokers_note_missing(const struct inventory *inv, const partition_info *p, broker_id id,
+                          struct missing_brokers *out);
 // Warns if partitions still list the broker as a replica, and returns how many do; -1 if that is not known.
 int32_t brokers_warn_of_replicas(struct admin *a, broker_id id);
 

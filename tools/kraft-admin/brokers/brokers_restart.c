@@ -13,7 +13,6 @@
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 
-#define NO_HOLDER INT32_MAX  // for an inventory of the brokers alone
 #define PARTITIONS_PRINTED 8 // of each risk in text
 
 struct verdict {
@@ -33,14 +32,71 @@ static int32_t count_stopping(const struct verdict *v, struct broker_list ids)
     return count;
 }
 
+bool brokers_replica_counts(const partition_info *p, broker_id id)
+{
+    for (int32_t i = 0; i < p->removals_count; i++)
+        if (p->removals[i].broker_id == id)
+            return p->removals[i].spare;
+    return broker_list_has(BROKER_LIST(p, isr), id);
+}
+
+void brokers_note_missing(const struct inventory *inv, const partition_info *p, broker_id id,
+                          struct missing_brokers *out)
+{
+    const struct inventory_broker *b = inventory_broker(inv, id);
+    struct missing_facts facts = {.down = !b || b->info.fenced || b->info.stopping,
+                                  .dir_offline = broker_list_has(BROKER_LIST(p, offline), id),
+                                  .copying = broker_list_has(BROKER_LIST(p, adding), id),
+                                  .demoted = b && b->info.demotion.len > 0,
+                                  .spare = brokers_replica_counts(p, id)};
+    missing_brokers_add(out, id, missing_cause_of(facts));
+}
+
+static int32_t count_spares(const struct verdict *v, const partition_info *p)
+{
+    int32_t count = 0;
+    for (int32_t i = 0; i < p->removals_count; i++)
+        count += p->removals[i].spare && !hmap_get_u64(&v->stops, (uint64_t)p->removals[i].broker_id);
+    return count;
+}
+
+static int32_t count_staying(const struct verdict *v, const partition_info *p)
+{
+    return p->isr_count - count_stopping(v, BROKER_LIST(p, isr));
+}
+
+static int32_t count_rejoining(const struct verdict *v, const struct inventory_partition *p)
+{
+    return restart_spares_taken(count_spares(v, p->info), count_staying(v, p->info), inventory_min_isr(p));
+}
+
 // That of the last replica to stop, for which the others are out of sync.
 static enum restart_risk risk_of(const struct verdict *v, const struct inventory_partition *p)
 {
-    int32_t stopping = count_stopping(v, BROKER_LIST(p->info, isr));
-    if (p->info->leader < 0 || stopping == 0)
+    int32_t staying = count_staying(v, p->info);
+    if (p->info->leader < 0 || staying == p->info->isr_count)
         return RISK_NONE;
-    return restart_risk_of(p->info->replicas_count, p->info->isr_count - (stopping - 1), inventory_min_isr(p),
+    return restart_risk_of(p->info->replicas_count, staying + count_rejoining(v, p) + 1, inventory_min_isr(p),
                            v->margin);
+}
+
+static void note_all_missing(const struct verdict *v, const struct inventory *inv,
+                             const struct inventory_partition *p, struct missing_brokers *out)
+{
+    bool takes_spares = count_rejoining(v, p) == count_spares(v, p->info);
+    for (const broker_id *id = p->info->replicas; id < p->info->replicas + p->info->replicas_count; id++)
+        if (!(takes_spares ? brokers_replica_counts(p->info, *id)
+                           : broker_list_has(BROKER_LIST(p->info, isr), *id)))
+            brokers_note_missing(inv, p->info, *id, out);
+}
+
+static json_t *missing_json(const struct missing_brokers *list)
+{
+    json_t *rows = json_array();
+    for (const struct missing_broker *b = list->items; b < list->items + list->count; b++)
+        json_array_append_new(
+            rows, json_pack("{s:i, s:s}", "broker", b->id, "cause", missing_cause_name(b->cause)));
+    return rows;
 }
 
 static json_t *add_reason(struct verdict *v, const char *risk, bool avoidable, const char *message)
@@ -57,10 +113,14 @@ static void check_partitions(struct admin *a, struct verdict *v, const struct in
 {
     json_t *names = json_array();
     const char *examples = "";
+    struct missing_brokers missing = {0};
     int count = 0;
     for (const struct inventory_partition *p = inv->partitions; p < inv->partitions + inv->partitions_count;
          p++) {
-        if (risk_of(v, p) != risk || ++count > RISK_PARTITIONS_LISTED)
+        if (risk_of(v, p) != risk)
+            continue;
+        note_all_missing(v, inv, p, &missing);
+        if (++count > RISK_PARTITIONS_LISTED)
             continue;
         const char *name =
             arena_printf(&a->arena, SLICE_FMT "-%d", SLICE_ARG(p->topic->name), p->info->partition_index);
@@ -70,11 +130,13 @@ static void check_partitions(struct admin *a, struct verdict *v, const struct in
                                     count <= PARTITIONS_PRINTED ? name : "...");
     }
     if (count > 0) {
-        const char *message = arena_printf(&a->arena, "%d partition%s %s (%s)", count, count == 1 ? "" : "s",
-                                           restart_risks[risk].effect, examples);
+        const char *message =
+            arena_printf(&a->arena, "%d partition%s %s (%s)%s", count, count == 1 ? "" : "s",
+                         restart_risks[risk].effect, examples, missing_brokers_text(&missing, &a->arena));
         json_object_update_new(
             add_reason(v, restart_risks[risk].name, restart_risks[risk].avoidable, message),
-            json_pack("{s:i, s:O}", "count", count, "partitions", names));
+            json_pack("{s:i, s:O, s:o}", "count", count, "partitions", names, "missing",
+                      missing_json(&missing)));
     }
     json_decref(names);
 }
@@ -176,7 +238,7 @@ int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **
 static int add_racks(struct admin *a, struct broker_list *nodes, const char **names)
 {
     struct inventory inv;
-    int status = inventory_read(a, NULL, NO_HOLDER, &inv), next = 0;
+    int status = inventory_read(a, NULL, INVENTORY_NONE, &inv), next = 0;
     if (status != ADMIN_OK)
         return status;
     struct broker_list all = broker_list_create(&a->arena, inv.brokers_count + 1);

@@ -8,6 +8,7 @@
 //   3. Wait until that connection breaks. A command may return before the node has stopped, and the cluster
 //      looks healthy until then.
 //   4. Wait until the node answers again, has caught up as a voter, and is back in every ISR that it was in.
+//      A demoted broker has only to catch up.
 //      A broker answers only once its new registration is unfenced, so the ISRs are those of the new process.
 //      A connection also breaks when it idles or the network fails, so a broker must have a new epoch too.
 //
@@ -38,12 +39,13 @@ struct roll_node {
     struct node_facts facts;      // for the command
     bool broker, voter;           // its roles
     bool active;                  // the active controller when the plan was made
+    bool demoted;                 // a demoted broker, unless it is that controller
     const char *command;          // expanded
     int32_t step;                 // from 1
     pid_t pid;                    // of its command
     struct kclient_conn *witness; // to its old process; NULL if that cannot be reached
     broker_epoch epoch;           // of that process; -1 if it is no broker or the controller does not tell
-    json_t *behind;               // table of the partitions whose ISR it was not in before
+    json_t *behind;               // table of the partitions in which it was behind before
 };
 
 struct roll {
@@ -89,11 +91,13 @@ static void add_voter(struct admin *a, struct roll *r, const struct kp_describe_
     }
 }
 
-// The order of an upgrade: standby controllers, the active one, and then the nodes that are only brokers.
+// The order of an upgrade: standby controllers, the active one, and then the nodes that are only brokers. A
+// demoted broker goes before all others. The restart may be its cure, and while it lags, no other can stop.
 static int by_turn(const void *a, const void *b)
 {
     const struct roll_node *x = a, *y = b;
-    int order = (x->voter ? x->active : 2) - (y->voter ? y->active : 2);
+    int order = y->demoted - x->demoted;
+    order = order ? order : (x->voter ? x->active : 2) - (y->voter ? y->active : 2);
     return order ? order : (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
 }
 
@@ -150,6 +154,13 @@ static int list_nodes(struct admin *a, struct roll *r)
     for (int32_t i = 0; i < state->current_voters_count; i++)
         add_voter(a, r, &quorum, state->current_voters[i].replica_id,
                   state->current_voters[i].replica_id == state->leader_id);
+    struct inventory inv;
+    if ((status = inventory_read(a, NULL, INVENTORY_NONE, &inv)) != ADMIN_OK)
+        return status;
+    for (struct roll_node *node = r->nodes; node < r->nodes + r->count; node++) {
+        const struct inventory_broker *b = inventory_broker(&inv, node->facts.id);
+        node->demoted = b && b->info.demotion.len > 0 && !node->active;
+    }
     qsort(r->nodes, (size_t)r->count, sizeof *r->nodes, by_turn);
     return ADMIN_OK;
 }
@@ -190,12 +201,11 @@ static int32_t gather_rack(struct roll *r, const struct inventory *inv, int32_t 
     return end;
 }
 
-// An old release or a lack of rights fails here.
 static int plan_steps(struct admin *a, struct roll *r)
 {
     bool by_rack = args_flag(&a->args, "by-rack");
-    struct inventory inv;
-    int status = inventory_read(a, NULL, by_rack ? INVENTORY_ALL : r->nodes[0].facts.id, &inv);
+    struct inventory inv = {0};
+    int status = by_rack ? inventory_read(a, NULL, INVENTORY_ALL, &inv) : ADMIN_OK;
     for (int32_t at = 0, step = 1; status == ADMIN_OK && at < r->count; step++) {
         int32_t end =
             by_rack && !r->nodes[at].voter && *r->nodes[at].facts.rack ? gather_rack(r, &inv, at) : at + 1;
@@ -293,8 +303,7 @@ static int survey(struct admin *a, const struct roll *r, int32_t first, int32_t 
 
 static bool is_behind(const struct inventory_partition *p, broker_id id)
 {
-    return !broker_list_has(BROKER_LIST(p->info, isr), id) &&
-           !broker_list_has(BROKER_LIST(p->info, adding), id);
+    return !brokers_replica_counts(p->info, id) && !broker_list_has(BROKER_LIST(p->info, adding), id);
 }
 
 static broker_epoch epoch_of(const struct inventory *inv, broker_id id)
@@ -356,17 +365,24 @@ static int check_back(struct admin *a, struct roll *r)
     struct roll_node *node = &r->nodes[r->done];
     broker_id id = node->facts.id;
     struct inventory inv;
+    struct missing_brokers why = {0};
     int status = open_witness(a, node), missing = 0;
     if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, id, &inv)) != ADMIN_OK)
         return status;
     if (node->epoch >= 0 && epoch_of(&inv, id) == node->epoch)
         return admin_refused(a, "broker %d has not restarted", id);
-    for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
-        missing += is_behind(p, id) &&
-                   !group_find_row(node->behind, text_of(a, p->topic->name), p->info->partition_index);
+    for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count;
+         p++) {
+        if (!is_behind(p, id) ||
+            group_find_row(node->behind, text_of(a, p->topic->name), p->info->partition_index))
+            continue;
+        missing++;
+        brokers_note_missing(&inv, p->info, id, &why);
+    }
     return missing == 0 ? ADMIN_OK
-                        : admin_refused(a, "%d replica%s of broker %d %s not in sync", missing,
-                                        missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are");
+                        : admin_refused(a, "%d replica%s of broker %d %s not in sync%s", missing,
+                                        missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are",
+                                        missing_brokers_text(&why, &a->arena));
 }
 
 // ---- the steps

@@ -156,12 +156,14 @@ check_identity() {
 }
 
 # An unhealthy cluster may need the change. It can begin if a pod is stuck, or if the first pods are down already or can be spared;
-# each later one waits for its turn.
+# each later one waits for its turn. A demoted broker that has caught up is a spare one. Prints the verdict that is in the way.
 can_begin() {
-    local id last
-    if admin health --wait 20 || a_pod_is_stuck; then return 0; fi
+    local id last verdict
+    if admin health --wait 20 >&2 || a_pod_is_stuck; then return 0; fi
     last=$(admin --timeout 10 brokers list --output json | jq "map(.broker | select(. < 100 + $BROKER_COUNT)) | max")
-    for id in $((CONTROLLER_COUNT - 1)) "$last"; do admin --timeout 10 brokers can-restart "$id" || return; done
+    for id in $((CONTROLLER_COUNT - 1)) "$last"; do
+        verdict=$(admin --timeout 10 brokers can-restart "$id" 2>&1) || { echo "$verdict"; return 1; }
+    done
 }
 
 # For a cluster that cannot be asked. A rollback has DRAIN, and so can take back brokers that never started.
@@ -174,14 +176,14 @@ keep_installed_brokers() {
 }
 
 before_change() {
-    local undrained name=$app-broker
+    local undrained verdict name=$app-broker
     if is_gone "$name"; then keep_installed_brokers && say "no broker is running" && return; fi
     [ -z "$(list_missing)" ] || keep_installed_brokers
     end_if_something_is_missing
     log_in
     check_identity
-    [ -z "${REQUIRE_HEALTHY:-}" ] || can_begin ||
-        refuse "the cluster is not healthy and cannot spare a node. If this change is the remedy, set update.requireHealthy=false"
+    [ -z "${REQUIRE_HEALTHY:-}" ] || verdict=$(can_begin) ||
+        refuse "the cluster is not healthy and cannot spare a node. If this change is the remedy, set update.requireHealthy=false."$'\n'"$verdict"
     if ! undrained=$(surplus '.replicas > 0 or (.drained | not)'); then
         keep_installed_brokers
         is_gone "$name-$BROKER_COUNT.$name" || refuse "the cluster cannot tell whether $name-$BROKER_COUNT is drained"

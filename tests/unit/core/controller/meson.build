@@ -4,6 +4,7 @@ groups = [
   'autopilot',
   'autopilot_model',
   'autopilot_moves',
+  'beside_demoted',
   'best_log',
   'brokers',
   'configs',

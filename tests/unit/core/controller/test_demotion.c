@@ -501,6 +501,31 @@ static void a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cos
     assert_in_range(seconds_until(1, DEMOTION_RETURNED), 9, 11);
 }
 
+static bool has_caught_up_after(int seconds)
+{
+    (void)pass(seconds);
+    return demotion_has_caught_up(k.img, image_broker(k.img, 1));
+}
+
+static void the_mark_tells_whether_all_leaders_see_the_broker_caught_up(void **state)
+{
+    start(3);
+    machines[1].in_ms = SLOW_MS;
+    assert_int_equal(pass(10), 1);
+    cluster_create_on(&k, "u", (int32_t[]){2, 3, 1}, 3);
+    machines[1].backlog = (struct kp_pace_report_backlog){.bytes = MB / 10, .copy_rate = MB};
+    assert_true(has_caught_up_after(1));
+    machines[1].backlog.bytes = 2 * MB;
+    assert_false(has_caught_up_after(1));
+    machines[1].backlog.bytes = 0;
+    assert_true(has_caught_up_after(1));
+    session_of(1)->unfenced = k.c.now; // the leaders have not measured it since
+    assert_false(has_caught_up_after(2));
+    assert_true(has_caught_up_after(1));
+    machines[2].mute = true;
+    assert_false(has_caught_up_after(5));
+}
+
 TEST_GROUP("demotion")
 {
     const struct CMUnitTest tests[] = {
@@ -515,6 +540,7 @@ TEST_GROUP("demotion")
         cmocka_unit_test_teardown(the_mode_leaders_takes_only_the_first_step, stop),
         cmocka_unit_test(a_broker_is_not_blamed_while_its_own_catch_up_loads_it),
         cmocka_unit_test_teardown(the_backlog_tells_how_long_writes_would_stop, stop),
+        cmocka_unit_test_teardown(the_mark_tells_whether_all_leaders_see_the_broker_caught_up, stop),
         cmocka_unit_test_teardown(a_backlog_that_is_not_copied_becomes_critical_with_its_age, stop),
         cmocka_unit_test_teardown(a_broker_whose_heartbeats_are_late_is_demoted_but_does_not_return, stop),
         cmocka_unit_test_teardown(the_loss_of_the_only_peer_to_compare_with_is_no_recovery, stop),

@@ -332,6 +332,21 @@ static void a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed(
     assert_int_equal(left[1], 3);
 }
 
+static void a_demoted_follower_rejoins_while_a_member_stops(void **state)
+{
+    for (broker_id stopping = 1; stopping <= 2; stopping++) {
+        lead(3, 1);
+        s.others[1].demotion = DEMOTION_MAINTENANCE;
+        assign(1, 3, 2);
+        assert_false(partition_state_may_expand(&s, 3));
+        s.hand_over.stopping = stopping == 1;
+        partition_state_set_broker(&s, 2, stopping != 2, 2);
+        assert_true(partition_state_may_expand(&s, 3));
+        assign(1, 3, 3);
+        assert_int_equal(isr_without_demoted(&s, left), 3);
+    }
+}
+
 static void a_copy_is_timed_until_it_arrives(void **state)
 {
     lead(3, 2);
@@ -377,6 +392,7 @@ TEST_GROUP("isr_removal")
         cmocka_unit_test(only_slow_waits_count_towards_the_share_of_time_and_each_once),
         cmocka_unit_test(a_demoted_follower_leaves_only_an_isr_that_can_do_without_it),
         cmocka_unit_test(a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed),
+        cmocka_unit_test(a_demoted_follower_rejoins_while_a_member_stops),
         cmocka_unit_test(a_copy_is_timed_until_it_arrives),
         cmocka_unit_test_teardown(a_silent_follower_leaves_once_writes_wait_for_it_alone, release),
         cmocka_unit_test_teardown(a_slow_follower_stays, release),
