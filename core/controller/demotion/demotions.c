@@ -489,7 +489,8 @@ static void write_marks(struct controller *c, struct record_list *records)
             after = next_mark(b, pace_of(c, b), before, mode);
         bool changes = after.state != before.state || !uuid_equal(after.cause.dir, before.cause.dir);
         after = changes ? after : before;
-        after.caught_up = has_caught_up(c, b, after.state) ? b->epoch : 0;
+        if (pace_of(c, b)->reported != 0) // or else this controller knows no better than the last one
+            after.caught_up = has_caught_up(c, b, after.state) ? b->epoch : 0;
         if (changes || after.caught_up != before.caught_up)
             demotion_write(records, b->id, &after);
     }
