@@ -63,6 +63,7 @@ static int64_t lacked_bytes(const struct partition *p, const struct replica_prog
 
 bool backlog_meter_read_locked(struct backlog_meter *m, struct partition *p, mono_us now)
 {
+    MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
     int64_t written = p->meter.unpaced_bytes;
     bool has_backlog = false;
