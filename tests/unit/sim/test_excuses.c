@@ -8,6 +8,7 @@ static const char *const without_excuse[] = {
     "Data in `/tmp`",
     "Records that are produced with old timestamps",
     "All replicas lose power, and one stays away", // its cause is that of replicas-unsynced
+    "A slow broker is [demoted]",                  // no plan loses the disks of both other replicas
     "After a crash, every copy has a bad block",
     "A [clock is ahead]",
     "An idempotent producer retries",
