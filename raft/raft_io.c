@@ -255,16 +255,29 @@ static struct slice batch_of(struct quorum *q, raft_index index, const struct ra
     return slice_of(p + skip, e->buf.len - skip);
 }
 
+// While the library probes a peer, it sends all unacknowledged entries again at each tick. On a narrow link
+// those copies pile up, new entries wait behind them, and the voter never catches up. So entries that have
+// left are skipped. If the peer lacks them after all, it rejects what follows, and they are sent again.
+static unsigned entries_under_way(const struct peer *p, const struct raft_append_entries *a)
+{
+    if (p->sent_term != a->term || p->sent_index <= a->prev_log_index)
+        return 0;
+    raft_index count = p->sent_index - a->prev_log_index;
+    return count < a->n_entries ? (unsigned)count : a->n_entries;
+}
+
 static void send_append(struct quorum *q, struct peer *p, const struct raft_append_entries *a)
 {
     struct slice batches[64];
-    struct wire_append w = {a->term, a->prev_log_term, a->prev_log_index, a->leader_commit, 0, SLICE_NULL};
-    unsigned i = 0;
+    struct wire_append w = {.term = a->term, .leader_commit = a->leader_commit};
+    unsigned i = entries_under_way(p, a);
     size_t most = q->opts.append_bytes ? q->opts.append_bytes : RAFT_APPEND_BYTES_MAX;
     if (!quorum__watch_may_append(q, p))
         return;
     do {
         size_t bytes = 0;
+        w.prev_index = a->prev_log_index + i;
+        w.prev_term = i > 0 ? a->entries[i - 1].term : a->prev_log_term;
         w.count = 0;
         while (i < a->n_entries && w.count < 64) {
             struct slice b = batch_of(q, a->prev_log_index + 1 + i, &a->entries[i]);
@@ -282,9 +295,9 @@ static void send_append(struct quorum *q, struct peer *p, const struct raft_appe
         wire_put_append(&frame, &sent, batches);
         if (!transport_send(p, &frame))
             return; // the rest would only be rejected
-        if (w.count) {
-            w.prev_index = a->prev_log_index + i;
-            w.prev_term = a->entries[i - 1].term;
+        if (w.count > 0) {
+            p->sent_term = a->term;
+            p->sent_index = a->prev_log_index + i;
         }
     } while (i < a->n_entries);
 }

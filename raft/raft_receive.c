@@ -309,6 +309,8 @@ static void note_answer(struct quorum *q, struct peer *p, const struct raft_appe
     p->owes_since = 0;
     p->capacity = r->capacity;
     p->answered = true;
+    if (r->rejected != 0)
+        p->sent_index = 0;
     if (r->rejected == 0 && r->last_log_index >= mlog_last_index(q->log_store))
         p->last_caught_up = p->last_contact;
 }

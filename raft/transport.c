@@ -341,6 +341,7 @@ void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id
     l->own_id = h->id;
     node_timer_stop(l->q->opts.loop, &l->hello);
     p->refusal[0] = '\0';
+    p->sent_index = 0; // the last link may have lost some
     p->node_id = h->node;
     p->directory = h->directory;
     if (l->outgoing) {

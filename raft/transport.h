@@ -59,6 +59,8 @@ struct peer {
     bool answered;            // capacity is known
     mono_us heard_at;         // monotonic time of its last answer; 0: never
     mono_us owes_since;       // when the first append since that answer left; 0: none has
+    raft_term sent_term;      // with `sent_index`
+    raft_index sent_index;    // of the last entry that has left since its last rejection; 0: none
     time_ms last_contact;     // wall clock of its last answer; -1
     time_ms last_caught_up;   // the same, when it had everything; -1
     mono_us snapshot_sent_at; // first of the offers that it has not caught up from yet; 0: none
