@@ -12,6 +12,7 @@
 #include "core/replica/isr_removal.h"
 #include "core/server/partition/damage_state.h"
 #include "core/server/partition/log_tail.h"
+#include "core/server/scheduler/copy_order.h"
 #include "core/server/scheduler/throttle.h"
 #include "storage/file_cache.h"
 
@@ -151,6 +152,7 @@ struct broker_env {
     struct remote_cache *remote; // NULL without a store
     struct traffic *traffic;
     struct throttle throttles[THROTTLE_KINDS];
+    struct copy_order throttle_orders[THROTTLE_KINDS], link_order; // of what it sends as a leader
     struct log_tails tails;
     struct damage_counts damage;
     _Atomic leader_epoch generation; // of the metadata (core/recovery/generation.h)

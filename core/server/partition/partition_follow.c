@@ -49,16 +49,6 @@ static bool start_is_unchecked(const struct partition *p)
            !is_whole;
 }
 
-static enum follower_need need_of(const struct partition *p)
-{
-    const struct partition_state *s = &p->state;
-    if (partition_state_under_min_isr(s))
-        return NEED_MIN_ISR;
-    bool is_spare =
-        partition_is_adding_locked(p, s->self) && s->isr_count >= s->replicas_count - s->uncounted;
-    return is_spare ? NEED_MOVE : NEED_REDUNDANCY;
-}
-
 static int32_t mean_record_bytes(const struct partition *p)
 {
     int64_t offsets = p->state.log_end - plog_start_offset(p->log);
@@ -84,7 +74,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     enum throttle_kind throttle = THROTTLE_FOLLOWER;
     at->throttled = !at->in_isr && partition_throttle_locked(p, p->state.self, &throttle);
     at->throttle = (uint8_t)throttle;
-    at->need = need_of(p);
+    at->need = partition_need_locked(p, p->state.self);
     at->record_bytes = at->in_isr ? 1 : mean_record_bytes(p);
     struct log_reach reach = plog_reach(p->log);
     at->is_idle = plog_is_idle(p->log);

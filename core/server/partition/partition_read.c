@@ -244,27 +244,30 @@ static void read_from_store(struct partition *p, struct partition_read_args args
     }
 }
 
-// A follower that producers wait for is never throttled.
-static bool is_throttled(const struct partition *p, const struct partition_read_args *args, time_ms now,
-                         enum throttle_kind *kind)
+// A follower that producers wait for is never held back.
+static bool is_catch_up(const struct partition *p, const struct partition_read_args *args, time_ms now)
 {
     return args->reader == READER_FOLLOWER && (args->max_bytes > 0 || args->min_one) &&
-           partition_throttle_locked(p, args->replica, kind) &&
-           !partition_state_waits_for(&p->state, args->replica, now) &&
-           !partition_state_is_demoted(&p->state, args->replica);
+           !partition_state_waits_for(&p->state, args->replica, now);
 }
 
-// Kafka's configs throttle all followers of a leader alike. One that the partition already had goes first.
+// Only a wait shows that the rate is too low for all. A follower's own order has no effect then, since it
+// cannot tell which of its partitions the throttle holds back.
 static void read_throttled(struct partition *p, struct partition_read_args args, enum throttle_kind kind,
                            time_ms now, struct partition_read *out)
 {
     struct throttle *throttle = &p->env->throttles[kind];
+    struct copy_order *order = &p->env->throttle_orders[kind];
+    enum follower_need need = partition_need_locked(p, args.replica);
     mono_us clock = node_clock(p->env->node);
-    struct throttle_grant grant = partition_is_adding_locked(p, args.replica)
-                                      ? throttle_ask_last(throttle, clock)
-                                      : throttle_ask_first(throttle, clock);
+    out->throttled_ms = copy_order_wait_ms(order, need, -1, clock);
+    if (out->throttled_ms > 0) {
+        return;
+    }
+    struct throttle_grant grant = throttle_ask(throttle, clock);
     out->throttled_ms = grant.wait_ms;
     if (grant.wait_ms > 0) {
+        copy_order_want(order, need, args.replica, clock);
         return;
     }
     args.max_bytes = args.max_bytes < (size_t)grant.bytes ? args.max_bytes : (size_t)grant.bytes;
@@ -272,6 +275,30 @@ static void read_throttled(struct partition *p, struct partition_read_args args,
     out->charged = !out->cold;
     out->throttle = (uint8_t)kind;
     throttle_charge(throttle, out->charged ? (int64_t)out->range.len : 0);
+}
+
+// A throttled copy leaves room on the link, and a demoted follower lags for reasons of its own. Others would
+// wait for them in vain.
+static void read_catch_up(struct partition *p, const struct partition_read_args *args, time_ms now,
+                          struct partition_read *out)
+{
+    enum follower_need need = partition_need_locked(p, args->replica);
+    bool is_demoted = partition_state_is_demoted(&p->state, args->replica);
+    mono_us clock = node_clock(p->env->node);
+    enum throttle_kind kind;
+    out->throttled_ms = copy_order_wait_ms(&p->env->link_order, need, args->replica, clock);
+    if (out->throttled_ms > 0) {
+        return;
+    }
+    if (!is_demoted && partition_throttle_locked(p, args->replica, &kind)) {
+        read_throttled(p, *args, kind, now, out);
+        return;
+    }
+    read_bytes(p, args, now, out);
+    bool wants_more = out->range.len > 0 && out->range.next_offset < out->bound;
+    if (wants_more && (!is_demoted || need == NEED_MIN_ISR)) {
+        copy_order_want(&p->env->link_order, need, args->replica, clock);
+    }
 }
 
 static unsigned work_of(const struct partition_read_args *args)
@@ -358,12 +385,11 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     } else {
         out->high_watermark = p->state.high_watermark;
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
-        enum throttle_kind throttle;
         if (args->offset >= out->bound) {
             log_tail_note_reader(&p->tail, 0);
             out->at_end = true;
-        } else if (is_throttled(p, args, now, &throttle)) {
-            read_throttled(p, *args, throttle, now, out);
+        } else if (is_catch_up(p, args, now)) {
+            read_catch_up(p, args, now, out);
         } else if (!follower && args->offset < partition_local_start_locked(p)) {
             read_from_store(p, *args, now, out);
         } else {

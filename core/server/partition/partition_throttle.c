@@ -54,6 +54,17 @@ bool partition_is_adding_locked(const struct partition *p, broker_id replica)
     return r != NULL && broker_list_has(broker_list_of(r->added, r->added_count), replica);
 }
 
+enum follower_need partition_need_locked(const struct partition *p, broker_id replica)
+{
+    MUST_HOLD(&p->lock);
+    const struct partition_state *s = &p->state;
+    if (partition_state_under_min_isr(s))
+        return NEED_MIN_ISR;
+    bool is_spare =
+        partition_is_adding_locked(p, replica) && s->isr_count >= s->replicas_count - s->uncounted;
+    return is_spare ? NEED_MOVE : NEED_REDUNDANCY;
+}
+
 // While a broker of an earlier release is registered, the plan also lists the replicas of its moves in the
 // topic's configs. Such an entry names a leader, and would throttle an old follower that has restarted too.
 // So only "*" counts for a partition that the plan throttles.

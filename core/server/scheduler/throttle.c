@@ -11,8 +11,6 @@
 #define STEPS_PER_SECOND 1000 // small steps delay the in-sync partitions of the same connection less
 #define BURST_SECONDS 0.2     // of unused rate that is kept, to make up for late timers and round trips
 #define WAIT_MS_MAX 200       // a new rate takes effect within this time
-#define RETURN_MS 100         // for the next question of somebody who goes first, after their wait
-#define PATIENCE_US 10000000  // of those who go last
 
 void throttle_init(struct throttle *t)
 {
@@ -50,10 +48,10 @@ static void refill(struct throttle *t, mono_us now)
         t->balance = (double)t->rate * BURST_SECONDS;
 }
 
-static struct throttle_grant ask_locked(struct throttle *t, mono_us now)
+struct throttle_grant throttle_ask(struct throttle *t, mono_us now)
 {
-    MUST_HOLD(&t->lock);
     struct throttle_grant grant = {0, 0};
+    mutex_lock(&t->lock);
     refill(t, now);
     if (t->rate > 0 && t->balance >= 0) {
         double step = t->balance + (double)t->rate / STEPS_PER_SECOND + 1;
@@ -62,36 +60,6 @@ static struct throttle_grant ask_locked(struct throttle *t, mono_us now)
         double ms = t->rate > 0 ? -t->balance * 1000 / (double)t->rate + 1 : WAIT_MS_MAX;
         grant.wait_ms = ms < WAIT_MS_MAX ? (int32_t)ms : WAIT_MS_MAX;
     }
-    return grant;
-}
-
-struct throttle_grant throttle_ask(struct throttle *t, mono_us now)
-{
-    mutex_lock(&t->lock);
-    struct throttle_grant grant = ask_locked(t, now);
-    mutex_unlock(&t->lock);
-    return grant;
-}
-
-// Only a wait shows that the rate is too low for all.
-struct throttle_grant throttle_ask_first(struct throttle *t, mono_us now)
-{
-    mutex_lock(&t->lock);
-    struct throttle_grant grant = ask_locked(t, now);
-    if (grant.wait_ms > 0)
-        t->first_until = now + (mono_us)(grant.wait_ms + RETURN_MS) * 1000;
-    mutex_unlock(&t->lock);
-    return grant;
-}
-
-struct throttle_grant throttle_ask_last(struct throttle *t, mono_us now)
-{
-    mutex_lock(&t->lock);
-    bool gives_way = now < t->first_until && now < t->last_served + PATIENCE_US;
-    struct throttle_grant grant =
-        gives_way ? (struct throttle_grant){.wait_ms = RETURN_MS} : ask_locked(t, now);
-    if (grant.bytes > 0)
-        t->last_served = now;
     mutex_unlock(&t->lock);
     return grant;
 }

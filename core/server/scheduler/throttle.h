@@ -21,12 +21,10 @@ enum throttle_kind {
 };
 
 struct throttle {
-    struct mutex lock;   // guards the rest
-    int64_t rate;        // bytes per second
-    double balance;      // bytes; negative: debt
-    mono_us updated;     // when `balance` was computed
-    mono_us first_until; // until then, somebody who goes first is about to ask again
-    mono_us last_served; // when throttle_ask_last last had a grant
+    struct mutex lock; // guards the rest
+    int64_t rate;      // bytes per second
+    double balance;    // bytes; negative: debt
+    mono_us updated;   // when `balance` was computed
 };
 
 // Exactly one of the two is above 0.
@@ -40,9 +38,6 @@ void throttle_fini(struct throttle *t);
 void throttle_set_rate(struct throttle *t, int64_t bytes_per_second);
 int64_t throttle_rate(struct throttle *t);
 struct throttle_grant throttle_ask(struct throttle *t, mono_us now);
-// While somebody keeps asking first, those who ask last get a grant only every few seconds.
-struct throttle_grant throttle_ask_first(struct throttle *t, mono_us now);
-struct throttle_grant throttle_ask_last(struct throttle *t, mono_us now);
 void throttle_charge(struct throttle *t, int64_t bytes); // negative: a refund
 
 // The partitions of a topic that a *.replication.throttled.replicas list names for one broker.

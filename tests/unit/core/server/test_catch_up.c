@@ -147,6 +147,43 @@ static void lost_redundancy_comes_before_a_move_from_any_leader(void **state)
     lost_redundancy_comes_before_a_move_from(12);
 }
 
+static void lost_redundancy_comes_before_a_move_to_another_broker(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "moved", ON(11), NULL, NULL);
+    create(&n, "short", ON(11, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "moved", 12);
+    fill(&n, 11, "short", 6);
+    world_host_set_link_rates(nodes_get(&n, 11)->host, 0, MIB);
+    node_start(nodes_get(&n, 13));
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    reassign(&n, "moved", ON(11, 12));
+    assert_in_range(ms_until_in_sync(&n, "short"), 0, 7500); // an even share would take 12 s
+    assert_in_range(batches_on(&n, 12, "moved"), 1, 3 * BATCHES_PER_MIB / 2);
+    world_run(n.world, 15000);
+    assert_true(is_in_sync(&n, "moved", 12));
+    nodes_free(&n);
+}
+
+// Broker 13 takes the place of 12, which is dead, and also gets a spare replica.
+static void under_a_throttle_a_replacement_comes_before_other_moves(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "moved", ON(11), THROTTLED, "*");
+    create(&n, "short", ON(11, 12), THROTTLED, "*");
+    node_end(nodes_get(&n, 12));
+    fill(&n, 11, "moved", 6);
+    fill(&n, 11, "short", 3);
+    throttle_leader(&n, "500000");
+    reassign(&n, "moved", ON(11, 13));
+    reassign(&n, "short", ON(11, 13));
+    assert_in_range(ms_until_in_sync(&n, "short"), 5000, 8000); // an even share would take 12 s
+    nodes_free(&n);
+}
+
 static void a_throttled_partition_in_greater_need_holds_up_no_other(void **state)
 {
     struct nodes n;
@@ -276,6 +313,8 @@ TEST_GROUP("catch_up")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(partitions_that_refuse_writes_come_first_and_the_nearest_of_them_first),
         cmocka_unit_test(lost_redundancy_comes_before_a_move_from_any_leader),
+        cmocka_unit_test(lost_redundancy_comes_before_a_move_to_another_broker),
+        cmocka_unit_test(under_a_throttle_a_replacement_comes_before_other_moves),
         cmocka_unit_test(a_throttled_partition_in_greater_need_holds_up_no_other),
         cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
         cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link),

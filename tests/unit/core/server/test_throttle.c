@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
+#include "core/server/scheduler/copy_order.h"
 #include "core/server/scheduler/throttle.h"
 #include "tests/unit/test_group.h"
 
@@ -40,23 +41,19 @@ static void the_rate_holds_for_any_batch_size_and_round_trip(void **state)
     assert_int_equal(bytes_passed(0, 100, 100), 0);
 }
 
-static void who_asks_last_gets_little_while_another_waits_and_all_afterwards(void **state)
+static void a_lesser_need_waits_for_seven_eighths_of_the_time_while_a_greater_one_asks(void **state)
 {
-    struct throttle t;
-    int64_t last_bytes[2] = {0, 0};
-    throttle_init(&t);
-    throttle_set_rate(&t, RATE);
-    for (mono_us now = 0; now < 2 * SECONDS * 1000000ULL; now += 1000) {
-        bool is_alone = now >= SECONDS * 1000000ULL;
-        int64_t bytes = throttle_ask_last(&t, now).bytes > 0 ? RATE / 10 : 0;
-        last_bytes[is_alone] += bytes;
-        throttle_charge(&t, bytes);
-        if (!is_alone && throttle_ask_first(&t, now).bytes > 0)
-            throttle_charge(&t, RATE / 10);
+    struct copy_order order = {0};
+    int served = 0;
+    mono_us now = 0;
+    for (; now < 7000000; now += 1000) {
+        copy_order_want(&order, NEED_REDUNDANCY, 2, now);
+        served += copy_order_wait_ms(&order, NEED_MOVE, 3, now) == 0;
+        assert_int_equal(copy_order_wait_ms(&order, NEED_MOVE, 2, now), 0);
+        assert_int_equal(copy_order_wait_ms(&order, NEED_REDUNDANCY, 3, now), 0);
     }
-    assert_in_range(last_bytes[0], RATE / 2, RATE);
-    assert_in_range(last_bytes[1], RATE * (SECONDS - 1), RATE * (SECONDS + 1));
-    throttle_fini(&t);
+    assert_int_equal(served, 1000);
+    assert_int_equal(copy_order_wait_ms(&order, NEED_MOVE, 3, now + 2000000), 0);
 }
 
 static void a_list_names_partitions_of_one_broker(void **state)
@@ -76,7 +73,7 @@ TEST_GROUP("throttle")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rate_holds_for_any_batch_size_and_round_trip),
-        cmocka_unit_test(who_asks_last_gets_little_while_another_waits_and_all_afterwards),
+        cmocka_unit_test(a_lesser_need_waits_for_seven_eighths_of_the_time_while_a_greater_one_asks),
         cmocka_unit_test(a_list_names_partitions_of_one_broker)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
