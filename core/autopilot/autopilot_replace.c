@@ -45,12 +45,14 @@ static bool offer_asked(struct model *m, struct model_partition *p, struct broke
     return true;
 }
 
-// Offers to make a replica of a failed directory anew on another disk of its broker.
+// Offers to make a replica of a failed directory anew on another disk of its broker. The urgent `mark` says
+// that no other broker can take it.
 static bool offer_renewal(struct model *m, struct model_partition *p, struct broker_list lost, int32_t mark)
 {
     for (int32_t i = 0; !partition_reassigning(p->state) && i < lost.count; i++) {
         const struct model_broker *b = model_broker(m, lost.ids[i]);
-        int32_t dir = b->closed || model_report(b, p) ? -1 : model_roomiest_dir(m, b, p->size, mark);
+        bool takes = !b->closed || (b->last_resort && mark == AUTOPILOT_DISK_URGENT);
+        int32_t dir = !takes || model_report(b, p) ? -1 : model_roomiest_dir(m, b, p->size, mark);
         if (dir < 0 || broker_list_has(shunned_by(p), lost.ids[i]) ||
             !image_broker_dir_online(b->info, b->load->dirs[dir].id) ||
             !release_cluster_can(m->d->image, CAPABILITY_AUTOPILOT_NOTES, NULL))

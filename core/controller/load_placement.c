@@ -23,6 +23,8 @@ static bool list_brokers(struct controller *c, struct planner_broker *brokers)
         openness_tell_planner(drain__openness(c->image, b->id), brokers);
         if (brokers->role == PLANNER_OPEN && load && load->crowded)
             brokers->role = PLANNER_DRAINING;
+        else if (brokers->reluctant) // an even use of the disks is not worth a replica on it
+            brokers->role = PLANNER_FROZEN;
         crowded = crowded || brokers->role == PLANNER_DRAINING;
         if (brokers->role == PLANNER_OPEN && brokers->capacity > 0) {
             least = brokers->capacity < least ? brokers->capacity : least;

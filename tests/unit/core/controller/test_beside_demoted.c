@@ -104,6 +104,32 @@ static void the_autopilot_heals_with_it_if_it_must(void **state)
     assert_int_equal(replicas_on(f, 3), 20);
 }
 
+static void the_autopilot_renews_the_replicas_of_its_failed_disk_if_nobody_else_can_take_them(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 12, 3);
+    cluster_gone(&f->k, 3);
+    struct kp_broker_registration_request *in = cluster_registration(&f->k, 3, 900, NULL);
+    in->log_dirs[0] = uuid_number(7000);
+    assert_int_equal(cluster_register(&f->k, in), KE_NONE);
+    flight_revive(f, 3);
+    demote(&f->k, 3, DEMOTION_MAINTENANCE);
+    fly(f, 60 * MINUTE);
+    assert_int_equal(f->brokers[3].copied, 12 * GB);
+}
+
+static void a_new_topic_takes_a_crowded_broker_before_it(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_ADVISE, 4, 0, 1, 1);
+    f->brokers[4].foreign = 800 * GB;
+    demote(&f->k, 3, DEMOTION_MAINTENANCE);
+    fly(f, 10);
+    int64_t before = replicas_on(f, 3);
+    assert_int_equal(cluster_create(&f->k, "new", 12, 3), KE_NONE);
+    assert_int_equal(replicas_on(f, 3), before);
+}
+
 static void the_autopilot_does_not_fill_it(void **state)
 {
     struct flight *f = *state;
@@ -259,6 +285,8 @@ TEST_GROUP("beside_demoted")
         flight_test(a_plan_gives_it_no_leader_and_only_the_copies_that_must_go_there),
         flight_test(the_autopilot_heals_without_it_if_it_can),
         flight_test(the_autopilot_heals_with_it_if_it_must),
+        flight_test(the_autopilot_renews_the_replicas_of_its_failed_disk_if_nobody_else_can_take_them),
+        flight_test(a_new_topic_takes_a_crowded_broker_before_it),
         flight_test(the_autopilot_does_not_fill_it),
         flight_test(a_stopping_leader_stays_until_it_has_rejoined),
         flight_test(a_stopping_follower_stays_until_it_has_rejoined),
