@@ -11,6 +11,7 @@
 struct copy_trend {
     mono_us since;   // when `backlog` was taken; 0: the replica is no copy, or its leader has not reported
     int64_t backlog; // bytes
+    int64_t source_size; // at the last report
     bool stalled;
 };
 
@@ -26,12 +27,19 @@ static struct copy_trend trend_in(const struct broker_load *load, struct uuid to
 }
 
 // The backlog is taken anew after each period without a gain, so that a copy which begins to gain need not
-// first make up for what it has lost.
-static struct copy_trend next_trend(struct copy_trend last, int64_t backlog, mono_us now, mono_us period)
+// first make up for what it has lost. Retention shrinks the backlog too, but that is no gain: the warning
+// about a move that never ends would come and go.
+static struct copy_trend next_trend(struct copy_trend last, int64_t source_size, int64_t copy_size,
+                                    mono_us now, mono_us period)
 {
-    if (last.since == 0 || backlog < last.backlog)
-        return (struct copy_trend){now, backlog, false};
-    return now - last.since >= period ? (struct copy_trend){now, backlog, true} : last;
+    struct copy_trend next = {.since = now, .backlog = source_size - copy_size, .source_size = source_size};
+    if (source_size < last.source_size)
+        last.backlog = next.backlog;
+    if (last.since == 0 || next.backlog < last.backlog)
+        return next;
+    next.stalled = true;
+    last.source_size = source_size;
+    return now - last.since >= period ? next : last;
 }
 
 // Copies to one broker take turns at its throttle and its link, so it is enough that one of them gains.
@@ -52,13 +60,15 @@ void move_stalls_review(const struct controller *c, broker_id id, struct broker_
         if (!load->trends)
             load->trends = mem_calloc((size_t)load->replicas_count, sizeof *load->trends);
         struct copy_trend last = trend_in(before, topic, w.index);
-        int64_t backlog = source->size - copy->size;
-        gains = gains || (last.since > 0 && backlog < last.backlog);
-        load->trends[copy - load->replicas] = next_trend(last, backlog, c->now, (mono_us)period_ms * 1000);
+        struct copy_trend next =
+            next_trend(last, source->size, copy->size, c->now, (mono_us)period_ms * 1000);
+        gains = gains || (last.since > 0 && next.since == c->now && !next.stalled);
+        load->trends[copy - load->replicas] = next;
     }
-    for (int32_t i = 0; gains && i < load->replicas_count; i++)
-        if (load->trends[i].since > 0)
-            load->trends[i] = (struct copy_trend){c->now, load->trends[i].backlog, false};
+    for (int32_t i = 0; gains && i < load->replicas_count; i++) {
+        load->trends[i].since = load->trends[i].since > 0 ? c->now : 0;
+        load->trends[i].stalled = false;
+    }
 }
 
 bool move_is_stalled(const struct controller *c, struct uuid topic, partition_id index)

@@ -14,6 +14,7 @@
 
 #define POLL_MS_MIN 50  // a short plan is seen to end at once
 #define POLL_MS_MAX 500 // a long one costs the controller little
+#define STALL_MS 60000  // longer than the controller needs to name a stalled copy
 #define LOW_SPACE_BYTES (1 << 20)
 
 typedef struct kp_describe_move_plan_response plan_status;
@@ -30,6 +31,9 @@ struct display {
     struct progress progress;
     json_t *reasons;     // "TOPIC-PARTITION" -> why it is stuck, as last printed
     int32_t others_most; // moves outside the plan that have run at once
+    int64_t bytes_left;  // of all listed moves, at `gained_ms`
+    int64_t gained_ms;   // when they last gained or had a reason not to, or a stall was last reported
+    int64_t done;        // moves, at the last sample
 };
 
 static int64_t number(const json_t *object, const char *key)
@@ -252,6 +256,30 @@ static void report_stuck(struct admin *a, struct display *d, const json_t *moves
     }
 }
 
+// The controller finds no stall behind a leader that sends it no load reports, such as a Kafka broker.
+static void report_unnamed_stall(struct display *d, const json_t *status, bool may_rest)
+{
+    int64_t left = 0, now = d->progress.sampled_ms;
+    const json_t *lists[] = {json_object_get(status, "moves"), json_object_get(status, "other_moves")};
+    for (size_t k = 0; k < sizeof lists / sizeof *lists; k++) {
+        for (size_t i = 0; i < json_array_size(lists[k]); i++) {
+            const json_t *move = json_array_get(lists[k], i);
+            left += number(move, "bytes") - number(move, "bytes_done");
+            may_rest |= json_is_string(json_object_get(move, "stuck"));
+        }
+    }
+    if (may_rest || left < d->bytes_left) {
+        d->bytes_left = left;
+        d->gained_ms = now;
+    } else if (now - d->gained_ms > STALL_MS) {
+        progress_clear(&d->progress);
+        (void)fputs("no copy has gained on its leader for a minute; a throttle must exceed the write rate\n",
+                    stderr);
+        d->bytes_left = left;
+        d->gained_ms = now;
+    }
+}
+
 // Nobody counts the finished moves outside a plan, so their bytes are those of the running ones.
 static struct progress_counts count_others(struct display *d, const plan_status *plan, const json_t *others)
 {
@@ -278,6 +306,8 @@ static void show_progress(struct admin *a, struct display *d, const plan_status 
     progress_sample(&d->progress, counts.bytes);
     report_stuck(a, d, json_object_get(status, "moves"));
     report_stuck(a, d, others);
+    report_unnamed_stall(d, status, counts.paused || d->gained_ms == 0 || counts.partitions != d->done);
+    d->done = counts.partitions;
     progress_draw(&d->progress, counts);
     json_decref(status);
 }

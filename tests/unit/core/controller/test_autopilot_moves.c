@@ -406,6 +406,9 @@ static void any_move_is_stalled_only_while_no_copy_to_its_broker_gains(void **st
     assert_false(move_is_stalled(cluster_op(&f->k), t, 0));
     fly(f, 40);
     assert_true(move_is_stalled(cluster_op(&f->k), t, 0));
+    f->parts[1].size /= 2; // retention
+    fly(f, 20);
+    assert_true(move_is_stalled(cluster_op(&f->k), t, 0));
     f->brokers[3].stalls = false;
     fly(f, 10);
     assert_false(move_is_stalled(cluster_op(&f->k), t, 0));
