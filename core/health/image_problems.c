@@ -27,12 +27,14 @@ static int32_t min_isr_of(const struct image *image, enum config_resource_type t
     return text.len > 0 && config_read_long(text, &value) ? (int32_t)value : otherwise;
 }
 
-// An operator has asked for that, and broker_demoted tells what it costs. A demotion never leaves one member.
+// An operator has asked for that, and broker_demoted tells what it costs, once all leaders measure it. A
+// demotion never leaves one member.
 static bool is_out_for_maintenance(const struct image *image, const struct image_partition *p, broker_id id)
 {
     const struct image_broker *b = image_broker(image, id);
     return p->isr_count > 1 && demotion_of(image, id).state == DEMOTION_MAINTENANCE &&
-           image_broker_active(b) && image_broker_dir_online(b, partition_directory_of(p, id));
+           image_broker_active(b) && image_broker_dir_online(b, partition_directory_of(p, id)) &&
+           release_cluster_can(image, CAPABILITY_HAND_OVER, NULL);
 }
 
 // Unlike Kafka's count, this is not made up for by a move's new replicas.

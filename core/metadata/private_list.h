@@ -30,7 +30,7 @@ PRIVATE(DEFAULTS, "defaults", CLUSTER, KEPT, "undo.ms = TIME", "controller/undo/
 
 PRIVATE(DELETED_TOPICS, "deleted.topics/", NUMBER, KEPT, "TOPIC-ID = OFFSET", "controller/deleted_topics.h")
 PRIVATE(DEMOTED, "demoted", CLUSTER, KEPT,
-    "BROKER = STATE RESOURCE DIRECTORY-ID RELAPSES BROKER-EPOCH TOOK-MS USUAL-MS", "metadata/demotion.h")
+    "BROKER = STATE RESOURCE DIRECTORY-ID RELAPSES BROKER-EPOCH TOOK-MS USUAL-MS CAUGHT-UP-EPOCH", "metadata/demotion.h")
 PRIVATE(GROWING, "growing", CLUSTER, KEPT, "TOPIC-ID = NAME", "controller/moves/topic_growth.h")
 PRIVATE(DERIVED_CONFIGS, "derived-configs", CLUSTER, KEPT, "min.insync.replicas = VALUE", "controller/controller_min_isr.c")
 PRIVATE(TOPIC_DEFAULTS, "topic.defaults", CLUSTER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")

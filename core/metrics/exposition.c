@@ -2,6 +2,8 @@
 // The text format, label escaping, second spellings, and quantiles over a moving window.
 #include "core/metrics/exposition.h"
 
+#include <math.h>
+
 #include "core/base/mem.h"
 
 #define NUMBER_BYTES 24 // an int64 and a few separators
@@ -132,6 +134,8 @@ void exposition_real(struct exposition *e, struct slice labels, double value)
 {
     if (value == 0)
         exposition_sample(e, labels, 0);
+    else if (isnan(value))
+        strbuf_printf(e->out, SLICE_FMT SLICE_FMT " NaN\n", SLICE_ARG(e->name), SLICE_ARG(labels));
     else
         strbuf_printf(e->out, SLICE_FMT SLICE_FMT " %.3f\n", SLICE_ARG(e->name), SLICE_ARG(labels), value);
 }

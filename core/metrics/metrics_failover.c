@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Metrics about fencings, demotions, ISR removals and stalls, by reason.
+#include <math.h>
+
 #include "core/metadata/demotion.h"
 #include "core/metrics/exposition.h"
 #include "core/replica/isr_removal.h"
@@ -44,9 +46,11 @@ static void write_demotions(struct exposition *e)
                           rows[i].behind_bytes);
     exposition_family(e, "kraft_demoted_write_stop_seconds",
                       "How long writes would wait for a demoted broker to catch up if another broker died.");
-    for (int32_t i = 0; i < count; i++)
+    for (int32_t i = 0; i < count; i++) {
+        int64_t ms = rows[i].stop_ms;
         exposition_real(e, exposition_number_label(e, NO_LABELS, "broker", rows[i].broker),
-                        (double)rows[i].stop_ms / 1000);
+                        ms < 0 ? (double)NAN : (double)ms / 1000);
+    }
 }
 
 static void write_removals(struct exposition *e)

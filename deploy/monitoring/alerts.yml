@@ -93,12 +93,12 @@ groups:
         expr: >-
           sum by (kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
           unless on (kafka_cluster) (kraft_broker_demoted{reason="maintenance"}
-          unless on (kafka_cluster) kraft_problems{code="under_replicated_partitions"} > 0)
+          unless on (kafka_cluster) kraft_problems{code=~"under_replicated_partitions|slow_broker"} > 0)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} partitions have a replica out of sync'
-          description: A replica has been out of sync for 5 minutes, and not because of a demotion for maintenance.
+          description: A replica has been out of sync for 5 minutes, and not just because of a demotion for maintenance.
           problems: under_replicated_partitions
           runbook: "Run `kraft-admin health`. For `under_replicated_partitions`: Restart no other broker; `kraft-admin partitions explain TOPIC PARTITION` says what each replica needs."
 
@@ -107,7 +107,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: 'Broker {{ $labels.broker }} is demoted{{ with printf "max(kraft_demoted_behind_bytes{kafka_cluster=%q,broker=%q})" $labels.kafka_cluster $labels.broker | query }} and {{ . | first | value | humanize }}B behind{{ end }}. If another broker died, writes would stop for {{ $value | printf "%.0f" }} s'
+          summary: 'Broker {{ $labels.broker }} is demoted{{ with printf "max(kraft_demoted_behind_bytes{kafka_cluster=%q,broker=%q})" $labels.kafka_cluster $labels.broker | query }} and {{ . | first | value | humanize }}B behind{{ end }}. If another broker died, writes would stop for {{ if eq $value $value }}{{ $value | printf "%.0f" }} s{{ else }}an unknown time{{ end }}'
           description: A slow broker has been demoted for 1 minute. If writes would stop for longer than `replica.lag.time.max.ms`, `KraftCriticalProblem` fires too.
           problems: slow_broker, demoted_broker_behind
           runbook: "Run `kraft-admin health`. For `slow_broker`: Check that resource. A demoted broker returns by itself once it keeps pace; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md. For `demoted_broker_behind`: Restart no other broker. Repair the demoted one, or lower the load until it has caught up; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md."

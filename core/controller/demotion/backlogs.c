@@ -10,6 +10,7 @@
 #define CRITICAL_AFTER_S 5         // a younger estimate rests on one fetch or none
 #define ISR_MEMBERS 2              // that a demotion usually leaves
 #define CAUGHT_UP_MS 1000          // under steady writes, a follower always lacks the newest records
+#define CAUGHT_UP_AFTER_S 3        // while a leadership moves, a second may pass in which no leader counts it
 #define TIME_MS_MAX 1e12
 
 typedef struct kp_pace_report_backlog row;
@@ -30,6 +31,7 @@ static void add_row(struct sum *s, const row *r, int32_t limit_ms)
 {
     s->all.bytes += r->bytes;
     s->all.needed_bytes += r->needed_bytes;
+    s->all.is_partial |= r->is_partial;
     s->all.copy_rate += r->copy_rate;
     s->all.write_rate += r->write_rate;
     s->all.in_sync_rate += r->in_sync_rate;
@@ -84,7 +86,10 @@ void backlogs_add_up(const struct paced_broker *brokers, int32_t count, struct a
     for (int32_t i = 0; i < count; i++) {
         struct pace *pace = brokers[i].pace;
         conclude(&pace->backlog, &sums[i], count);
-        pace->backlog.is_partial = untold > (pace->report.lag_limit_ms == 0);
+        struct broker_backlog *b = &pace->backlog;
+        b->is_partial = sums[i].all.is_partial || untold > (pace->report.lag_limit_ms == 0);
+        bool lacks_little = !b->is_partial && b->catch_up_ms < CAUGHT_UP_MS;
+        b->caught_up_s = lacks_little ? b->caught_up_s + (b->caught_up_s < CAUGHT_UP_AFTER_S) : 0;
     }
 }
 
@@ -93,7 +98,12 @@ bool backlog_is_critical(const struct broker_backlog *b)
     return b->seconds >= CRITICAL_AFTER_S && b->stop_ms > b->limit_ms;
 }
 
+bool backlog_is_long(const struct broker_backlog *b)
+{
+    return b->seconds >= CRITICAL_AFTER_S && b->catch_up_ms > b->limit_ms;
+}
+
 bool backlog_is_caught_up(const struct broker_backlog *b)
 {
-    return !b->is_partial && b->catch_up_ms < CAUGHT_UP_MS;
+    return b->caught_up_s >= CAUGHT_UP_AFTER_S;
 }

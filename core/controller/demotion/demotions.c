@@ -39,7 +39,6 @@
 #define REMEMBERED_S 1800
 #define SETBACKS_MAX 4       // each doubles CALM_S
 #define INHERITED_US 4000000 // a successor that turns slow this soon has taken over the cause
-#define MEASURED_US 3000000  // for the leaders to learn of a follower, and to measure its backlog
 #define LATE_MS 500
 #define STUCK_MS 2000
 
@@ -279,7 +278,7 @@ static void observe_broker(struct controller *c, const struct paced_broker *b)
     // The first step lasts as long as its cause. A broker can also keep pace in most partitions while it is
     // far behind in a few. If its mark ended then, nothing would say any longer what the second step has
     // cost.
-    bool owes_copies = pace->was_on_probation && pace->backlog.stop_ms > 0 && pace->backlog.copy_rate > 0;
+    bool owes_copies = pace->backlog.stop_ms > 0 && pace->backlog.copy_rate > 0;
     if (mark.state == DEMOTION_REJOINED && (owes_copies || pace_track_is_slow(&pace->tracks[PACE_DEMOTED])))
         pace->state_s = 0;
     pace->well_s =
@@ -456,8 +455,7 @@ static struct demotion next_mark(const struct image_broker *b, const struct pace
     return d;
 }
 
-// A leader that does not report, or has yet to see the broker unfenced, adds nothing to its backlog. That
-// must not pass for a broker that lacks nothing.
+// A leader that does not report adds nothing to the backlog, which must not pass for having caught up.
 static bool has_caught_up(struct controller *c, const struct image_broker *b, enum demotion_state state)
 {
     const struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
@@ -466,8 +464,7 @@ static bool has_caught_up(struct controller *c, const struct image_broker *b, en
         return false;
     for (const struct image_broker *leader = NULL; (leader = image_broker_next(c->image, leader)) != NULL;) {
         const struct pace *pace = pace_seen(c->sessions, leader);
-        if (image_set_count(c->image, IMAGE_SET_LEADER, leader->id) > 0 &&
-            (!pace_is_fresh(pace, c->now) || pace->reported < session->unfenced + MEASURED_US))
+        if (image_set_count(c->image, IMAGE_SET_LEADER, leader->id) > 0 && !pace_is_fresh(pace, c->now))
             return false;
     }
     return backlog_is_caught_up(&session->pace.backlog);

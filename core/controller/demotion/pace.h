@@ -30,7 +30,8 @@ struct broker_backlog {
     int64_t stop_ms;     // the part of that for which writes would stop if another broker died
     int32_t limit_ms;    // the leaders' replica.lag.time.max.ms
     int32_t seconds;     // for which it has had any
-    bool is_partial;     // a leader of an earlier release does not tell
+    int32_t caught_up_s; // for which it has lacked next to nothing, up to a few
+    bool is_partial;     // some leader does not know or does not tell
     bool loads_it;       // it is catching up, and that is a good part of what it copies
 };
 

@@ -90,13 +90,13 @@ static void publish_backlogs(const struct controller *c, struct controller_stats
     broker_id id;
     for (int32_t at = 0; count < DEMOTED_STATS_MAX && demotion_next(c->image, &at, &id);) {
         const struct image_broker *b = image_broker(c->image, id);
-        if (!b || !broker_is_demoted(c->image, id))
+        if (!image_broker_active(b) || !broker_is_demoted(c->image, id))
             continue;
         const struct broker_backlog *backlog = &pace_seen(c->sessions, b)->backlog;
         struct demoted_stats *row = &stats->demoted[count++];
         row->broker = id;
         row->behind_bytes = backlog->bytes;
-        row->stop_ms = backlog->stop_ms;
+        row->stop_ms = backlog->is_partial && backlog->stop_ms == 0 ? -1 : backlog->stop_ms;
     }
     stats->demoted_count = count;
 }

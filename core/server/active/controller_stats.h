@@ -10,7 +10,7 @@
 
 struct demoted_stats {
     _Atomic int32_t broker;
-    _Atomic int64_t behind_bytes, stop_ms; // as in struct broker_backlog
+    _Atomic int64_t behind_bytes, stop_ms; // as in struct broker_backlog; a time of -1 is not known
 };
 
 // Histograms are in microseconds.

@@ -61,7 +61,7 @@ static const char *time_text(struct arena *arena, const struct demotion *d, cons
 static const char *exposure(struct arena *arena, const struct demotion *d, const struct broker_backlog *b)
 {
     if (b->is_partial && !backlog_is_critical(b))
-        return "may be behind, which is measured once all brokers are upgraded";
+        return "may be behind, which not every leader has measured";
     bool stops = b->stop_ms > 0 || b->bytes == 0;
     return arena_printf(arena, "is %s behind, so if another broker died, writes would %s %s",
                         size_text(arena, b->bytes), stops ? "stop" : "go on with fewer copies",
@@ -69,11 +69,10 @@ static const char *exposure(struct arena *arena, const struct demotion *d, const
 }
 
 // ---- one broker ----
-// Whether it is in the second step, or still copies what it has missed there.
+// Whether it is in the second step, or in the first and outside an ISR all the same.
 static bool is_exposed(const struct demotion *d, const struct pace *pace)
 {
-    return d->state >= DEMOTION_PROBATION ||
-           (d->state == DEMOTION_REJOINED && pace->was_on_probation && pace->backlog.bytes > 0);
+    return d->state >= DEMOTION_PROBATION || (d->state == DEMOTION_REJOINED && pace->backlog.bytes > 0);
 }
 
 // What the mark does to the broker now. NULL: nothing.
@@ -83,7 +82,9 @@ static const char *effect_of(struct arena *arena, const struct controller *c, co
     const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
     const char *cause = describe(arena, &d->cause), *disk = uuid_is_zero(d->cause.dir) ? "" : "that disk ";
     if (d->state == DEMOTION_MAINTENANCE)
-        return NULL;
+        return backlog_is_long(&pace->backlog) && !backlog_is_critical(&pace->backlog)
+                   ? "is demoted for maintenance, and does not keep up with the writes"
+                   : NULL;
     if (d->state >= DEMOTION_SLOW || (is_exposed(d, pace) && pace->backlog.bytes > 0))
         return arena_printf(arena, "%s %s, and %sis demoted. It %s",
                             d->state >= DEMOTION_SLOW ? "has" : "had", cause, disk,

@@ -367,7 +367,7 @@ struct kp_pace_report pace_meter_report(const struct pace_meter *m)
 {
     struct kp_pace_report report = m->last.report;
     if (node_now(m->loop) >= m->last.ended + WINDOW_LIFE_US)
-        report = (struct kp_pace_report){.acks_early = report.acks_early};
+        return (struct kp_pace_report){.acks_early = report.acks_early};
     report.lag_limit_ms = m->broker->settings.replica_lag_time_ms_max;
     return report;
 }

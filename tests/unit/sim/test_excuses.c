@@ -30,6 +30,7 @@ static const char *const without_excuse[] = {
     "A clone of the cluster",
     "The source cluster of a [restored topic]",
     "The metadata is restored",
+    "A broker dies while a demoted one is behind", // service is due only if it lacked little
 };
 #define WITHOUT_EXCUSE (sizeof without_excuse / sizeof *without_excuse)
 

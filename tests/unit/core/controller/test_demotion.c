@@ -471,6 +471,7 @@ static void the_backlog_tells_how_long_writes_would_stop(void **state)
     assert_int_equal(b->catch_up_ms / 1000, 50);
     assert_int_equal(b->stop_ms / 1000, 20);
     assert_false(backlog_is_critical(b) || b->is_partial);
+    assert_true(backlog_is_long(b));
     machines[1].backlog.needed_bytes = 31 * MB;
     (void)pass(1);
     assert_true(backlog_is_critical(b));
@@ -497,6 +498,10 @@ static void a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cos
     machines[1] = (struct machine){.backlog = {.bytes = 50 * MB, .needed_bytes = 50 * MB, .copy_rate = MB}};
     (void)pass(100);
     assert_int_equal(state_of(1), DEMOTION_REJOINED);
+    controller_sessions_reset(&k.sessions, k.c.now); // the next controller knows only the mark
+    k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
+    (void)pass(100);
+    assert_int_equal(state_of(1), DEMOTION_REJOINED);
     machines[1].backlog.bytes = 0;
     assert_in_range(seconds_until(1, DEMOTION_RETURNED), 9, 11);
 }
@@ -514,14 +519,16 @@ static void the_mark_tells_whether_all_leaders_see_the_broker_caught_up(void **s
     assert_int_equal(pass(10), 1);
     cluster_create_on(&k, "u", (int32_t[]){2, 3, 1}, 3);
     machines[1].backlog = (struct kp_pace_report_backlog){.bytes = MB / 10, .copy_rate = MB};
-    assert_true(has_caught_up_after(1));
+    assert_true(has_caught_up_after(3));
     machines[1].backlog.bytes = 2 * MB;
     assert_false(has_caught_up_after(1));
-    machines[1].backlog.bytes = 0;
-    assert_true(has_caught_up_after(1));
-    session_of(1)->unfenced = k.c.now; // the leaders have not measured it since
+    machines[1].backlog.bytes = 0; // as when no leader counts a partition that has just moved
     assert_false(has_caught_up_after(2));
     assert_true(has_caught_up_after(1));
+    machines[1].backlog = (struct kp_pace_report_backlog){.bytes = 1, .copy_rate = MB, .is_partial = true};
+    assert_false(has_caught_up_after(5));
+    machines[1].backlog.is_partial = false;
+    assert_true(has_caught_up_after(3));
     machines[2].mute = true;
     assert_false(has_caught_up_after(5));
 }
