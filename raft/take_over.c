@@ -4,7 +4,7 @@
 //
 // The leader's connection broke and the dial that followed was refused: nobody listens there any more. Then
 // the library is given a TIMEOUT_NOW message as if from that leader, which skips the pre-vote. Ranks among
-// the living wait 50 ms each; it is tried each 5 ms while the log is still being stored. A new term ends all
+// the living wait 50 ms each, once their logs are stored. A new term ends all
 // of it, unless this member denied the candidate its vote for having a shorter log: then it stands next. Only
 // the time of an election changes, never its outcome.
 #include "raft/quorum_impl.h"
@@ -78,6 +78,26 @@ static void take_over_fire(struct node_timer *t)
     shorten_candidacy(q);
 }
 
+// The library does not stand while it stores entries, and the other voters are storing the same ones. On slow
+// disks that would use up the first rank's head start, and the vote would split. So the ranks count from
+// here.
+static void await_stored_fire(struct node_timer *t)
+{
+    struct quorum *q = LIST_ENTRY(t, struct quorum, takeover_timer);
+    raft_id gone = q->takeover_leader;
+    if (!may_stand(q) || !is_vacant(q, gone))
+        return;
+    if (q->raft.last_stored < raft_last_index(&q->raft)) {
+        t->fire = await_stored_fire;
+        node_timer_start(q->opts.loop, t, RAFT_TAKE_OVER_RETRY_MS);
+        return;
+    }
+    t->fire = take_over_fire;
+    node_timer_start(q->opts.loop, t,
+                     (quorum__own_rank(q, gone) * RAFT_TAKE_OVER_RANK_MS) +
+                         quorum__vote_allowance_ms(q, gone));
+}
+
 void quorum__leader_process_gone(struct quorum *q, raft_id gone)
 {
     if (!may_stand(q) || !is_vacant(q, gone))
@@ -86,10 +106,7 @@ void quorum__leader_process_gone(struct quorum *q, raft_id gone)
              (int)transport_peer(q, gone)->node_id, q->raft.current_term);
     q->takeover_leader = gone;
     q->takeover_tries = 0;
-    q->takeover_timer.fire = take_over_fire;
-    node_timer_start(q->opts.loop, &q->takeover_timer,
-                     (quorum__own_rank(q, gone) * RAFT_TAKE_OVER_RANK_MS) +
-                         quorum__vote_allowance_ms(q, gone));
+    await_stored_fire(&q->takeover_timer);
 }
 
 void quorum__take_over_stop(struct quorum *q)

@@ -209,6 +209,25 @@ static void a_successor_on_slow_disks_is_active_after_six_syncs(void **state)
     }
 }
 
+static void entries_that_slow_disks_are_storing_do_not_split_the_vote(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, 3);
+        for (unsigned i = 0; i < s.c->count; i++)
+            world_host_set_disk_us(s.c->servers[i].host, 800000, 800000);
+        assert_true(cluster_commit(s.c, 1, 5000));
+        for (int i = 0; i < 2; i++) {
+            assert_int_equal(cluster_propose(s.c), 0);
+            cluster_run(s.c, seed * 40);
+        }
+        cluster_crash(s.c, s.leader->number, false);
+        cluster_run(s.c, 9000);
+        assert_true(has_successor(&s));
+        assert_int_equal(s.first->term, s.term + 1);
+        cluster_free(s.c);
+    }
+}
+
 static void members_that_are_paused_together_elect_nobody(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -247,6 +266,7 @@ TEST_GROUP("leader_watch")
         cmocka_unit_test(the_first_in_rank_gives_way_if_its_log_is_shorter),
         cmocka_unit_test(a_successor_on_slow_disks_is_active_after_six_syncs),
         cmocka_unit_test(members_that_connect_between_two_rounds_stand_in_order_of_rank),
+        cmocka_unit_test(entries_that_slow_disks_are_storing_do_not_split_the_vote),
         cmocka_unit_test(slow_links_do_not_split_the_vote),
         cmocka_unit_test(a_quiet_leader_whose_node_answers_keeps_the_election_timeout),
         cmocka_unit_test(one_member_cannot_depose_the_leader),
