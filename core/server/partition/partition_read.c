@@ -254,20 +254,19 @@ static bool is_catch_up(const struct partition *p, const struct partition_read_a
 // Only a wait shows that the rate is too low for all. A follower's own order has no effect then, since it
 // cannot tell which of its partitions the throttle holds back.
 static void read_throttled(struct partition *p, struct partition_read_args args, enum throttle_kind kind,
-                           time_ms now, struct partition_read *out)
+                           unsigned rank, time_ms now, struct partition_read *out)
 {
     struct throttle *throttle = &p->env->throttles[kind];
     struct copy_order *order = &p->env->throttle_orders[kind];
-    enum follower_need need = partition_need_locked(p, args.replica);
     mono_us clock = node_clock(p->env->node);
-    out->throttled_ms = copy_order_wait_ms(order, need, -1, clock);
+    out->throttled_ms = copy_order_wait_ms(order, rank, -1, clock);
     if (out->throttled_ms > 0) {
         return;
     }
     struct throttle_grant grant = throttle_ask(throttle, clock);
     out->throttled_ms = grant.wait_ms;
     if (grant.wait_ms > 0) {
-        copy_order_want(order, need, args.replica, clock);
+        copy_order_want(order, rank, args.replica, clock);
         return;
     }
     args.max_bytes = args.max_bytes < (size_t)grant.bytes ? args.max_bytes : (size_t)grant.bytes;
@@ -283,21 +282,22 @@ static void read_catch_up(struct partition *p, const struct partition_read_args 
                           struct partition_read *out)
 {
     enum follower_need need = partition_need_locked(p, args->replica);
+    unsigned rank = copy_rank(need, partition_is_adding_locked(p, args->replica));
     bool is_demoted = partition_state_is_demoted(&p->state, args->replica);
     mono_us clock = node_clock(p->env->node);
     enum throttle_kind kind;
-    out->throttled_ms = copy_order_wait_ms(&p->env->link_order, need, args->replica, clock);
+    out->throttled_ms = copy_order_wait_ms(&p->env->link_order, rank, args->replica, clock);
     if (out->throttled_ms > 0) {
         return;
     }
     if (!is_demoted && partition_throttle_locked(p, args->replica, &kind)) {
-        read_throttled(p, *args, kind, now, out);
+        read_throttled(p, *args, kind, rank, now, out);
         return;
     }
     read_bytes(p, args, now, out);
     bool wants_more = out->range.len > 0 && out->range.next_offset < out->bound;
     if (wants_more && (!is_demoted || need == NEED_MIN_ISR)) {
-        copy_order_want(&p->env->link_order, need, args->replica, clock);
+        copy_order_want(&p->env->link_order, rank, args->replica, clock);
     }
 }
 

@@ -56,12 +56,11 @@ static mono_us response_us_max(const struct fetcher *f)
 
 static int32_t response_bytes(const struct fetcher *f)
 {
-    unsigned halved = halvings(f);
     uint64_t usual = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US ? BYTES_IDLE : BYTES_MIN;
     uint64_t bytes = f->round_trip * BYTES_PER_US > usual ? f->round_trip * BYTES_PER_US : usual;
-    uint64_t timely = f->catch_up.bytes_per_ms * response_us_max(f) / 1000;
-    uint64_t least = halved > 0 ? (uint64_t)BYTES_MIN >> halved : usual;
-    if (f->catch_up.bytes_per_ms > 0 && bytes > timely)
+    uint64_t timely = f->catch_up.bytes_per_ms * response_us_max(f) / 1000; // 0 before the first response
+    uint64_t least = (uint64_t)BYTES_MIN >> halvings(f);
+    if (bytes > timely)
         bytes = timely > least ? timely : least;
     int32_t allowed = f->broker->config->replica_fetch_response_max_bytes;
     return bytes < (uint64_t)allowed ? (int32_t)bytes : allowed;

@@ -18,10 +18,11 @@
 #include "storage/journal/log_journal.h"
 #include "storage/dir/log_dir.h"
 
-#define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
-#define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
-#define HUNG_PAUSE_MS 500    // the watchdog looks at a hung directory no more often
-#define QUIET_FAILURES 8     // about 250 ms for a new leader to learn of its election
+#define IDLE_LOG_BYTES (16 << 10) // a usual batch
+#define REJECT_PAUSE_MS 5000      // asking a faulty leader again is unlikely to help soon
+#define COPY_PAUSE_MS 10          // until the disk tasks have written some of their records
+#define HUNG_PAUSE_MS 500         // the watchdog looks at a hung directory no more often
+#define QUIET_FAILURES 8          // about 250 ms for a new leader to learn of its election
 #define MOVE_WAITS "the move waits for room on the disk"
 
 static void end_waits(struct followed *e)
@@ -233,6 +234,9 @@ int32_t followed__bytes_max(const struct followed *e)
     const struct fetcher *f = e->fetcher;
     int32_t allowed =
         catches_up(e) ? f->catch_up.partition_bytes_max : f->broker->config->replica_fetch_max_bytes;
+    // The first records for an idle log only start its load, and are fetched again (fetcher_disk.c).
+    if (catches_up(e) && e->at.is_idle && allowed > IDLE_LOG_BYTES)
+        allowed = IDLE_LOG_BYTES;
     return list_is_linked(&e->throttle_link) && e->granted_bytes < allowed ? e->granted_bytes : allowed;
 }
 

@@ -11,14 +11,21 @@
 
 #include "core/replica/follower.h"
 
+#define COPY_RANKS (2 * NEEDS)
+
+// The lowest goes first. In equal need, a replica that the partition already had lacks less than a new one.
+static inline unsigned copy_rank(enum follower_need need, bool is_new)
+{
+    return (2 * need) + is_new;
+}
+
 struct copy_order {
-    _Atomic mono_us wanted_until[NEEDS]; // until then, a copy in that need is about to ask again
-    _Atomic broker_id wanted_by[NEEDS];  // the follower that has asked last
+    _Atomic mono_us wanted_until[COPY_RANKS]; // until then, a copy of that rank is about to ask again
+    _Atomic broker_id wanted_by[COPY_RANKS];  // the follower that has asked last
 };
 
-void copy_order_want(struct copy_order *o, enum follower_need need, broker_id follower, mono_us now);
-// When a copy in `need` should ask again; 0: it may go now. It does not wait for `ignored`, which may be -1.
-int32_t copy_order_wait_ms(const struct copy_order *o, enum follower_need need, broker_id ignored,
-                           mono_us now);
+void copy_order_want(struct copy_order *o, unsigned rank, broker_id follower, mono_us now);
+// When a copy should ask again; 0: it may go now. It does not wait for `ignored`, which may be -1.
+int32_t copy_order_wait_ms(const struct copy_order *o, unsigned rank, broker_id ignored, mono_us now);
 
 #endif

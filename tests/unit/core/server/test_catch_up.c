@@ -120,7 +120,7 @@ static void partitions_that_refuse_writes_come_first_and_the_nearest_of_them_fir
     assert_in_range(batches_on(&n, 13, "short"), BATCHES_PER_MIB / 2,
                     2 * BATCHES_PER_MIB); // it had its turns
     ms += ms_until_in_sync(&n, "short");
-    assert_in_range(ms, 0, 16000); // 14 MiB, and a response that comes again once its log is loaded
+    assert_in_range(ms, 0, 15000); // for 14 MiB
     nodes_free(&n);
 }
 
