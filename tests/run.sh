@@ -37,8 +37,8 @@ sim_modes=(
     'sim-mirror       5  20 --mirror --faults-ms 15000'
     'sim-mistakes     5  20 --mistakes --faults-ms 30000'
     'sim-synced      13  50 --synced --faults-ms 12000'
-    'sim-pauses      91 182 --pauses'
-    'sim-slow        11  44 --slow'
+    'sim-pauses      98 196 --pauses'
+    'sim-slow        15  45 --slow'
     'sim-recover      5  20 --fault recover,crash,cut'
     'sim-copy         8  30 --fault copy,crash,power,cut --faults-ms 20000'
 )

@@ -56,7 +56,7 @@ LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-trunc
 PLANNED = 'tests/sim/runner/sim_run --plan tests/sim/corpus/planned-changes-of-leader.plan'
 HALF_WORKING = 'tests/sim/runner/sim_run --plan tests/sim/corpus/leaders-that-half-work.plan'
 PAUSES = 'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 28 --seeds 13'
-SLOW = 'tests/sim/runner/sim_run --quiet --jobs 1 --slow --seed {}'  # modulo 11, the seed is a scenario of plan_slow.c
+SLOW = 'tests/sim/runner/sim_run --quiet --jobs 1 --slow --seed {}'  # modulo 15, the seed is a scenario of plan_slow.c
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
@@ -175,7 +175,13 @@ BUGS = [
     Bug('joins-without-the-backlog', STATE, '!o->lacks_backlog &&', '', REPLICA_STATE),
     Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'times.period_ms == 0 ||', 'true ||', HALF_WORKING),
     Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', SILENT_BROKERS),
+    Bug('short-pause-moves-leaders', 'core/controller/silent_brokers.c', 'session_of(c, b)->may_be_paused', 'false',
+        'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 91 --seeds 3'),
     Bug('death-gets-the-grace-of-a-pause', 'core/controller/roll_call.c', '!a->hung_up &&', '', SILENT_BROKERS),
+    Bug('probes-flood-a-narrow-link', 'raft/raft_io.c', 'p->sent_term != a->term ||', 'true ||',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/voter-behind-a-narrow-link.plan'),
+    Bug('slow-disk-uses-up-the-head-start', 'raft/take_over.c', 'if (q->raft.last_stored < raft_last_index(&q->raft))', 'if (false)',
+        'tests/unit/raft/test_raft leader_watch'),
     Bug('transfer-waits-for-a-late-answer', 'raft/raft_io.c', '++q->transfer_ticks >= RAFT_TRANSFER_REMIND_TICKS', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/controller-on-a-narrow-link.plan'),
     Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),
@@ -284,6 +290,12 @@ BUGS = [
     Bug('commits-wait-for-a-demoted-follower', 'core/replica/isr_removal.c', 'return followers[place].leaves;', 'return false;', SLOW.format(1)),
     Bug('demotion-has-no-memory', 'core/controller/demotion/demotions.c', 'd.state = DEMOTION_PROBATION;', 'd.state = DEMOTION_NONE;', SLOW.format(2)),
     Bug('hiccups-cost-the-isrs', 'core/controller/demotion/demotions.c', 'note_share(t, found->held_percent);', 'note_share(t, 100);', DEMOTION),
+    Bug('stalls-cost-the-isrs', 'core/controller/demotion/demotions.c', '< limit) return DEMOTION_REJOINED;', '< limit - 100) return DEMOTION_REJOINED;',
+        'tests/sim/runner/sim_run --quiet --jobs 1 --slow --first 11 --seeds 2'),
+    Bug('small-topics-wait-for-a-backlog', 'core/server/replication/fetcher_catch_up.c', 'bytes > 0 && rank_of(e) > first', 'bytes > 0 && rank_of(e) <= first',
+        SLOW.format(14)),
+    Bug('leader-serves-a-move-first', 'core/server/partition/partition_read.c', 'if (wants_more &&', 'if (wants_more && false &&',
+        'tests/unit/core/server/test_server catch_up'),
     Bug('catch-up-is-blamed', 'core/controller/demotion/backlogs.c', '(gains || b->seconds <= FIRST_COPY_S)', '(gains && b->seconds <= FIRST_COPY_S)', DEMOTION),
     Bug('demoted-broker-gets-replicas', 'core/planner/openness.c', 'facts.demoted ? OPENNESS_DEMOTED : OPENNESS_OPEN', 'OPENNESS_OPEN', BESIDE_DEMOTED),
     Bug('stop-does-not-await-a-demoted-replica', 'core/controller/controller_heartbeat.c', 'outside > 0 &&', 'outside > 9 &&', BESIDE_DEMOTED),
@@ -294,7 +306,7 @@ BUGS = [
         'tests/unit/core/server/test_server broker_files'),
     Bug('follower-writes-to-a-hung-disk', 'core/server/replication/fetcher_hung.c', 'p == NULL || !partition_in_isr(p, self) ||', 'p == NULL ||',
         'tests/unit/core/server/test_server follower_backlog'),
-    Bug('simulated-dial-needs-a-lookup', 'tests/sim/world/world_dial.c', '(n->known_names >> h->number & 1)', '!n->host->lookups_fail', SLOW.format(26)),
+    Bug('simulated-dial-needs-a-lookup', 'tests/sim/world/world_dial.c', '(n->known_names >> h->number & 1)', '!n->host->lookups_fail', SLOW.format(19)),
     Bug('every-dial-needs-a-lookup', 'net/dial.c', '!known_names_get(d->loop->node, d->host, &last)', 'true', 'tests/unit/net/test_net_dial dial'),
 
     # Invariants

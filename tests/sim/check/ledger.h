@@ -66,6 +66,13 @@ static inline bool ledger_loss_takes_synced(const struct ledger_loss *loss)
            loss->why == EXCUSE_LEADER_LACKS;
 }
 
+// A partition's roles at the last look of runner/mild.c.
+struct ledger_roles {
+    broker_id leader; // 0: there was no look yet
+    uint64_t lacking; // replicas outside the ISR, as bits by id
+    mono_us whole_us; // when it last lacked none, or one that was down
+};
+
 struct ledger_early_ack;
 struct ledger_partition {
     struct uuid topic_id;      // whose
@@ -88,6 +95,9 @@ struct ledger_partition {
     mono_us second_log_us;  // when it last had no leader for want of a second log
     int32_t due_epoch;      // its partition epoch when service became due
     uint64_t made_ms;       // when it was first seen
+
+    struct ledger_roles mild;
+    uint64_t lacked_little_ms; // when a broker was killed beside a demoted one that had kept up; 0: never
 
     struct ledger_commit *commits; // by offset
     size_t commits_cap;

@@ -115,6 +115,9 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "broker.session.timeout.ms", p->session_ms);
     add_number(b, "broker.heartbeat.interval.ms", p->heartbeat_ms);
     add_number(b, "replica.lag.time.max.ms", p->lag_ms);
+    // Beside a raised timeout, the key would also turn a quick path back on.
+    if (!p->has_grace && p->election_ms <= 1000 && p->session_ms <= 9000 && p->lag_ms <= 30000)
+        add_number(b, "kraft.failover.silence.ms", 250);
     add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
     add_number(b, "kraft.autopilot.interval.ms", p->autopilot_ms);
     add_number(b, "kraft.autopilot.dead.after.ms", p->dead_after_ms);

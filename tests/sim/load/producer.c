@@ -623,12 +623,14 @@ static void produce(struct client *c, struct lane *l)
         send_batch(b, (unsigned)topics_leader(&c->topics, l->topic_id, l->partition, NULL));
 }
 
-// A random partition that has a leader, or any of t0 for a steady producer; NULL: the draw was none.
+// A random partition that has a leader, or any of its topic for a steady producer; NULL: the draw was none.
 static struct lane *draw_lane(struct client *c)
 {
     if (c->topics.count == 0)
         return NULL;
-    const struct topics_topic *t = is_steady(c) ? topics_named(&c->topics, "t0")
+    char name[PLAN_NAME_BYTES];
+    plan_topic_name(c->load->sim->plan, c->plan.topic, name);
+    const struct topics_topic *t = is_steady(c) ? topics_named(&c->topics, name)
                                                 : &c->topics.list[client_between(c, 0, c->topics.count - 1)];
     if (!t)
         topics_refresh_soon(&c->topics);

@@ -26,7 +26,10 @@
 #define PLAN_TOPICS_MAX 8              // topic numbers
 #define PLAN_NAME_BYTES 24             // of a topic, with its NUL
 #define PLAN_DISTANT_US 15000          // a link with such a delay leads to another zone, and has no fault
-#define PLAN_EVENTS_MAX 2000           // of a plan
+#define PLAN_AMPLE_RATE 100000   // bytes a second: such a link carries every plan's load, and has no fault
+#define PLAN_STALL_MS 150        // a pause up to this length is a stall, in which no peer misses the node
+#define PLAN_SHORT_PAUSE_MS 1990 // one up to this length moves no leader
+#define PLAN_EVENTS_MAX 2000     // of a plan
 // As `node` or `other` in a plan with pause_ms: of the first partition of topic 0, when the round begins
 #define PLAN_NODE_LEADER (-6)
 #define PLAN_NODE_FOLLOWER (-7)
@@ -255,6 +258,7 @@ struct plan_client {
     int32_t acks;         // producers: -1, 1 or 0
     uint32_t epochs;      // idempotent and transactional producers: left to a new producer id; 0: all
     bool steady;          // idempotent producers: a batch every pace_ms, however many wait
+    uint32_t topic;       // the number of the one that a steady producer writes to
     bool impatient;       // idempotent producers: like Java, they do not wait for a former leader's answers
     bool compressed;      // producers: batches of drawn codecs
     unsigned site;        // the cluster that it uses
@@ -283,6 +287,7 @@ struct plan {
     uint32_t balance_s;        // leader.imbalance.check.interval.seconds; 0: default
     uint32_t autopilot_ms;     // kraft.autopilot.interval.ms; 0: default
     uint32_t dead_after_ms;    // kraft.autopilot.dead.after.ms; 0: default
+    bool has_grace;            // kraft.failover.silence.ms is not set, so a short silence moves no leader
     bool balances;             // the autopilot's mode is balance, else heal
     bool uneven;               // the brokers' disks differ in size, and their files in the defaults of topics
     bool crowded;              // and until the faults end, others fill every third disk to 90 or 93 %
@@ -302,6 +307,8 @@ struct plan {
     uint64_t settle_ms;        // then everything must be well within this
     uint64_t calm_ms;          // and clients go on for this long
     uint32_t latency_ms;       // of writes (runner/slow.c), and each disk call waits; 0: neither
+    uint32_t mild_ms;          // for which an ISR may be short (runner/mild.c); 0: the faults are not mild
+    bool keeps_leaders;        // they are so mild that no leader may move either
     uint32_t lone_broker;      // the id of the only one in a second rack; 0: there are no racks
     bool appends_block;        // see WORLD_APPENDS_BLOCK
                                // With pause_ms the faults come in rounds (runner/pauses.c).

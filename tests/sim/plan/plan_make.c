@@ -339,6 +339,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     draw_times(p, &r);
     if (f->faults_ms > 0)
         p->faults_ms = f->faults_ms;
+    r = plan_random_make(seed, "grace"); // most faults are too short to depose a leader that has one
+    p->has_grace = plan_chance(&r, 50);
     r = plan_random_make(seed, "sizes");
     draw_sizes(p, &r);
     r = plan_random_make(seed, "clients");

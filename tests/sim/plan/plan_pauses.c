@@ -11,9 +11,10 @@
 #define PARTITIONS_ACKS_1 12
 
 #define ABOUT(ms) ((ms)*3 / 2)
-#define RETRY_MS 200 // the wait before one retry is up to 120 ms, and before two at least 240
-#define NAMED_MS 2600 // half a second after the client has given up, on the settings of the manual
-#define HUNG_MS 5000 // for a disk that answers nothing at all
+#define RETRY_MS 200   // the wait before one retry is up to 120 ms, and before two at least 240
+#define NAMED_MS 2600  // half a second after the client has given up, on the settings of the manual
+#define REJOIN_MS 1000 // of a follower after a short pause
+#define HUNG_MS 5000   // for a disk that answers nothing at all
 
 #define AT(place) (1u << PLAN_CONTROLLER_##place)
 #define ELSEWHERE (AT(ON_LEADER) | AT(ON_THIRD) | AT(APART)) // than on the follower
@@ -70,6 +71,9 @@ static const struct pause_fault failed_follower[] = {
     {0},
 };
 
+static const struct pause_fault short_pauses[] = {
+    {PLAN_PAUSE, LEADER, ALL, 0, 0}, {PLAN_PAUSE, FOLLOWER, ALL, 0, 0}, {0}};
+
 const struct pause_promise pause_promises[] = {
     {"SIGTERM", "a retry", RETRY_MS, false, 0, ANYWHERE, stops},
     {"The process dies", "about 0.1 s", ABOUT(100), false, 0, ANYWHERE, deaths},
@@ -92,6 +96,7 @@ const struct pause_promise pause_promises[] = {
      "If a follower fails while the controllers are away, such writes pause once for "
      "`broker.session.timeout.ms`.",
      SESSION_MS + ABOUT(300), false, 0, AT(AWAY), failed_follower},
+    {"A node stands still for under 2 s", "up to that long", RETRY_MS, false, 0, ANYWHERE, short_pauses},
     {0},
 };
 
@@ -138,7 +143,7 @@ static void draw_cluster(struct plan *p, struct plan_random *r, const struct sce
     p->dynamic = plan_chance(r, 50);
     p->replicas = 3;
     p->min_isr = (uint32_t)plan_between(r, 1, 2);
-    p->elr = true;
+    p->elr = p->has_grace = true;
     p->log_dirs = s->fault->kind == PLAN_WRITE_ERROR ? 2 : 1;
     p->flushed_topics = s->fault->kind == PLAN_STUCK_DISK; // other writes do not wait for a simulated disk
     p->data_loops = (uint32_t)plan_between(r, 1, 2);
@@ -164,6 +169,17 @@ static void draw_producer(struct plan *p, struct plan_random *r, bool acks_1)
                              .acks = acks_1 ? 1 : -1};
 }
 
+// Returns its length, which is the longest one in every third plan.
+static uint64_t draw_short_pause(struct plan *p, struct plan_random *r)
+{
+    uint32_t ms =
+        plan_chance(r, 33) ? PLAN_SHORT_PAUSE_MS : (uint32_t)plan_between(r, 50, PLAN_SHORT_PAUSE_MS);
+    p->pause_ms += ms;
+    p->mild_ms = ms + REJOIN_MS;
+    p->keeps_leaders = true;
+    return ms;
+}
+
 const struct pause_promise *plan_make_pauses(struct plan *p)
 {
     struct scenario s;
@@ -175,6 +191,7 @@ const struct pause_promise *plan_make_pauses(struct plan *p)
     p->pause_ms =
         s.promise->pause_ms + (s.promise->timeout ? plan_request_timeout_ms(p->clients[0].library) : 0);
     p->named_ms = s.promise->named_ms;
+    uint64_t short_ms = s.promise->faults == short_pauses ? draw_short_pause(p, &m.random) : 0;
     plan_maker_add(
         &m, &(struct plan_event){
                 .kind = PLAN_TOPIC_CREATE, .node = -1, .other = -1, .b = away ? PARTITIONS_ACKS_1 : 1});
@@ -182,6 +199,7 @@ const struct pause_promise *plan_make_pauses(struct plan *p)
         // It outlasts the bound, and now and then a broker's session.
         uint64_t for_ms = p->pause_ms + plan_scaled(&m.random, 500, 2000);
         for_ms += plan_chance(&m.random, 5) ? SESSION_MS : 0;
+        for_ms = short_ms ? short_ms : for_ms;
         if (away)
             plan_maker_add(&m,
                            &(struct plan_event){

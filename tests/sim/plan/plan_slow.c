@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// The plans of --slow: default settings, a producer with a fixed rate, and a fault that lasts to the end.
+// The plans of --slow: default settings, a producer with a fixed rate, and a fault that lasts or recurs.
 #include "tests/sim/plan/plan_priv.h"
 
-#define RUN_MS 120000    // beyond the first two probations of a demoted broker
-#define SETTLE_MS 600000 // a probation that has grown
-#define LATENCY_MS 50    // a healthy write takes up to 10
+#define RUN_MS 120000      // beyond the first two probations of a demoted broker
+#define SETTLE_MS 600000   // a probation that has grown
+#define LATENCY_MS 50      // a healthy write takes up to 10
+#define SHARED_LINK_MS 500 // for one that shares its link with a copy
+#define TOPICS_MS 3000     // all brokers have registered
 #define PARTITIONS 6
 #define PACE_MS 50
 #define VALUE_BYTES 2000
 #define WRITE_RATE (VALUE_BYTES / 2 * 1000 / PACE_MS) // bytes a second
+#define SMALL_TOPIC 1
+#define SMALL_VALUE_BYTES 40
+#define REJOIN_MS 2000 // for a follower that is back, and lacks next to nothing
 
 static int64_t draw(struct plan_maker *m, uint64_t min, uint64_t max)
 {
@@ -112,9 +117,77 @@ static void distant_zone(struct plan_maker *m, struct plan_event e)
     add(m, e, PLAN_LINK_DELAY, PLAN_DISTANT_US - 1000, PLAN_DISTANT_US);
 }
 
+// ---- mild faults ----
+static void brief_stalls(struct plan_maker *m, struct plan_event e)
+{
+    e.for_ms = (uint64_t)draw(m, 50, PLAN_STALL_MS);
+    m->p->mild_ms = REJOIN_MS;
+    m->p->latency_ms += (uint32_t)e.for_ms;
+    for (uint64_t every_ms = (uint64_t)draw(m, 2500, 5000); e.at_ms < m->p->faults_ms; e.at_ms += every_ms)
+        add(m, e, PLAN_PAUSE, 0, 0);
+}
+
+// Of one node or of all in turn. Frequent ones of one broker may cost it its leaderships, but not its ISRs.
+static void short_pauses(struct plan_maker *m, struct plan_event e)
+{
+    bool in_turn = plan_chance(&m->random, 50), frequent = !in_turn && plan_chance(&m->random, 50);
+    m->p->keeps_leaders = !frequent;
+    m->p->mild_ms = PLAN_SHORT_PAUSE_MS + REJOIN_MS;
+    m->p->latency_ms += PLAN_SHORT_PAUSE_MS;
+    while (e.at_ms < m->p->faults_ms) {
+        e.for_ms = (uint64_t)draw(m, 300, frequent ? 600 : PLAN_SHORT_PAUSE_MS);
+        add(m, e, PLAN_PAUSE, 0, 0);
+        e.at_ms += (uint64_t)(frequent  ? draw(m, 4000, 8000)
+                              : in_turn ? draw(m, 10000, 15000)
+                                        : draw(m, 30000, 45000));
+        e.node = in_turn ? (e.node + 1) % (int)plan_nodes(m->p) : e.node;
+    }
+}
+
+// A second steady producer, whose topic never has much to copy.
+static void add_small_topic(struct plan_maker *m)
+{
+    struct plan *p = m->p;
+    struct plan_client *c = &p->clients[p->clients_count++];
+    *c = p->clients[0];
+    c->topic = SMALL_TOPIC;
+    c->value_bytes = SMALL_VALUE_BYTES;
+    p->topics = SMALL_TOPIC + 1;
+    add(m, (struct plan_event){.at_ms = TOPICS_MS, .node = -1, .other = -1}, PLAN_TOPIC_CREATE, SMALL_TOPIC,
+        PARTITIONS);
+}
+
+// It copies its backlog at the speed of its link, for long enough to be judged.
+static void returning_broker(struct plan_maker *m, struct plan_event e)
+{
+    uint64_t away_ms = (uint64_t)draw(m, 45000, 60000);
+    add_small_topic(m);
+    m->p->keeps_leaders = true;
+    m->p->mild_ms = (uint32_t)(2 * away_ms * WRITE_RATE / (PLAN_AMPLE_RATE - WRITE_RATE));
+    m->p->latency_ms = SHARED_LINK_MS;
+    add(m, e, PLAN_LINK_RATE, PLAN_AMPLE_RATE, 0);
+    e.for_ms = away_ms;
+    add(m, e, plan_chance(&m->random, 50) ? PLAN_STOP : PLAN_CRASH, 0, 0);
+}
+
+// ---- two faults ----
+// A demoted broker has fallen behind on a narrow link. That widens just as another broker is killed.
+static void second_failure(struct plan_maker *m, struct plan_event e)
+{
+    int brokers = (int)plan_brokers(m->p), first = (int)plan_nodes(m->p) - brokers;
+    add_small_topic(m);
+    m->p->latency_ms = SHARED_LINK_MS;
+    add(m, e, PLAN_LINK_RATE, low_rate(m), 0);
+    e.at_ms += (uint64_t)draw(m, 45000, 60000);
+    add(m, e, PLAN_LINK_RATE, PLAN_AMPLE_RATE, 0);
+    e.node = first + ((e.node - first + (int)draw(m, 1, (uint64_t)brokers - 1)) % brokers);
+    add(m, e, PLAN_CRASH, 0, 0);
+}
+
 static void (*const scenarios[])(struct plan_maker *m, struct plan_event e) = {
-    distant_zone, narrow_link, flapping_disk,     shared_storage_hangs, dead_name_server, slow_synced_disk,
-    narrow_disk,  hung_disk,   starved_processor, lossy_link,           lasting_failure,
+    distant_zone,     narrow_link,  flapping_disk, shared_storage_hangs, dead_name_server,
+    slow_synced_disk, narrow_disk,  hung_disk,     starved_processor,    lossy_link,
+    lasting_failure,  brief_stalls, short_pauses,  returning_broker,     second_failure,
 };
 
 static int draw_broker(struct plan_maker *m)
@@ -137,7 +210,7 @@ static void add_maintenance(struct plan_maker *m, int faulty)
 // Machines in one data centre.
 static void draw_cluster(struct plan *p, struct plan_random *r)
 {
-    p->keeps_promises = p->elr = true;
+    p->keeps_promises = p->elr = p->has_grace = true;
     p->controllers = p->replicas = 3;
     p->min_isr = 2;
     p->combined = plan_chance(r, 60);
@@ -184,7 +257,7 @@ void plan_make_slow(struct plan *p, const struct plan_filter *f)
     p->settle_ms = SETTLE_MS;
     p->calm_ms = 1500;
     p->latency_ms = LATENCY_MS;
-    struct plan_event e = {.at_ms = 3000, .node = -1, .other = -1}; // all brokers have registered
+    struct plan_event e = {.at_ms = TOPICS_MS, .node = -1, .other = -1};
     add(&m, e, PLAN_TOPIC_CREATE, 0, PARTITIONS);
     if (plan_has_group(p)) {
         add(&m, e, PLAN_TOPIC_CREATE, PLAN_GROUP_TOPIC, PLAN_GROUP_PARTITIONS);
@@ -193,7 +266,8 @@ void plan_make_slow(struct plan *p, const struct plan_filter *f)
     e.at_ms = (uint64_t)draw(&m, 8000, 15000);
     e.node = draw_broker(&m);
     scenarios[p->seed % (sizeof scenarios / sizeof *scenarios)](&m, e);
-    if (plan_chance(&m.random, 35))
+    bool may_demote = !p->mild_ms && p->topics == 1; // else an ISR must stay whole, or has none to spare
+    if (may_demote && plan_chance(&m.random, 35))
         add_maintenance(&m, e.node);
     plan_put_in_order(p);
 }

@@ -54,6 +54,7 @@ static const struct setting settings[] = {
     NUMBER("balance-s", balance_s, 0, 3600),
     NUMBER("autopilot-ms", autopilot_ms, 0, 600000),
     NUMBER("dead-after-ms", dead_after_ms, 0, 3600000),
+    FLAG("has-grace", has_grace),
     FLAG("balances", balances),
     FLAG("uneven", uneven),
     FLAG("crowded", crowded),
@@ -69,6 +70,8 @@ static const struct setting settings[] = {
     NUMBER("purge-ms", purge_ms, 0, 3600000),
     NUMBER("transaction-version", transaction_version, 0, 2),
     NUMBER("latency-ms", latency_ms, 0, 600000),
+    NUMBER("mild-ms", mild_ms, 0, 600000),
+    FLAG("keeps-leaders", keeps_leaders),
     NUMBER("lone-broker", lone_broker, 0, PLAN_NODES_MAX),
     FLAG("appends-block", appends_block),
     NUMBER("pause-ms", pause_ms, 0, 600000),
@@ -163,6 +166,8 @@ void plan_print(const struct plan *p, FILE *to)
         if (c->library)
             fprintf(to, " library=%d", (int)c->library);
         fputs(c->steady ? " steady=1" : "", to);
+        if (c->topic > 0)
+            fprintf(to, " topic=%u", c->topic);
         fputs(c->impatient ? " impatient=1" : "", to);
         if (c->epochs > 0)
             fprintf(to, " epochs=%u", c->epochs);
@@ -283,6 +288,8 @@ static int read_client(struct reader *r)
             c.compressed = n != 0;
         else if (strcmp(word, "steady") == 0)
             c.steady = n != 0;
+        else if (strcmp(word, "topic") == 0 && n < PLAN_TOPICS_MAX)
+            c.topic = (uint32_t)n;
         else if (strcmp(word, "impatient") == 0)
             c.impatient = n != 0;
         else if (strcmp(word, "site") == 0 && n <= 1)

@@ -11,6 +11,11 @@ static bool is_bad_link(struct world *w, struct world_host *from, struct world_h
            world_port_rule(w, from, to, SIM_CONTROLLER_PORT) != WORLD_PORT_OPEN;
 }
 
+static bool is_narrow(const struct world_pipe *pipe)
+{
+    return pipe->rate > 0 && pipe->rate < PLAN_AMPLE_RATE;
+}
+
 static bool are_apart(struct world *w, struct world_host *a, struct world_host *b)
 {
     return is_bad_link(w, a, b) || is_bad_link(w, b, a);
@@ -34,8 +39,8 @@ static bool has_own_fault(struct run *r, struct sim_node *n)
         if (x->faults[i])
             return true;
     return !n->booted || n->stopping || h->paused || h->cpu_period_us || h->stuck || h->disk_us_max ||
-           h->disk_rate || h->in.rate || h->out.rate || r->wrong_clock == n || awaits_repair(r, n) ||
-           are_apart(r->sim.world, n->host, sim_load_operator_host(r->sim.load));
+           h->disk_rate || is_narrow(&h->in) || is_narrow(&h->out) || r->wrong_clock == n ||
+           awaits_repair(r, n) || are_apart(r->sim.world, n->host, sim_load_operator_host(r->sim.load));
 }
 
 // Those with the most bad links among the nodes that are left: both ends of a single one.

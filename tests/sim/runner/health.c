@@ -8,8 +8,6 @@
 #include "tests/sim/runner/runner.h"
 #include "tests/sim/world/world_priv.h"
 
-#define ANSWER_US 5000000 // the patience of kraft-admin health
-
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names
 __typeof__(broker_stats_examine) __real_broker_stats_examine, __wrap_broker_stats_examine;
 
@@ -72,7 +70,8 @@ static bool answers(struct run *r, struct sim_node *n)
         return true;
     const struct run_examination *e = examination_of(n);
     mono_us pause_us = e->under_way ? 0 : 2ULL * PROBLEM_WATCH_MS * 1000;
-    return e->life != n->life || n->stopping || world_now(w) < e->begun_us + pause_us + ANSWER_US;
+    return e->life != n->life || n->stopping ||
+           world_now(w) < e->begun_us + pause_us + RUN_HEALTH_PATIENCE_US;
 }
 
 static void ask_broker(struct run *r, struct problems *list, struct sim_node *n)

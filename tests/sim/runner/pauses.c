@@ -21,6 +21,7 @@
 #define STALL_US 50000  // a longer time between two acknowledgements is a stall
 #define REST_MS_MIN 100 // before a round
 #define REST_MS_MAX 3000
+#define MILD_REST_MS 20000 // more, since pauses that come thick and fast are not mild
 
 struct run_pauses {
     struct plan_event *events; // the plan's, with the nodes that they hit
@@ -207,6 +208,8 @@ static void check_successor(struct run *r, void *data, uint64_t old_leader)
 // Returns the event after the round.
 static struct plan_event *run_round(struct run *r, struct plan_event *first, const struct plan_event *end)
 {
+    if (r->sim.plan->mild_ms && r->mild.has_begun)
+        world_run(r->sim.world, MILD_REST_MS);
     struct cast c = take_places(r);
     struct plan_event *e = first;
     uint64_t for_ms = 0;

@@ -10,14 +10,15 @@
 #include "tests/sim/load/load.h"
 #include "tests/sim/plan/plan_random.h"
 
-#define RUN_NODES_MAX 64      // the plan's and restored ones
-#define RUN_VOTERS_MAX 32     // controllers, and disks of before
-#define RUN_TRACE_LINES 256   // that are kept for the report of a failure
-#define RUN_TRACE_BYTES 480   // of a line
-#define RUN_REASON_BYTES 2048 // of a failure's reason
-#define RUN_DUE_US 20000000   // a client's timeout, a broker's session and an election
-#define RUN_MARK_STEPS 16     // steps from one mark to the next
-#define RUN_MARKS 65536       // that are kept: of the first million steps
+#define RUN_NODES_MAX 64               // the plan's and restored ones
+#define RUN_VOTERS_MAX 32              // controllers, and disks of before
+#define RUN_TRACE_LINES 256            // that are kept for the report of a failure
+#define RUN_TRACE_BYTES 480            // of a line
+#define RUN_REASON_BYTES 2048          // of a failure's reason
+#define RUN_DUE_US 20000000            // a client's timeout, a broker's session and an election
+#define RUN_HEALTH_PATIENCE_US 5000000 // of kraft-admin health
+#define RUN_MARK_STEPS 16              // steps from one mark to the next
+#define RUN_MARKS 65536                // that are kept: of the first million steps
 
 // Where a run tells what it is at, so that its parent knows it whatever happens to the process: memory that
 // both see.
@@ -54,6 +55,7 @@ struct run_node {
     struct run_examination examination;
     struct vfs_watch_ages hung; // of the calls that wait for its stuck disk
     mono_us faulty_us;          // when it last had a fault
+    mono_us pause_ends_us;      // of its last pause that was more than a stall
     bool displaced;             // it was unregistered, or a copy of it has run
     uint64_t died_ms;           // when its registered process ended; 0: it runs
     bool has_stopped;           // it was asked to, at some time
@@ -128,6 +130,11 @@ struct run_slow {
     uint64_t due, prompt; // writes that were made while service was due, and those of them that got it
 };
 
+struct run_mild {
+    bool has_begun;      // the first fault has come
+    mono_us answered_us; // when health last had no node to wait for
+};
+
 struct ledger_partition;
 struct run_clone;
 struct run_copies;
@@ -155,6 +162,7 @@ struct run {
 
     struct run_service service;
     struct run_slow slow;
+    struct run_mild mild;
     char cut_logs[4096];            // " log=NAME " of those whose end a recovery has cut off
     char gone_logs[4096];           // the same of those that a broker found empty or missing
     struct sim_node *victim;        // see promises.c; NULL: none yet
@@ -237,6 +245,11 @@ void run_slow_note(struct run *r, const struct sim_note *n);
 void run_slow_check_latency(struct run *r); // a write that is under way counts as late
 void run_set_capacity(struct run *r, const struct plan_event *e, struct sim_node *n,
                       bool begins); // capacity.c
+// mild.c: what a plan with mild_ms demands.
+void run_mild_note(struct run *r, const struct sim_note *n);
+void run_mild_tick(struct run *r);
+// second_failure.c: what is served after a kill beside a demoted broker.
+void run_second_failure_note(struct run *r, const struct sim_note *n);
 // promises.c: whether the plan allows this event on that node now.
 bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_node *n);
 // mistakes.c: PLAN_MISTAKE, and what of it is not undone yet; NULL: nothing.

@@ -197,6 +197,7 @@ static void on_tick(struct run *r, void *data, uint64_t number)
         return;
     run_service_tick(r);
     run_slow_tick(r);
+    run_mild_tick(r);
     if (!run_pauses_strike(r) && (r->faults_over || !r->sim.plan->latency_ms))
         run_repair_tick(r);
     run_damage_tick(r);

@@ -4,9 +4,11 @@
 // The cluster has GRACE_US after a node's first fault, and after a partition has become able to serve. Then:
 //
 //     latency-is-bounded       99 in 100 writes of the steady producer are acknowledged within `latency-ms`
-//     roles-are-steady         no partition's leader or ISR changes more than CHANGES_MAX times
+//     roles-are-steady         no partition's leader or ISR changes more than CHANGES_MAX times, and twice
+//                              for each short pause
 //     isr-keeps-its-promise    each ISR has two members, and the broker that is alone in its rack
-//     health-names-the-fault   `health` names a node that has a fault. It never blames one that has had none
+//     health-names-the-fault   `health` names a node whose fault is not mild. It never blames one that has
+//                              had none
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/runner/runner.h"
@@ -16,13 +18,27 @@
 #define DEMANDED_MS_MIN 100000 // of all partitions together, in which a write must have been made
 #define CHANGES_MAX 4          // a broker returns, leads again and relapses
 
+static bool is_short_pause(const struct plan_event *e)
+{
+    return e->kind == PLAN_PAUSE && e->for_ms > 0 && e->for_ms <= PLAN_SHORT_PAUSE_MS;
+}
+
+// A follower leaves the ISR in a pause that is more than a stall, and joins again.
+static int32_t changes_allowed(const struct plan *plan)
+{
+    int32_t changes = CHANGES_MAX;
+    for (const struct plan_event *e = plan->events; e < plan->events + plan->events_count; e++)
+        changes += is_short_pause(e) && e->for_ms > PLAN_STALL_MS ? 2 : 0;
+    return changes;
+}
+
 // No other node can end a client's wait for a frozen one.
 static mono_us wait_for_frozen_node_us(const struct run *r)
 {
     const struct plan *plan = r->sim.plan;
     mono_us longest = 0;
-    for (size_t i = 0; i < plan->events_count; i++)
-        for (int k = 0; plan->events[i].kind == PLAN_PAUSE && k < (int)plan->clients_count; k++)
+    for (const struct plan_event *e = plan->events; e < plan->events + plan->events_count; e++)
+        for (int k = 0; e->kind == PLAN_PAUSE && !is_short_pause(e) && k < (int)plan->clients_count; k++)
             longest = run_client_timeout_us(r, k) > longest ? run_client_timeout_us(r, k) : longest;
     return longest;
 }
@@ -34,8 +50,17 @@ bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
            now >= r->slow.struck_us + GRACE_US + wait_for_frozen_node_us(r);
 }
 
+static void note_faulty(struct run *r, uint64_t nodes)
+{
+    if (nodes & ~r->slow.struck)
+        r->slow.struck_us = world_now(r->sim.world);
+    r->slow.struck |= nodes;
+}
+
 void run_slow_note(struct run *r, const struct sim_note *n)
 {
+    if (n->kind == NOTE_FAULT && n->event->kind == PLAN_PAUSE) // it may be over before the next tick
+        note_faulty(r, 1ULL << n->node->index);
     if (n->admin && n->admin->kind == ADMIN_DEMOTE)
         r->slow.struck_us = world_now(r->sim.world);
     if (n->kind == NOTE_WRITE_MADE) {
@@ -74,7 +99,7 @@ static void check_roles(struct run *r, struct ledger_partition *p)
         p->due_epoch = ip ? ip->partition_epoch : 0;
         return;
     }
-    if (ip->partition_epoch - p->due_epoch > CHANGES_MAX)
+    if (ip->partition_epoch - p->due_epoch > changes_allowed(r->sim.plan))
         sim_fail(&r->sim, "roles-are-steady",
                  "the leader or ISR of %s-%d has changed %d times while service was due", p->topic,
                  p->partition, ip->partition_epoch - p->due_epoch);
@@ -122,7 +147,7 @@ static void check_health(struct run *r, bool is_due)
     }
     arena_fini(&arena);
     uint64_t unnamed = r->service.faulty & ~named;
-    if (is_due && unnamed)
+    if (is_due && unnamed && !r->sim.plan->mild_ms)
         sim_fail(&r->sim, "health-names-the-fault", "n%d has a fault, and health does not name it",
                  __builtin_ctzll(unnamed));
 }
@@ -132,10 +157,8 @@ void run_slow_tick(struct run *r)
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     if (!r->sim.plan->latency_ms || r->faults_over || sim_ledger_count(l) == 0)
         return;
-    if (r->service.faulty & ~r->slow.struck)
-        r->slow.struck_us = world_now(r->sim.world);
-    r->slow.struck |= r->service.faulty;
-    r->slow.has_paused |= r->slow.struck && !r->service.faulty;
+    note_faulty(r, r->service.faulty);
+    r->slow.has_paused |= r->slow.struck && !r->service.faulty && !r->sim.plan->mild_ms;
     bool is_due = true;
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         check_roles(r, sim_ledger_at(l, i));

@@ -319,6 +319,8 @@ void sim_note(struct sim *s, const struct sim_note *n)
         return;
     }
     run_slow_note(r, n);
+    run_mild_note(r, n);
+    run_second_failure_note(r, n);
     if (n->kind == NOTE_WRITE_MADE)
         return;
     if (n->kind != NOTE_OUTCOME && n->kind != NOTE_TOLD && n->kind != NOTE_ASKED) // the trace has the frames
