@@ -247,7 +247,7 @@ static void read_from_store(struct partition *p, struct partition_read_args args
 // A follower that producers wait for is never held back.
 static bool is_catch_up(const struct partition *p, const struct partition_read_args *args, time_ms now)
 {
-    return args->reader == READER_FOLLOWER && (args->max_bytes > 0 || args->min_one) &&
+    return p->env != NULL && args->reader == READER_FOLLOWER && (args->max_bytes > 0 || args->min_one) &&
            !partition_state_waits_for(&p->state, args->replica, now);
 }
 
@@ -258,15 +258,14 @@ static void read_throttled(struct partition *p, struct partition_read_args args,
 {
     struct throttle *throttle = &p->env->throttles[kind];
     struct copy_order *order = &p->env->throttle_orders[kind];
-    mono_us clock = node_clock(p->env->node);
-    out->throttled_ms = copy_order_wait_ms(order, rank, -1, clock);
+    out->throttled_ms = copy_order_wait_ms(order, rank, -1, now);
     if (out->throttled_ms > 0) {
         return;
     }
-    struct throttle_grant grant = throttle_ask(throttle, clock);
+    struct throttle_grant grant = throttle_ask(throttle, node_clock(p->env->node));
     out->throttled_ms = grant.wait_ms;
     if (grant.wait_ms > 0) {
-        copy_order_want(order, rank, args.replica, clock);
+        copy_order_want(order, rank, args.replica, now);
         return;
     }
     args.max_bytes = args.max_bytes < (size_t)grant.bytes ? args.max_bytes : (size_t)grant.bytes;
@@ -284,9 +283,8 @@ static void read_catch_up(struct partition *p, const struct partition_read_args 
     enum follower_need need = partition_need_locked(p, args->replica);
     unsigned rank = copy_rank(need, partition_is_adding_locked(p, args->replica));
     bool is_demoted = partition_state_is_demoted(&p->state, args->replica);
-    mono_us clock = node_clock(p->env->node);
     enum throttle_kind kind;
-    out->throttled_ms = copy_order_wait_ms(&p->env->link_order, rank, args->replica, clock);
+    out->throttled_ms = copy_order_wait_ms(&p->env->link_order, rank, args->replica, now);
     if (out->throttled_ms > 0) {
         return;
     }
@@ -297,7 +295,7 @@ static void read_catch_up(struct partition *p, const struct partition_read_args 
     read_bytes(p, args, now, out);
     bool wants_more = out->range.len > 0 && out->range.next_offset < out->bound;
     if (wants_more && (!is_demoted || need == NEED_MIN_ISR)) {
-        copy_order_want(&p->env->link_order, rank, args->replica, clock);
+        copy_order_want(&p->env->link_order, rank, args->replica, now);
     }
 }
 

@@ -20,12 +20,12 @@ static inline unsigned copy_rank(enum follower_need need, bool is_new)
 }
 
 struct copy_order {
-    _Atomic mono_us wanted_until[COPY_RANKS]; // until then, a copy of that rank is about to ask again
-    _Atomic broker_id wanted_by[COPY_RANKS];  // the follower that has asked last
+    _Atomic time_ms wanted_at[COPY_RANKS];   // when a copy of that rank last had more to fetch
+    _Atomic broker_id wanted_by[COPY_RANKS]; // its follower
 };
 
-void copy_order_want(struct copy_order *o, unsigned rank, broker_id follower, mono_us now);
+void copy_order_want(struct copy_order *o, unsigned rank, broker_id follower, time_ms now);
 // When a copy should ask again; 0: it may go now. It does not wait for `ignored`, which may be -1.
-int32_t copy_order_wait_ms(const struct copy_order *o, unsigned rank, broker_id ignored, mono_us now);
+int32_t copy_order_wait_ms(const struct copy_order *o, unsigned rank, broker_id ignored, time_ms now);
 
 #endif

@@ -46,15 +46,16 @@ static void a_lesser_need_waits_for_seven_eighths_of_the_time_while_a_greater_on
     struct copy_order order = {0};
     unsigned first = copy_rank(NEED_REDUNDANCY, true), last = copy_rank(NEED_MOVE, true);
     int served = 0;
-    mono_us now = 0;
-    for (; now < 7000000; now += 1000) {
+    time_ms now = 4000;
+    for (; now < 11000; now++) {
         copy_order_want(&order, first, 2, now);
         served += copy_order_wait_ms(&order, last, 3, now) == 0;
         assert_int_equal(copy_order_wait_ms(&order, last, 2, now), 0);
         assert_int_equal(copy_order_wait_ms(&order, first, 3, now), 0);
     }
     assert_int_equal(served, 1000);
-    assert_int_equal(copy_order_wait_ms(&order, last, 3, now + 2000000), 0);
+    assert_int_equal(copy_order_wait_ms(&order, last, 3, now + 2000), 0);
+    assert_int_equal(copy_order_wait_ms(&order, last, 3, now - 2000), 0); // the clock was set back
 }
 
 static void a_list_names_partitions_of_one_broker(void **state)
