@@ -95,12 +95,12 @@ unsigned topics_any_broker(const struct topics *t)
     return first + (unsigned)client_between(t->client, 0, count - 1);
 }
 
-// Like a real client, it does not queue behind another request at the broker that has just failed to answer.
+// Real clients ask a broker to which they have a working connection, and not the one that has just timed out.
 static unsigned metadata_node(struct topics *t)
 {
     const struct plan *p = t->client->load->sim->plan;
     unsigned node = topics_any_broker(t), first = plan_nodes(p) - plan_brokers(p);
-    if (t->was_unanswered && node == t->asked && t->client->wire.conns[node][0].first != NULL)
+    if (t->was_unanswered && node == t->asked)
         node = first + ((node - first + 1) % plan_brokers(p));
     return t->asked = node;
 }

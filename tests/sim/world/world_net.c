@@ -532,13 +532,18 @@ static mono_us pass_pipe(struct world_pipe *pipe, mono_us at, size_t bytes)
     return pipe->free_at;
 }
 
-// Connections take turns at a narrow link, so a small message overtakes another connection's large one.
+// Connections take turns at a narrow link, so a small message overtakes another connection's large one. As in
+// TCP, the messages that have queued up share a packet.
 static bool waits_for_link(struct node_conn *c, struct parcel *p)
 {
     if (p->passed == p->len || c->host == c->peer_host || (!c->host->in.rate && !c->peer_host->out.rate))
         return false;
-    size_t bytes = p->len - p->passed < PACKET_BYTES ? p->len - p->passed : PACKET_BYTES;
-    p->passed += bytes;
+    size_t bytes = 0;
+    for (struct parcel *next = p; next && next->at <= c->w->now && bytes < PACKET_BYTES; next = next->next) {
+        size_t left = next->len - next->passed, room = PACKET_BYTES - bytes;
+        next->passed += left < room ? left : room;
+        bytes += left < room ? left : room;
+    }
     p->at = pass_pipe(&c->host->in, pass_pipe(&c->peer_host->out, c->w->now, bytes), bytes);
     schedule_conn(c, p->at, EVENT_BYTES);
     return true;
