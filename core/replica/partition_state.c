@@ -175,6 +175,11 @@ static bool advance_high_watermark(struct partition_state *s, time_ms now)
     if (mark <= s->high_watermark) {
         return false;
     }
+    // One that is kept out of the ISR can fall far behind within the lag time. If it still counted as keeping
+    // up when its demotion ends, all writes would wait until it had copied that backlog.
+    for (int32_t i = 0; i < s->others_count; i++) {
+        s->others[i].kept_pace &= s->others[i].log_end >= mark;
+    }
     raise_high_watermark(s, mark);
     return true;
 }

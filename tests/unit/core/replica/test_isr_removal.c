@@ -332,6 +332,19 @@ static void a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed(
     assert_int_equal(left[1], 3);
 }
 
+static void the_end_of_a_demotion_makes_no_write_wait_for_its_backlog(void **state)
+{
+    lead(3, 2);
+    s.others[1].demotion = DEMOTION_SLOW;
+    assign(1, 3, 2);
+    write_to(2);
+    s.others[1].demotion = DEMOTION_REJOINED;
+    write_to(2);
+    assert_int_equal(s.high_watermark, s.log_end);
+    fetch(3);
+    assert_true(partition_state_may_expand(&s, 3));
+}
+
 static void a_demoted_follower_rejoins_while_a_member_stops(void **state)
 {
     for (broker_id stopping = 1; stopping <= 2; stopping++) {
@@ -392,6 +405,7 @@ TEST_GROUP("isr_removal")
         cmocka_unit_test(only_slow_waits_count_towards_the_share_of_time_and_each_once),
         cmocka_unit_test(a_demoted_follower_leaves_only_an_isr_that_can_do_without_it),
         cmocka_unit_test(a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed),
+        cmocka_unit_test(the_end_of_a_demotion_makes_no_write_wait_for_its_backlog),
         cmocka_unit_test(a_demoted_follower_rejoins_while_a_member_stops),
         cmocka_unit_test(a_copy_is_timed_until_it_arrives),
         cmocka_unit_test_teardown(a_silent_follower_leaves_once_writes_wait_for_it_alone, release),
