@@ -25,6 +25,7 @@
 #define IDLE_US 10000000       // without other appends on the loop
 #define BYTES_IDLE (2 << 20)   // from then on; the next write may wait for one such response
 #define RESPONSE_US_MAX 200000 // beyond two round trips; a partition in greater need may wait for one
+#define NARROW_US 800000       // beyond that, for a response of the least size
 
 #define NEAR_BYTES (64 << 10) // partitions that lack less share the first rank; each further one lacks double
 #define DISTANCES 24
@@ -54,12 +55,25 @@ static mono_us response_us_max(const struct fetcher *f)
     return (RESPONSE_US_MAX >> halvings(f)) + 2 * fetcher__round_trip_of_set(f);
 }
 
+static uint64_t bytes_within(const struct fetcher *f, mono_us us)
+{
+    return f->catch_up.bytes_per_ms * us / 1000; // 0 before the first response
+}
+
+// A leader with a slow disk answers late whatever the size. Responses that shrank for that would only slow
+// the copy, so they keep a least size, unless that would fill a narrow link for seconds.
+static uint64_t least_response_bytes(const struct fetcher *f)
+{
+    uint64_t usual = (uint64_t)BYTES_MIN >> halvings(f), smallest = BYTES_MIN >> HALVINGS_MAX;
+    uint64_t bearable = bytes_within(f, NARROW_US + response_us_max(f));
+    return bearable >= usual ? usual : bearable > smallest ? bearable : smallest;
+}
+
 static int32_t response_bytes(const struct fetcher *f)
 {
     uint64_t usual = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US ? BYTES_IDLE : BYTES_MIN;
     uint64_t bytes = f->round_trip * BYTES_PER_US > usual ? f->round_trip * BYTES_PER_US : usual;
-    uint64_t timely = f->catch_up.bytes_per_ms * response_us_max(f) / 1000; // 0 before the first response
-    uint64_t least = (uint64_t)BYTES_MIN >> halvings(f);
+    uint64_t timely = bytes_within(f, response_us_max(f)), least = least_response_bytes(f);
     if (bytes > timely)
         bytes = timely > least ? timely : least;
     int32_t allowed = f->broker->config->replica_fetch_response_max_bytes;
