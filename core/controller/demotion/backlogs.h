@@ -4,14 +4,15 @@
 #ifndef KRAFT_CONTROLLER_DEMOTION_BACKLOGS_H
 #define KRAFT_CONTROLLER_DEMOTION_BACKLOGS_H
 
+#include "core/controller/controller.h"
 #include "core/controller/demotion/outliers.h"
 
 // Once a second. Sets the `backlog` of each broker's pace. The brokers are sorted by id.
-void backlogs_add_up(const struct paced_broker *brokers, int32_t count, struct arena *arena);
+void backlogs_add_up(struct controller *c, const struct paced_broker *brokers, int32_t count);
 // Whether writes would stop for longer than Kafka's rules let a follower lag.
 bool backlog_is_critical(const struct broker_backlog *b);
-// The same of all that it lacks, also where writes would go on with fewer copies.
-bool backlog_is_long(const struct broker_backlog *b);
+// Whether it is known that the broker would copy all that it lacks within that time.
+bool backlog_is_short(const struct broker_backlog *b);
 // Whether the broker would copy all that it lacks in under a second, and would have for a few seconds.
 bool backlog_is_caught_up(const struct broker_backlog *b);
 

@@ -102,7 +102,8 @@ static bool is_valid(const struct kp_pace_report *report)
     }
     for (int32_t i = 0; valid && i < report->backlogs_count; i++) {
         const struct kp_pace_report_backlog *r = &report->backlogs[i];
-        const int64_t values[] = {r->bytes, r->needed_bytes, r->copy_rate, r->write_rate, r->in_sync_rate};
+        const int64_t values[] = {r->bytes,     r->needed_bytes, r->moved_bytes, r->age_s,
+                                  r->copy_rate, r->write_rate,   r->in_sync_rate};
         for (size_t k = 0; k < sizeof values / sizeof *values; k++)
             valid &= values[k] >= 0 && values[k] <= ROW_BYTES_MAX;
     }
@@ -379,7 +380,7 @@ bool demotions_observe(struct controller *c)
             pace->backlog = (struct broker_backlog){0};
         }
     }
-    backlogs_add_up(all, count, c->arena);
+    backlogs_add_up(c, all, count);
     outliers_find(all, count, c->arena);
     for (int32_t i = 0; i < count; i++)
         observe_broker(c, &all[i]);
@@ -455,19 +456,12 @@ static struct demotion next_mark(const struct image_broker *b, const struct pace
     return d;
 }
 
-// A leader that does not report adds nothing to the backlog, which must not pass for having caught up.
-static bool has_caught_up(struct controller *c, const struct image_broker *b, enum demotion_state state)
+static bool has_caught_up(const struct controller *c, const struct image_broker *b, enum demotion_state state)
 {
-    const struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
-    if (state < DEMOTION_PROBATION || state == DEMOTION_HUNG || !image_broker_active(b) ||
-        !pace_is_fresh(&session->pace, c->now) || session->pace.report.hang != PACE_HANG_NONE)
-        return false;
-    for (const struct image_broker *leader = NULL; (leader = image_broker_next(c->image, leader)) != NULL;) {
-        const struct pace *pace = pace_seen(c->sessions, leader);
-        if (image_set_count(c->image, IMAGE_SET_LEADER, leader->id) > 0 && !pace_is_fresh(pace, c->now))
-            return false;
-    }
-    return backlog_is_caught_up(&session->pace.backlog);
+    const struct pace *pace = pace_seen(c->sessions, b);
+    return state >= DEMOTION_PROBATION && state != DEMOTION_HUNG && image_broker_active(b) &&
+           pace_is_fresh(pace, c->now) && pace->report.hang == PACE_HANG_NONE &&
+           backlog_is_caught_up(&pace->backlog);
 }
 
 static void write_marks(struct controller *c, struct record_list *records)

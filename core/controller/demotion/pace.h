@@ -31,7 +31,7 @@ struct broker_backlog {
     int32_t limit_ms;    // the leaders' replica.lag.time.max.ms
     int32_t seconds;     // for which it has had any
     int32_t caught_up_s; // for which it has lacked next to nothing, up to a few
-    bool is_partial;     // some leader does not know or does not tell
+    bool is_whole;       // every leader knows and tells its part
     bool loads_it;       // it is catching up, and that is a good part of what it copies
 };
 

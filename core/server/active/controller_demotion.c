@@ -96,7 +96,7 @@ static void publish_backlogs(const struct controller *c, struct controller_stats
         struct demoted_stats *row = &stats->demoted[count++];
         row->broker = id;
         row->behind_bytes = backlog->bytes;
-        row->stop_ms = backlog->is_partial && backlog->stop_ms == 0 ? -1 : backlog->stop_ms;
+        row->stop_ms = !backlog->is_whole && backlog->stop_ms == 0 ? -1 : backlog->stop_ms;
     }
     stats->demoted_count = count;
 }

@@ -60,11 +60,12 @@ static const char *time_text(struct arena *arena, const struct demotion *d, cons
 // Continues a sentence whose subject is a broker that has left the ISRs.
 static const char *exposure(struct arena *arena, const struct demotion *d, const struct broker_backlog *b)
 {
-    if (b->is_partial && !backlog_is_critical(b))
-        return "may be behind, which not every leader has measured";
+    if (!b->is_whole && b->bytes == 0)
+        return "may be behind, since not every leader can tell";
     bool stops = b->stop_ms > 0 || b->bytes == 0;
-    return arena_printf(arena, "is %s behind, so if another broker died, writes would %s %s",
-                        size_text(arena, b->bytes), stops ? "stop" : "go on with fewer copies",
+    return arena_printf(arena, "is %s%s behind, so if another broker died, writes would %s %s",
+                        b->is_whole ? "" : "at least ", size_text(arena, b->bytes),
+                        stops ? "stop" : "go on with fewer copies",
                         time_text(arena, d, b, stops ? b->stop_ms : b->catch_up_ms));
 }
 
@@ -82,9 +83,9 @@ static const char *effect_of(struct arena *arena, const struct controller *c, co
     const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
     const char *cause = describe(arena, &d->cause), *disk = uuid_is_zero(d->cause.dir) ? "" : "that disk ";
     if (d->state == DEMOTION_MAINTENANCE)
-        return backlog_is_long(&pace->backlog) && !backlog_is_critical(&pace->backlog)
-                   ? "is demoted for maintenance, and does not keep up with the writes"
-                   : NULL;
+        return backlog_is_short(&pace->backlog) || backlog_is_critical(&pace->backlog)
+                   ? NULL
+                   : "is demoted for maintenance, and is not known to keep up with the writes";
     if (d->state >= DEMOTION_SLOW || (is_exposed(d, pace) && pace->backlog.bytes > 0))
         return arena_printf(arena, "%s %s, and %sis demoted. It %s",
                             d->state >= DEMOTION_SLOW ? "has" : "had", cause, disk,

@@ -8,13 +8,15 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_throttle.h"
 
+#define AGE_S_MAX 1000000
 #define WINDOW_US 1000000 // the first reading tells of the window before it
 
 struct follower_backlog {
-    int64_t bytes, needed_bytes; // in this window
-    bool is_partial;             // see the schema
-    bool is_outside;             // of some ISR, in this window
-    mono_us since;               // when it was first outside, without a break; 0: it is not
+    int64_t bytes, needed_bytes, moved_bytes; // in this window
+    int32_t age_s;
+    bool is_partial; // see the schema
+    bool is_outside; // of some ISR, in this window
+    mono_us since;   // when it was first outside, without a break; 0: it is not
     struct rate_counter copied, written, in_sync;
 };
 
@@ -81,10 +83,12 @@ bool backlog_meter_read_locked(struct backlog_meter *m, struct partition *p, mon
         } else if (o->eligible && (is_demoted || o->log_end >= 0)) {
             int64_t bytes = position_of(s, o) < s->high_watermark ? o->count.lacked : 0;
             f->is_outside = true;
-            f->bytes += bytes;
-            bool is_needed =
-                s->isr_count <= partition_state_min_isr(s) && !partition_is_adding_locked(p, o->id);
-            f->needed_bytes += is_needed ? bytes : 0;
+            if (partition_is_adding_locked(p, o->id)) {
+                f->moved_bytes += bytes;
+            } else {
+                f->bytes += bytes;
+                f->needed_bytes += s->isr_count <= partition_state_min_isr(s) ? bytes : 0;
+            }
             f->is_partial |= o->log_end < 0;
             rate_counter_add(&f->copied, now, copied);
             rate_counter_add(&f->written, now, written);
@@ -106,16 +110,19 @@ int32_t backlog_meter_sum_up(struct backlog_meter *m, mono_us now, struct kp_pac
         }
         if (f->since == 0)
             f->since = now > WINDOW_US ? now - WINDOW_US : 1;
+        f->age_s = f->bytes + f->moved_bytes > 0 ? f->age_s + (f->age_s < AGE_S_MAX) : 0;
         if (count < PACE_REPLICAS_MAX)
             rows[count++] = (struct kp_pace_report_backlog){
                 .broker_id = (broker_id)slot->key.u64,
                 .bytes = f->bytes,
                 .needed_bytes = f->needed_bytes,
+                .moved_bytes = f->moved_bytes,
+                .age_s = f->age_s,
                 .is_partial = f->is_partial,
                 .copy_rate = rate_round(rate_counter_rate(f->copied, f->since, now)),
                 .write_rate = rate_round(rate_counter_rate(f->written, f->since, now)),
                 .in_sync_rate = rate_round(rate_counter_rate(f->in_sync, f->since, now))};
-        f->bytes = f->needed_bytes = 0;
+        f->bytes = f->needed_bytes = f->moved_bytes = 0;
         f->is_outside = f->is_partial = false;
     }
     return count;

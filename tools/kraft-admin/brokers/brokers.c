@@ -64,6 +64,9 @@ static const char *hint_for(struct admin *a, const struct listing *l, const stru
                             "Broker %d is down%s, and has no replicas. If it will not return, run: "
                             "kraft-admin brokers unregister --broker %d",
                             id, why_fenced(a, b), id);
+    if (slice_equal_str(b->info.demotion, "rejoined"))
+        return arena_printf(&a->arena, "Broker %d is demoted from leading; 'kraft-admin health' says more",
+                            id);
     if (b->info.demotion.len > 0)
         return arena_printf(&a->arena, "Broker %d is demoted (" SLICE_FMT "); 'kraft-admin health' says more",
                             id, SLICE_ARG(b->info.demotion));

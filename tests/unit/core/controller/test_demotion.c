@@ -26,6 +26,7 @@ struct machine {
     int32_t percent;                       // of a second that slow copies to it fill; 0: all of it
     bool is_old;                           // it runs release 0.6.0
     struct kp_pace_report_backlog backlog; // under each leader
+    int32_t backlog_s;                     // its age
     int32_t distance_ms;
     broker_id bad_link;
     bool leads_nothing;
@@ -104,6 +105,7 @@ static void report(broker_id id)
         rows[r.replicas_count++] = row_of(id, follower);
         backlogs[r.backlogs_count] = machines[follower].backlog;
         backlogs[r.backlogs_count].broker_id = follower;
+        backlogs[r.backlogs_count].age_s = machines[follower].backlog_s;
         r.backlogs_count += machines[follower].backlog.bytes > 0 && !machines[id].is_old;
     }
     kp_tag_add_pace(&tags, &r, k.c.arena);
@@ -117,6 +119,8 @@ static int pass(int seconds)
     for (int i = 0; i < seconds; i++) {
         enum demotion_state before[BROKERS_MAX + 1] = {0};
         cluster_op(&k)->now += 1000000;
+        for (struct machine *m = machines; m <= machines + brokers; m++)
+            m->backlog_s = m->backlog.bytes > 0 ? m->backlog_s + 1 : 0;
         for (broker_id id = 1; id <= brokers; id++) {
             before[id] = state_of(id);
             if (!machines[id].mute)
@@ -470,14 +474,23 @@ static void the_backlog_tells_how_long_writes_would_stop(void **state)
     assert_int_equal(b->bytes, 100 * MB);
     assert_int_equal(b->catch_up_ms / 1000, 50);
     assert_int_equal(b->stop_ms / 1000, 20);
-    assert_false(backlog_is_critical(b) || b->is_partial);
-    assert_true(backlog_is_long(b));
+    assert_false(backlog_is_critical(b) || !b->is_whole);
+    assert_false(backlog_is_short(b));
     machines[1].backlog.needed_bytes = 31 * MB;
     (void)pass(1);
     assert_true(backlog_is_critical(b));
+    controller_sessions_reset(&k.sessions, k.c.now); // the leaders tell the next controller its age
+    k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
+    b = &session_of(1)->pace.backlog;
+    assert_false(backlog_is_short(b));
+    (void)pass(1);
+    assert_true(backlog_is_critical(b));
+    machines[1].backlog.write_rate = MB;
+    (void)pass(1);
+    assert_int_equal(b->stop_ms / 1000, 62);
     machines[2].is_old = true;
     (void)pass(1);
-    assert_true(b->is_partial);
+    assert_false(b->is_whole);
 }
 
 static void a_backlog_that_is_not_copied_becomes_critical_with_its_age(void **state)
@@ -528,6 +541,15 @@ static void the_mark_tells_whether_all_leaders_see_the_broker_caught_up(void **s
     machines[1].backlog = (struct kp_pace_report_backlog){.bytes = 1, .copy_rate = MB, .is_partial = true};
     assert_false(has_caught_up_after(5));
     machines[1].backlog.is_partial = false;
+    assert_true(has_caught_up_after(3));
+    machines[1].backlog =
+        (struct kp_pace_report_backlog){.bytes = 1, .moved_bytes = 50 * MB, .copy_rate = MB};
+    assert_true(has_caught_up_after(3));
+    session_of(1)->missed[0] = 2; // it is cut off from that leader
+    session_of(1)->missed_count = 1;
+    assert_false(has_caught_up_after(1));
+    assert_false(backlog_is_short(&session_of(1)->pace.backlog));
+    session_of(1)->missed_count = 0;
     assert_true(has_caught_up_after(3));
     machines[2].mute = true;
     assert_false(has_caught_up_after(5));
