@@ -70,7 +70,6 @@ static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
     struct topics *t = data;
     const struct kp_metadata_response *m = answer;
     t->asking = false;
-    t->was_unanswered = outcome == WIRE_UNKNOWN;
     if (outcome != WIRE_ANSWERED || m->error_code != KE_NONE) {
         t->brokers_count = 0; // the bootstrap brokers
         ask_later(t, t->client->plan.library ? LIBRARY_RECONNECT_MS : client_between(t->client, 100, 400),
@@ -85,24 +84,19 @@ static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
 }
 
 // ---- asking ---------------------------------------------------------------------------------------------
+// Real clients ask a broker to which they have a working connection, and not one that has just timed out.
 unsigned topics_any_broker(const struct topics *t)
 {
-    if (t->brokers_count > 0)
-        return (unsigned)t->brokers[client_between(t->client, 0, t->brokers_count - 1)] - 1;
     const struct plan *p = t->client->load->sim->plan;
-    unsigned first = p->combined ? 0 : p->controllers + p->observers;
-    unsigned count = p->controllers + p->observers + p->brokers - first;
-    return first + (unsigned)client_between(t->client, 0, count - 1);
-}
-
-// Real clients ask a broker to which they have a working connection, and not the one that has just timed out.
-static unsigned metadata_node(struct topics *t)
-{
-    const struct plan *p = t->client->load->sim->plan;
-    unsigned node = topics_any_broker(t), first = plan_nodes(p) - plan_brokers(p);
-    if (t->was_unanswered && node == t->asked)
-        node = first + ((node - first + 1) % plan_brokers(p));
-    return t->asked = node;
+    unsigned count = t->brokers_count > 0 ? t->brokers_count : plan_brokers(p);
+    unsigned drawn = (unsigned)client_between(t->client, 0, count - 1), node = 0;
+    for (unsigned i = drawn; i <= drawn + count; i++) {
+        node =
+            t->brokers_count > 0 ? (unsigned)t->brokers[i % count] - 1 : plan_nodes(p) - count + (i % count);
+        if (!t->client->wire.conns[node][0].has_timed_out)
+            break;
+    }
+    return node;
 }
 
 static void ask(struct node_timer *timer)
@@ -114,7 +108,7 @@ static void ask(struct node_timer *timer)
     m.topics_count = -1;
     m.allow_auto_topic_creation = false;
     enum plan_library library = t->client->plan.library;
-    struct wire_request q = {.node = library ? library_metadata_node(t->client) : metadata_node(t),
+    struct wire_request q = {.node = library ? library_metadata_node(t->client) : topics_any_broker(t),
                              .api = KP_API_METADATA,
                              .version = 12,
                              .body = &m,

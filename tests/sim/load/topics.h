@@ -35,8 +35,6 @@ struct topics {
     uint64_t answers;                    // how many came
     uint64_t answered_ms;                // when the last one came
     bool asking;                         // a request is under way
-    unsigned asked;                      // the node that got the last one
-    bool was_unanswered;                 // by that node
     bool soon;                           // the timer is for a request that an error asked for
     struct node_timer timer;             // next request
 };

@@ -143,6 +143,7 @@ void wire_hang_up(struct wire *w)
 static void call_timed_out(struct node_timer *t)
 {
     struct wire_call *call = (struct wire_call *)(void *)((char *)t - offsetof(struct wire_call, timer));
+    call->conn->has_timed_out = true;
     if (call->conn->conn) {
         close_conn(call->conn);
         return;
@@ -187,6 +188,7 @@ static int on_frame(struct node_conn *conn, uint8_t *data, size_t len)
     if (!call)
         sim_fail(c->wire->sim, "answers-in-order", "client %d: node %u answers what was not asked",
                  c->wire->client, c->node);
+    call->conn->has_timed_out = false;
     take_off(call);
     decode_answer(call, slice_of(data, len));
     return 0;

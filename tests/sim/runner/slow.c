@@ -46,6 +46,8 @@ static mono_us wait_for_frozen_node_us(const struct run *r)
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
 {
     mono_us now = world_now(r->sim.world);
+    if (r->sim.plan->mild_ms) // such faults need no grace, and come too often for one
+        return p && r->mild.has_begun && !r->faults_over;
     return p && p->able_us && now >= p->able_us + GRACE_US &&
            now >= r->slow.struck_us + GRACE_US + wait_for_frozen_node_us(r);
 }
@@ -147,7 +149,8 @@ static void check_health(struct run *r, bool is_due)
     }
     arena_fini(&arena);
     uint64_t unnamed = r->service.faulty & ~named;
-    if (is_due && unnamed && !r->sim.plan->mild_ms)
+    bool is_electing = !sim_cluster_active(r->sim.cluster); // the command waits for that
+    if (is_due && unnamed && !is_electing && !r->sim.plan->mild_ms)
         sim_fail(&r->sim, "health-names-the-fault", "n%d has a fault, and health does not name it",
                  __builtin_ctzll(unnamed));
 }
