@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides which replicas a catch-up fetches next, in how large a response, and when it rests.
 //
-// Within a fetcher, partitions are ranked by their need, and those below min.insync.replicas by the bytes
+// Within a fetcher, partitions are ranked by their need, and except in moves by the bytes
 // that they lack. A fetch asks for the first rank. The others are *held*: they stay in the session, so both
 // sides know their lag, but they get no records.
 //
@@ -95,14 +95,15 @@ static int64_t bytes_expected(const struct followed *e)
     return behind < allowed ? behind : allowed;
 }
 
+// The leader begins to wait for a replica that has nearly caught up. If that replica then took turns with
+// large backlogs, its writes would stall for seconds. So the nearest come first, also above the minimum.
 static unsigned rank_of(const struct followed *e)
 {
-    if (e->at.need != NEED_MIN_ISR)
-        return DISTANCES - 1 + e->at.need;
-    unsigned rank = 0;
-    for (int64_t far = bytes_behind(e) / NEAR_BYTES; far > 0 && rank < DISTANCES - 1; far /= 2)
-        rank++;
-    return rank;
+    unsigned distance = 0;
+    int64_t far = e->at.need == NEED_MOVE ? 0 : bytes_behind(e) / NEAR_BYTES;
+    for (; far > 0 && distance < DISTANCES - 1; far /= 2)
+        distance++;
+    return (e->at.need * DISTANCES) + distance;
 }
 
 // Returns the first rank of those that lack records, and notes the greatest need and whether others follow.

@@ -124,6 +124,23 @@ static void partitions_that_refuse_writes_come_first_and_the_nearest_of_them_fir
     nodes_free(&n);
 }
 
+static void a_partition_that_lacks_little_does_not_wait_for_a_backlog(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    const char *large[] = {"a", "b", "c", "d", "e", "f"};
+    for (size_t i = 0; i < sizeof large / sizeof *large; i++)
+        create(&n, large[i], ON(11, 13), NULL, NULL);
+    create(&n, "near", ON(11, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    for (size_t i = 0; i < sizeof large / sizeof *large; i++)
+        fill(&n, 11, large[i], 1);
+    produce(nodes_get(&n, 11), "near", -1, BATCH_BYTES);
+    start_on_narrow_link(&n);
+    assert_in_range(ms_until_in_sync(&n, "near"), 0, 800); // a turn for each of the others would take 1.5 s
+    nodes_free(&n);
+}
+
 static void lost_redundancy_comes_before_a_move_from(broker_id source)
 {
     struct nodes n;
@@ -312,6 +329,7 @@ TEST_GROUP("catch_up")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(partitions_that_refuse_writes_come_first_and_the_nearest_of_them_first),
+        cmocka_unit_test(a_partition_that_lacks_little_does_not_wait_for_a_backlog),
         cmocka_unit_test(lost_redundancy_comes_before_a_move_from_any_leader),
         cmocka_unit_test(lost_redundancy_comes_before_a_move_to_another_broker),
         cmocka_unit_test(under_a_throttle_a_replacement_comes_before_other_moves),
