@@ -49,6 +49,16 @@ static bool lacks_an_original_replica(const struct image *image, const struct im
     return false;
 }
 
+void problems_of_lagging_maintenance(struct problems *list, const struct image *image, broker_id id)
+{
+    for (struct image_walk w = {0}; image_walk_next(image, IMAGE_SET_REPLICA, id, &w);) {
+        const struct image_partition *p = w.partition;
+        if (p->leader != LEADER_NONE && !partition_in_isr(p, id) &&
+            !broker_list_has(PARTITION_LIST(p, adding), id) && !lacks_an_original_replica(image, p))
+            problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(w.topic), w.index);
+    }
+}
+
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
                           int32_t min_isr, int32_t brokers_up, bool lacks_elr, struct rack_risk *racks)
 {

@@ -11,6 +11,8 @@
 // Visits every partition.
 void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr,
                        struct broker_list voters);
+// Lists the under-replicated partitions that problems_of_image leaves out for the maintenance of that broker.
+void problems_of_lagging_maintenance(struct problems *list, const struct image *image, broker_id id);
 
 static inline bool is_under_replicated(const struct image_partition *p) // a move's new replicas do not count
 {

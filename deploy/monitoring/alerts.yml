@@ -93,7 +93,7 @@ groups:
         expr: >-
           sum by (kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
           unless on (kafka_cluster) (kraft_broker_demoted{reason="maintenance"}
-          unless on (kafka_cluster) kraft_problems{code=~"under_replicated_partitions|slow_broker"} > 0)
+          unless on (kafka_cluster) kraft_problems{code="under_replicated_partitions"} > 0)
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -102,14 +102,14 @@ def test_the_alerts_of_tiered_storage_fire_only_for_lasting_trouble(tmp_path):
 
 @needs('promtool')
 def test_one_alert_names_a_slow_broker_and_none_fires_for_maintenance(tmp_path):
-    def run(reason, alerts, seconds=88, problem='under_replicated_partitions', **more):
+    def run(reason, alerts, seconds=88, **more):
         values = {f'kraft_broker_demoted{{broker="3",reason="{reason}",kafka_cluster="c"}}': 1,
                   'kraft_demoted_behind_bytes{broker="3",kafka_cluster="c"}': 63000000,
                   'kraft_demoted_write_stop_seconds{broker="3",kafka_cluster="c"}': seconds,
                   'kafka_server_replicamanager_underreplicatedpartitions{kafka_cluster="c"}': 12,
                   'kafka_controller_kafkacontroller_preferredreplicaimbalancecount{kafka_cluster="c"}': 4,
                   'kafka_controller_kafkacontroller_activecontrollercount{kafka_cluster="c"}': 1,
-                  f'kraft_problems{{code="{problem}",kafka_cluster="c"}}': int('KraftUnderReplicated' in alerts)}
+                  'kraft_problems{code="under_replicated_partitions",kafka_cluster="c"}': int('KraftUnderReplicated' in alerts)}
         return {'interval': '1m', 'input_series': [{'series': name, 'values': ' '.join([str(value)] * 41)} for name, value in values.items()],
                 'promql_expr_test': [{'expr': 'count by (alertname) (ALERTS{alertstate="firing"})', 'eval_time': '40m',
                                       'exp_samples': [{'labels': f'{{alertname="{alert}"}}', 'value': 1} for alert in alerts]}], **more}
@@ -120,7 +120,6 @@ def test_one_alert_names_a_slow_broker_and_none_fires_for_maintenance(tmp_path):
              'exp_alerts': [{'exp_labels': {'broker': '3', 'kafka_cluster': 'c', 'severity': 'warning'}, 'exp_annotations': annotations}]}
     unknown = json.loads(json.dumps(named).replace('88 s', 'an unknown time'))
     tests = [run('maintenance', []), run('maintenance', ['KraftUnderReplicated']),
-             run('maintenance', ['KraftUnderReplicated'], problem='slow_broker'),
              run('network', ['KraftBrokerDemoted'], seconds='NaN', alert_rule_test=[unknown]),
              run('network', ['KraftBrokerDemoted', 'KraftUnderReplicated'], alert_rule_test=[named])]
     (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': tests}))

@@ -6,7 +6,7 @@
 
 #include "core/controller/demotion/demotions.h"
 
-#define CATCH_UP_BYTES_MIN 1000000 // less is one fetch
+#define CATCH_UP_BYTES_MIN 1000000 // less is one fetch, unless the link needs over a second for it
 #define FIRST_COPY_S 10            // a full response can take this long, and no rate is known before it
 #define IN_SYNC_PER_COPIED 4       // a catch-up that is a smaller part of the load explains no wait
 #define CRITICAL_AFTER_S 5         // a younger estimate rests on one fetch or none
@@ -93,8 +93,9 @@ static void conclude(struct broker_backlog *b, const struct sum *s, int32_t brok
     b->catch_up_ms = time_to_copy(b, b->bytes, all->copy_rate);
     b->stop_ms = time_to_copy(b, needed_after_a_death(s, brokers), rate_after_a_death(all));
     bool gains = all->copy_rate > all->write_rate && all->copy_rate >= all->in_sync_rate / IN_SYNC_PER_COPIED;
-    b->loads_it =
-        all->bytes + all->moved_bytes >= CATCH_UP_BYTES_MIN && (gains || b->seconds <= FIRST_COPY_S);
+    int64_t lacked = all->bytes + all->moved_bytes;
+    bool is_large = lacked >= CATCH_UP_BYTES_MIN;
+    b->loads_it = gains ? is_large || lacked >= all->copy_rate : is_large && b->seconds <= FIRST_COPY_S;
 }
 
 static bool leads_any(const struct controller *c, broker_id id)
@@ -150,10 +151,9 @@ bool backlog_is_critical(const struct broker_backlog *b)
     return b->seconds >= CRITICAL_AFTER_S && b->stop_ms > b->limit_ms;
 }
 
-bool backlog_is_short(const struct broker_backlog *b)
+bool backlog_is_long(const struct broker_backlog *b)
 {
-    bool copies = b->copy_rate > 0 || b->seconds <= 1;
-    return b->is_whole && (b->bytes == 0 || (copies && b->catch_up_ms <= b->limit_ms));
+    return b->bytes > 0 && (b->catch_up_ms > b->limit_ms || (b->copy_rate == 0 && b->seconds > 1));
 }
 
 bool backlog_is_caught_up(const struct broker_backlog *b)

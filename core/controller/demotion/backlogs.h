@@ -11,8 +11,8 @@
 void backlogs_add_up(struct controller *c, const struct paced_broker *brokers, int32_t count);
 // Whether writes would stop for longer than Kafka's rules let a follower lag.
 bool backlog_is_critical(const struct broker_backlog *b);
-// Whether it is known that the broker would copy all that it lacks within that time.
-bool backlog_is_short(const struct broker_backlog *b);
+// Whether the broker needs longer than that for all that it lacks, or copies nothing.
+bool backlog_is_long(const struct broker_backlog *b);
 // Whether the broker would copy all that it lacks in under a second, and would have for a few seconds.
 bool backlog_is_caught_up(const struct broker_backlog *b);
 

@@ -4,6 +4,7 @@
 
 #include "core/controller/demotion/backlogs.h"
 #include "core/controller/demotion/demotions.h"
+#include "core/health/image_problems.h"
 #include "core/metadata/release.h"
 
 #define STUCK_S 8 // of very late commits, which is longer than a demotion takes
@@ -83,9 +84,7 @@ static const char *effect_of(struct arena *arena, const struct controller *c, co
     const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
     const char *cause = describe(arena, &d->cause), *disk = uuid_is_zero(d->cause.dir) ? "" : "that disk ";
     if (d->state == DEMOTION_MAINTENANCE)
-        return backlog_is_short(&pace->backlog) || backlog_is_critical(&pace->backlog)
-                   ? NULL
-                   : "is demoted for maintenance, and is not known to keep up with the writes";
+        return NULL;
     if (d->state >= DEMOTION_SLOW || (is_exposed(d, pace) && pace->backlog.bytes > 0))
         return arena_printf(arena, "%s %s, and %sis demoted. It %s",
                             d->state >= DEMOTION_SLOW ? "has" : "had", cause, disk,
@@ -120,6 +119,8 @@ static bool examine(struct problems *list, struct controller *c, const struct im
     if (d.state == DEMOTION_MAINTENANCE)
         problems_add(list, PROBLEM_BROKER_DEMOTED, OF_NODE(b->id), b->fenced ? NULL : "it %s",
                      exposure(list->arena, &d, &pace->backlog));
+    if (d.state == DEMOTION_MAINTENANCE && backlog_is_long(&pace->backlog))
+        problems_of_lagging_maintenance(list, c->image, b->id);
     if (b->fenced && pace->report.hang != PACE_HANG_NONE && pace->report.disk_ms >= SLOW_FLOOR_MS &&
         pace_is_fresh(pace, c->now))
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),

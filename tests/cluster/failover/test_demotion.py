@@ -128,6 +128,16 @@ def test_maintenance_is_healthy_and_the_autopilot_says_that_it_waits_for_it(clus
     until('a fault', lambda: 'under-replicated' in health(brokers).stdout)
 
 
+def test_maintenance_does_not_hide_a_broker_that_copies_nothing(cluster):
+    brokers = monitoring.trio(cluster, combined=False, settings={'kraft.failover.silence.ms': 0, 'broker.session.timeout.ms': 600000})
+    brokers.create_topic('t', [[11, 12, 13]])
+    kraft.admin(brokers[11].address, 'brokers', 'demote', '13')
+    with kraft.frozen(brokers[13]):
+        brokers.produce('t', wire.batch())
+        until('the warning', lambda: monitoring.Metrics(brokers.controllers[0]).values('kraft_problems', code='under_replicated_partitions') == [1])
+    until('a healthy cluster', lambda: health(brokers).returncode == 0)
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize('older', ['controller', 'brokers'])
 def test_a_starved_broker_leaves_the_isrs_beside_nodes_of_0_6(cluster, older):

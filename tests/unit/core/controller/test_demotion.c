@@ -475,14 +475,14 @@ static void the_backlog_tells_how_long_writes_would_stop(void **state)
     assert_int_equal(b->catch_up_ms / 1000, 50);
     assert_int_equal(b->stop_ms / 1000, 20);
     assert_false(backlog_is_critical(b) || !b->is_whole);
-    assert_false(backlog_is_short(b));
+    assert_true(backlog_is_long(b));
     machines[1].backlog.needed_bytes = 31 * MB;
     (void)pass(1);
     assert_true(backlog_is_critical(b));
     controller_sessions_reset(&k.sessions, k.c.now); // the leaders tell the next controller its age
     k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
     b = &session_of(1)->pace.backlog;
-    assert_false(backlog_is_short(b));
+    assert_false(b->is_whole);
     (void)pass(1);
     assert_true(backlog_is_critical(b));
     machines[1].backlog.write_rate = MB;
@@ -548,7 +548,7 @@ static void the_mark_tells_whether_all_leaders_see_the_broker_caught_up(void **s
     session_of(1)->missed[0] = 2; // it is cut off from that leader
     session_of(1)->missed_count = 1;
     assert_false(has_caught_up_after(1));
-    assert_false(backlog_is_short(&session_of(1)->pace.backlog));
+    assert_false(session_of(1)->pace.backlog.is_whole);
     session_of(1)->missed_count = 0;
     assert_true(has_caught_up_after(3));
     machines[2].mute = true;
