@@ -56,7 +56,7 @@ struct followed_luggage {
     log_offset saved_start;
     mono_us tier_resync_after, bulk_until;
     uint8_t failures;
-    bool behind, accepted, disk_full;
+    bool behind, is_stale, accepted, disk_full;
 };
 
 struct fetcher;
@@ -111,6 +111,7 @@ struct followed {
     int32_t granted_bytes;          // by its throttle, for the next fetch
     bool held;                      // it is fetched without records, since others are in greater need
     bool behind;                    // of the leader's high watermark, or not known
+    bool is_stale;                  // its last records took so long that it is behind again
     bool got_much;                  // in the last response, so that its commit bypasses the journal
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
@@ -226,6 +227,7 @@ bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r);
 // fetcher_catch_up.c
 void fetcher__plan_catch_up(struct fetcher *f);                        // before each fetch of that kind
 void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes); // before any response's partitions
+bool fetcher__response_is_stale(const struct fetcher *f);              // the one that is being read
 void followed__note_need(struct followed *e);                          // ends a rest if it has a greater one
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.

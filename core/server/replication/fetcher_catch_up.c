@@ -144,8 +144,12 @@ void fetcher__plan_catch_up(struct fetcher *f)
     struct catch_up *c = &f->catch_up;
     unsigned first = find_first_rank(f);
     c->bytes_max = response_bytes(f);
+    // A connection's first fetch only learns the lags. Its time is also the only sure measure of the round
+    // trip, which a narrow link would otherwise seem to make long.
+    bool is_first = f->round_trip == 0;
+    c->holds |= is_first;
     // If the leader did not send what came first, as under its throttle, the others need not wait for it.
-    c->is_turn_of_held = ++c->fetches % TURNS == 0 || c->fell_short;
+    c->is_turn_of_held = !is_first && (++c->fetches % TURNS == 0 || c->fell_short);
     c->expected_bytes = 0;
     int64_t turn_room = c->is_turn_of_held ? c->bytes_max : 0;
     struct list had_turn;
@@ -155,7 +159,7 @@ void fetcher__plan_catch_up(struct fetcher *f)
         struct followed *e = LIST_ENTRY(node, struct followed, link);
         int64_t bytes = bytes_expected(e);
         bool is_later = bytes > 0 && rank_of(e) > first;
-        followed__hold(e, is_later && turn_room <= 0);
+        followed__hold(e, is_first || (is_later && turn_room <= 0));
         if (e->held)
             continue;
         c->expected_bytes += bytes;
@@ -248,6 +252,15 @@ void followed__note_need(struct followed *e)
 }
 
 // ---- the fetchers of in-sync partitions ----
+
+// A response holds all that the leader had when it began to send. So on a narrow link a replica seems to be
+// at the high watermark after each one, while they grow to megabytes that hold up its other partitions.
+bool fetcher__response_is_stale(const struct fetcher *f)
+{
+    mono_us allowed =
+        (mono_us)f->pending.wait_ms * 1000 + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
+    return node_now(f->loop) > f->pending.sent + allowed;
+}
 
 // The time of a long poll says nothing about the link. So while the broker catches up, a response with
 // records is followed by a fetch that waits little.

@@ -43,7 +43,7 @@ static enum fetcher_kind kind_of(const struct followed *e)
 {
     if (e->fetcher->stock_leader)
         return FETCHER_PLAIN;
-    if (!e->at.in_isr && e->behind)
+    if (!e->at.in_isr && (e->behind || e->is_stale))
         return FETCHER_CATCH_UP;
     if (node_now(e->fetcher->loop) < e->bulk_until)
         return FETCHER_BULK;
@@ -260,6 +260,7 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
         throttle_charge(&e->fetcher->broker->env.throttles[before.throttle], (int64_t)a->records.len);
     e->leader_mark = a->step == FOLLOWER_APPEND ? a->high_watermark : 0;
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
+    e->is_stale = !catches_up(e) && a->records.len > 0 && fetcher__response_is_stale(e->fetcher);
     e->got_much = a->records.len > JOURNAL_COMMIT_BYTES_MAX;
     if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
         e->failures = 0;
@@ -448,6 +449,7 @@ struct followed_luggage followed_leave(struct followed *e)
                                        .bulk_until = e->bulk_until,
                                        .failures = e->failures,
                                        .behind = e->behind,
+                                       .is_stale = e->is_stale,
                                        .accepted = e->accepted,
                                        .disk_full = e->disk_full};
     struct partition_key key = e->key;
@@ -468,6 +470,7 @@ void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage
     e->bulk_until = luggage->bulk_until;
     e->failures = luggage->failures;
     e->behind = luggage->behind;
+    e->is_stale = luggage->is_stale;
     e->accepted = luggage->accepted;
     e->disk_full = luggage->disk_full;
     followed__resume(e);
