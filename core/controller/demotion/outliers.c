@@ -140,9 +140,10 @@ static bool accuses(struct tally t, int32_t shares)
     return t.slow > 0 && 5 * t.slow * shares >= 2 * (t.slow + t.quick) && 4 * t.slow * shares >= t.partitions;
 }
 
+// A link that loses packets delays other connections in each second, so most followers are enough.
 static int32_t wait_as_slow_leader(const struct inquiry *q, const struct subject *leader)
 {
-    int32_t usual = usual_wait(q, leader), shortest = INT32_MAX, witnesses = 0;
+    int32_t usual = usual_wait(q, leader), shortest = INT32_MAX, witnesses = 0, majority = 0;
     for (const row *r = leader->of->pace->rows; r < rows_end(leader); r++) {
         struct subject *follower = subject_of(q, r);
         if (!follower || follower == leader)
@@ -153,13 +154,15 @@ static int32_t wait_as_slow_leader(const struct inquiry *q, const struct subject
         // Only this leader's topics may be synced, or kept on slower disks.
         const struct kp_pace_report *its = &follower->of->pace->report;
         int64_t wait = r->wait_ms - (2 * ((int64_t)its->disk_ms + its->processor_ms));
-        if (wait < (usual < 0 ? STUCK_MS : ONE_WITNESS_FLOOR_MS) ||
-            !wait_is_outlier(wait, usual, r->distance_ms))
-            return 0;
+        bool is_slow = wait >= (usual < 0 ? STUCK_MS : ONE_WITNESS_FLOOR_MS) &&
+                       wait_is_outlier(wait, usual, r->distance_ms);
+        majority += is_slow ? 1 : -1;
+        if (!is_slow)
+            continue;
         witnesses += 1 + (rest.quick > 0);
         shortest = r->wait_ms < shortest ? r->wait_ms : shortest;
     }
-    return witnesses >= 2 ? shortest : 0;
+    return witnesses >= 2 && majority > 0 ? shortest : 0;
 }
 
 static bool has_slow_processor(const struct inquiry *q, const struct subject *s)

@@ -32,6 +32,7 @@ struct broker_backlog {
     int32_t seconds;     // for which it has had any
     int32_t caught_up_s; // for which it has lacked next to nothing, up to a few
     bool is_whole;       // every leader knows and tells its part
+    bool grows;          // it has long copied less than is written
     bool loads_it;       // it is catching up, and that is a good part of what it copies
 };
 

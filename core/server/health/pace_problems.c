@@ -140,6 +140,12 @@ static bool examine(struct problems *list, struct controller *c, const struct im
                      describe(list->arena, &pace->tracks[PACE_SERVING].cause), why_spared(c, pace->verdict));
     else if (effect)
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d %s", b->id, effect);
+    else if (d.state < DEMOTION_REJOINED &&
+             pace->backlog.grows) // no write waits for it, so it gets no verdict
+        problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),
+                     "broker %d is %s behind, and its network, its disk or a throttle lets it copy less than "
+                     "is written",
+                     b->id, size_text(list->arena, pace->backlog.bytes));
     return d.state >= DEMOTION_SLOW || pace->verdict != PACE_WELL || pace_track_is_slow(t);
 }
 
