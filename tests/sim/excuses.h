@@ -61,6 +61,7 @@ enum excuse {
     // stalls and errors
     EXCUSE_AFTERMATH,
     EXCUSE_RELAPSE,
+    EXCUSE_SMALL_SHARE,
     EXCUSE_SECOND_LOG,
     EXCUSE_DISK_STOPS_NODE,
     EXCUSE_DAMAGE_IS_READ,

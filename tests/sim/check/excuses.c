@@ -351,6 +351,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "after 10 seconds",
             .row = "A demoted broker has returned",
         },
+    [EXCUSE_SMALL_SHARE] =
+        {
+            .name = "small-share",
+            .cause = "a broker's link loses packets, and its demotion has taken the first step",
+            .scope = "the latency of writes that succeed",
+            .ends = "with the second step",
+            .row = "A broker delays writes for less than a quarter",
+        },
     [EXCUSE_SECOND_LOG] =
         {
             .name = "second-log",

@@ -9,6 +9,7 @@
 //     isr-keeps-its-promise    each ISR has two members, and the broker that is alone in its rack
 //     health-names-the-fault   `health` names a node whose fault is not mild. It never blames one that has
 //                              had none
+#include "core/metadata/demotion.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/runner/runner.h"
@@ -23,23 +24,26 @@ static bool is_short_pause(const struct plan_event *e)
     return e->kind == PLAN_PAUSE && e->for_ms > 0 && e->for_ms <= PLAN_SHORT_PAUSE_MS;
 }
 
-// A follower leaves the ISR in a pause that is more than a stall, and joins again.
+// A follower leaves the ISR in a pause that is more than a stall, and joins again. Mild faults have no grace,
+// so the hand-over of a first demotion counts too, which is two changes.
 static int32_t changes_allowed(const struct plan *plan)
 {
-    int32_t changes = CHANGES_MAX;
+    int32_t changes = CHANGES_MAX + (plan->mild_ms ? 2 : 0);
     for (const struct plan_event *e = plan->events; e < plan->events + plan->events_count; e++)
         changes += is_short_pause(e) && e->for_ms > PLAN_STALL_MS ? 2 : 0;
     return changes;
 }
 
-// No other node can end a client's wait for a frozen one.
-static mono_us wait_for_frozen_node_us(const struct run *r)
+// No other node can end a client's wait for one that is frozen, or cut off from it.
+static mono_us wait_for_mute_node_us(const struct run *r)
 {
     const struct plan *plan = r->sim.plan;
     mono_us longest = 0;
-    for (const struct plan_event *e = plan->events; e < plan->events + plan->events_count; e++)
-        for (int k = 0; e->kind == PLAN_PAUSE && !is_short_pause(e) && k < (int)plan->clients_count; k++)
+    for (const struct plan_event *e = plan->events; e < plan->events + plan->events_count; e++) {
+        bool is_mute = e->kind == PLAN_CUT || (e->kind == PLAN_PAUSE && !is_short_pause(e));
+        for (int k = 0; is_mute && k < (int)plan->clients_count; k++)
             longest = run_client_timeout_us(r, k) > longest ? run_client_timeout_us(r, k) : longest;
+    }
     return longest;
 }
 
@@ -49,7 +53,7 @@ bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
     if (r->sim.plan->mild_ms) // such faults need no grace, and come too often for one
         return p && r->mild.has_begun && !r->faults_over;
     return p && p->able_us && now >= p->able_us + GRACE_US &&
-           now >= r->slow.struck_us + GRACE_US + wait_for_frozen_node_us(r);
+           now >= r->slow.struck_us + GRACE_US + wait_for_mute_node_us(r);
 }
 
 static void note_faulty(struct run *r, uint64_t nodes)
@@ -57,6 +61,17 @@ static void note_faulty(struct run *r, uint64_t nodes)
     if (nodes & ~r->slow.struck)
         r->slow.struck_us = world_now(r->sim.world);
     r->slow.struck |= nodes;
+}
+
+// Lost packets delay only some writes, which may be too few for the second step of a demotion.
+static bool has_lossy_broker_in_first_step(struct run *r)
+{
+    for (const struct plan_event *e = r->sim.plan->events;
+         e < r->sim.plan->events + r->sim.plan->events_count; e++)
+        if (e->kind == PLAN_LINK_LOSS &&
+            demotion_of(sim_committed(&r->sim), e->node + 1).state == DEMOTION_REJOINED)
+            return true;
+    return false;
 }
 
 void run_slow_note(struct run *r, const struct sim_note *n)
@@ -78,7 +93,8 @@ void run_slow_note(struct run *r, const struct sim_note *n)
     if (!is_prompt && r->slow.has_paused && r->slow.relapse_ms == 0)
         r->slow.relapse_ms = n->made_ms;
     if (is_prompt ||
-        (n->made_ms + ms < r->slow.relapse_ms + RELAPSE_MS && sim_excused(&r->sim, EXCUSE_RELAPSE)))
+        (n->made_ms + ms < r->slow.relapse_ms + RELAPSE_MS && sim_excused(&r->sim, EXCUSE_RELAPSE)) ||
+        (n->error == 0 && has_lossy_broker_in_first_step(r) && sim_excused(&r->sim, EXCUSE_SMALL_SHARE)))
         r->slow.prompt++;
     else
         sim_trace(&r->sim, "late", "%s-%d after %llu ms", n->topic, n->partition, (unsigned long long)ms);
@@ -158,7 +174,8 @@ static void check_health(struct run *r, bool is_due)
 void run_slow_tick(struct run *r)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
-    if (!r->sim.plan->latency_ms || r->faults_over || sim_ledger_count(l) == 0)
+    // The lasting faults end just before the recovery begins.
+    if (!r->sim.plan->latency_ms || run_now_ms(r) >= r->sim.plan->faults_ms || sim_ledger_count(l) == 0)
         return;
     note_faulty(r, r->service.faulty);
     r->slow.has_paused |= r->slow.struck && !r->service.faulty && !r->sim.plan->mild_ms;

@@ -76,7 +76,9 @@ static void look_for_causes(struct run *r)
     r->stops_all = r->stops_coordinators = false;
     r->stopped_nodes = 0;
     for (const struct finding *f = list.first; f; f = f->next) {
-        if (!stops_clients(f))
+        // A broker that is fenced for a hung disk may still take connections, and answer none.
+        const struct image_broker *b = image_broker(sim_committed(&r->sim), f->subject.node);
+        if (!stops_clients(f) && !(f->type == &problem_types[PROBLEM_SLOW_BROKER] && b && b->fenced))
             continue;
         const struct sim_node *node = f->subject.node > 0 ? sim_broker(&r->sim, f->subject.node) : NULL;
         bool names_all = f->subject.topic.len > 0 && f->count <= PROBLEM_DETAILS_MAX;
