@@ -33,7 +33,10 @@
 #define CHANNEL_PAUSE_MAX_MS 100           // so that a new leader is found well within a second
 #define CHANNEL_OLD_TERM_LOG_US 60000000ul // between two warnings about old controllers
 #define CHANNEL_STANDBY_MS 10000           // with a standby, until the active controller is tried again
-#define CHANNEL_PROBE_MS 1000              // longest wait for ApiVersions and DescribeCluster
+#define TIMEOUTS_PER_DOUBLING 3            // one for each controller of a usual quorum
+#define DOUBLINGS_MAX 2
+#define TIMEOUT_MEMORY_US 10000000
+#define CHANNEL_PROBE_MS 1000 // longest wait for ApiVersions and DescribeCluster
 
 enum channel_state { CH_IDLE, CH_DIALING, CH_CHECKING, CH_PROBING, CH_READY, CH_PAUSED };
 enum request_place { IN_NONE, IN_QUEUE, IN_SENT };
@@ -72,6 +75,8 @@ struct controller_channel {
     int16_t kafka_version;                                   // of the probe if `at` is Apache Kafka, else -1
     struct node_timer timer;                                 // ends PAUSED, and READY with a standby
     uint32_t pause_ms;                                       // next pause
+    uint32_t timeouts;                                       // in a row, each soon after the one before
+    mono_us timed_out;                                       // the last of them
     uint32_t answer_timeout_ms;                              // from the options
     mono_us opened;
     struct request_list queue, sent; // to be sent; waiting for an answer
@@ -81,6 +86,19 @@ struct controller_channel {
     bool held;                       // see controller_channel_hold
     bool closing;                    // nothing goes out any more
 };
+
+static uint32_t recent_timeouts(const struct controller_channel *ch)
+{
+    return node_now(ch->loop) < ch->timed_out + TIMEOUT_MEMORY_US ? ch->timeouts : 0;
+}
+
+// If this node's own link is congested, every controller seems to be gone. With fixed timeouts the node would
+// hang up on each answer that is on its way, and never learn that it has lost its leaderships.
+static uint32_t patience_ms(const struct controller_channel *ch, uint32_t usual_ms)
+{
+    uint32_t doublings = recent_timeouts(ch) / TIMEOUTS_PER_DOUBLING;
+    return usual_ms << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX);
+}
 
 static void channel_advance(struct controller_channel *ch);
 static void channel_timer_cb(struct node_timer *t);
@@ -247,7 +265,7 @@ static void send_probe(struct controller_channel *ch)
         q.endpoint_type = 2; // controllers
         peer_line_call(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &q, probe_cb);
     }
-    peer_line_expect(&ch->line, CHANNEL_PROBE_MS);
+    peer_line_expect(&ch->line, patience_ms(ch, CHANNEL_PROBE_MS));
 }
 
 static void send_request(struct controller_channel *ch, struct channel_request *r)
@@ -267,7 +285,7 @@ static void send_request(struct controller_channel *ch, struct channel_request *
         return;
     }
     if (!ch->sent.head)
-        peer_line_expect(&ch->line, ch->answer_timeout_ms);
+        peer_line_expect(&ch->line, patience_ms(ch, ch->answer_timeout_ms));
     r->correlation = peer_line_send(&ch->line, r->api, version, &body);
     r->sent_version = version;
     r->where = IN_SENT;
@@ -440,7 +458,7 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     if (verdict != 0) // not the active one, or later: what was sent is sent again, in order
         channel_lost(ch);
     else if (ch->sent.head)
-        peer_line_expect(l, ch->answer_timeout_ms);
+        peer_line_expect(l, patience_ms(ch, ch->answer_timeout_ms));
     return 0;
 }
 
@@ -453,7 +471,7 @@ static void line_ready(struct peer_line *l)
     }
     ch->state = CH_CHECKING;
     term_probe_send(l, term_cb);
-    peer_line_expect(l, CHANNEL_PROBE_MS);
+    peer_line_expect(l, patience_ms(ch, CHANNEL_PROBE_MS));
 }
 
 static void line_lost(struct peer_line *l, int err, bool was_ready)
@@ -465,6 +483,8 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
                   "controller does not answer, looking for another", "channel=%s host=%s port=%u", ch->name,
                   ch->at.host, ch->at.port);
         ch->logged = -1;
+        ch->timeouts = recent_timeouts(ch) + 1;
+        ch->timed_out = node_now(ch->loop);
     }
     if (ch->state != CH_READY && ch->at.id == ch->sought)
         ch->unreachable = ch->sought;
@@ -481,6 +501,7 @@ static void dial(struct controller_channel *ch, const struct controller_endpoint
     if (to != &ch->at)
         ch->at = *to;
     ch->state = CH_DIALING;
+    ch->line.opts.versions_timeout_ms = patience_ms(ch, CHANNEL_PROBE_MS);
     peer_line_dial_address(&ch->line, ch->at.host, ch->at.port, address, false);
 }
 
