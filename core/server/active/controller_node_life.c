@@ -149,9 +149,19 @@ static bool is_missing_hook(void *data, node_id leader)
     return controller_roll_call_poll(cn, leader, NULL, cn->quick_election_ms) == ATTENDANCE_MISSING;
 }
 
+static bool is_demoted_for_its_network(void *data, node_id id)
+{
+    struct controller_node *cn = data;
+    struct demotion d = demotion_of(cn->committed, id);
+    return d.state >= DEMOTION_REJOINED && d.state != DEMOTION_MAINTENANCE &&
+           (d.cause.resource == SLOW_NETWORK || d.cause.resource == SLOW_OUTBOUND);
+}
+
 static uint32_t handicap_hook(void *data, node_id voter)
 {
     struct controller_node *cn = data;
+    if (cn->committed && voter == cn->opts.controller->id)
+        reach_note_networks(cn->opts.reach, is_demoted_for_its_network, cn);
     bool demoted = cn->committed && broker_is_demoted(cn->committed, voter);
     return reach_handicap(cn->opts.reach, voter, node_now(cn->opts.loop)) +
            (demoted ? QUORUM_HANDICAP_DEMOTED : 0);

@@ -46,6 +46,7 @@ struct contact {
     // Its connection to this node's broker listener.
     mono_us silent_since; // 0: it is fine
     bool unlinked;        // the verdict: it cannot connect
+    bool has_bad_network; // see reach_note_networks
 
     // Its last report.
     mono_us reported;    // when it came; 0 never
@@ -122,6 +123,8 @@ static uint32_t own_handicap(const struct reach *r, bool at_worst, mono_us now)
     uint32_t handicap = r->disk_hangs ? QUORUM_HANDICAP_DISK : 0;
     size_t at = 0;
     for (const struct contact *c; (c = next_to_report(r, &at)) != NULL;) {
+        if (c->has_bad_network)
+            continue;
         if (c->cut || (at_worst && is_overdue(r, c)))
             handicap += r->must_dial ? LIGHT_END : HEAVY_END;
         if (c->undialable && has_report(c, now))
@@ -303,6 +306,15 @@ void reach_blame_silent_links(struct reach *r, mono_us since)
     size_t at = 0;
     for (struct contact *c; (c = next_contact(r, &at)) != NULL;)
         c->unlinked |= c->silent_since != 0 && c->silent_since <= since;
+    mutex_unlock(&r->lock);
+}
+
+void reach_note_networks(struct reach *r, bool (*is_bad)(void *data, node_id id), void *data)
+{
+    mutex_lock(&r->lock);
+    size_t at = 0;
+    for (struct contact *c; !r->calm && (c = next_contact(r, &at)) != NULL;)
+        c->has_bad_network = is_bad(data, c->id);
     mutex_unlock(&r->lock);
 }
 

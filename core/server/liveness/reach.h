@@ -46,6 +46,9 @@ enum broker_link { BROKER_LINK_FINE, BROKER_LINK_SILENT, BROKER_LINK_BROKEN };
 void reach_note_broker_link(struct reach *r, node_id from, enum broker_link link, mono_us now);
 // The links that have been silent since this time or longer count as broken.
 void reach_blame_silent_links(struct reach *r, mono_us since);
+// A node that loses packets fails to connect now here, now there. Each controller in turn would hand its role
+// over for that, so the links of a node that is known for its bad network add nothing to the handicap.
+void reach_note_networks(struct reach *r, bool (*is_bad)(void *data, node_id id), void *data);
 void reach_note_disk(struct reach *r, bool hangs); // of the metadata log
 
 // ---- a controller's roll call ----
