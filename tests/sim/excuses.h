@@ -61,6 +61,7 @@ enum excuse {
     // stalls and errors
     EXCUSE_AFTERMATH,
     EXCUSE_RELAPSE,
+    EXCUSE_HUNG_LISTENER,
     EXCUSE_SMALL_SHARE,
     EXCUSE_SECOND_LOG,
     EXCUSE_DISK_STOPS_NODE,

@@ -359,6 +359,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with the second step",
             .row = "A broker delays writes for less than a quarter",
         },
+    [EXCUSE_HUNG_LISTENER] =
+        {
+            .name = "hung-listener",
+            .cause = "a client connects to a node whose hung disk blocks the loop that accepts",
+            .scope = "the latency of the writes that wait meanwhile",
+            .ends = "a second after that connection has timed out",
+            .row = "A client connects to a broker whose",
+        },
     [EXCUSE_SECOND_LOG] =
         {
             .name = "second-log",

@@ -8,6 +8,7 @@
 #include "core/base/bytes.h"
 #include "core/protocol/header.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/world/world_priv.h"
 
 #define DIAL_MS 3000
 #define FRAME_BYTES_MAX (64u << 20)
@@ -145,6 +146,9 @@ static void call_timed_out(struct node_timer *t)
     struct wire_call *call = (struct wire_call *)(void *)((char *)t - offsetof(struct wire_call, timer));
     call->conn->has_timed_out = true;
     if (call->conn->conn) {
+        struct sim *s = call->conn->wire->sim;
+        if (!call->conn->has_answered && sim_cluster_node(s->cluster, call->conn->node)->host->stuck)
+            s->hung_timeout_us = world_now(s->world);
         close_conn(call->conn);
         return;
     }
@@ -189,6 +193,7 @@ static int on_frame(struct node_conn *conn, uint8_t *data, size_t len)
         sim_fail(c->wire->sim, "answers-in-order", "client %d: node %u answers what was not asked",
                  c->wire->client, c->node);
     call->conn->has_timed_out = false;
+    call->conn->has_answered = true;
     take_off(call);
     decode_answer(call, slice_of(data, len));
     return 0;
@@ -233,6 +238,7 @@ static void on_dialed(struct node_conn *conn, int err, void *data)
         return;
     }
     c->conn = conn;
+    c->has_answered = false;
     node_conn_set_data(conn, c);
     node_conn_set_ops(conn, &ops);
     // What `done` of one without an answer adds is sent by itself.

@@ -46,6 +46,7 @@ struct wire_conn {
     bool dialing;                   // the dial has no outcome yet
     struct node_conn *conn;         // NULL: none
     struct wire_call *first, *last; // waiting for the dial, or sent and without an answer
+    bool has_answered;              // on this connection
     bool has_timed_out;             // since its last answer
     mono_us outcome_us;             // when the last one had its outcome
 };

@@ -15,6 +15,7 @@
 #include "tests/sim/runner/runner.h"
 
 #define GRACE_US 30000000
+#define AFTER_TIMEOUT_MS 1000 // for a client to find the new leaders
 #define RELAPSE_MS 10000 // nobody can know that a fault will come back, so it may cost that much once more
 #define DEMANDED_MS_MIN 100000 // of all partitions together, in which a write must have been made
 #define CHANGES_MAX 4          // a broker returns, leads again and relapses
@@ -74,6 +75,13 @@ static bool has_lossy_broker_in_first_step(struct run *r)
     return false;
 }
 
+// Whether the write was pending when a connection to a hung node timed out, and ended soon after.
+static bool has_met_a_hung_node(const struct run *r, const struct sim_note *n, uint64_t ms)
+{
+    uint64_t timeout_ms = r->sim.hung_timeout_us / 1000;
+    return n->made_ms <= timeout_ms && n->made_ms + ms <= timeout_ms + AFTER_TIMEOUT_MS;
+}
+
 void run_slow_note(struct run *r, const struct sim_note *n)
 {
     if (n->kind == NOTE_FAULT && n->event->kind == PLAN_PAUSE) // it may be over before the next tick
@@ -94,7 +102,8 @@ void run_slow_note(struct run *r, const struct sim_note *n)
         r->slow.relapse_ms = n->made_ms;
     if (is_prompt ||
         (n->made_ms + ms < r->slow.relapse_ms + RELAPSE_MS && sim_excused(&r->sim, EXCUSE_RELAPSE)) ||
-        (n->error == 0 && has_lossy_broker_in_first_step(r) && sim_excused(&r->sim, EXCUSE_SMALL_SHARE)))
+        (n->error == 0 && has_lossy_broker_in_first_step(r) && sim_excused(&r->sim, EXCUSE_SMALL_SHARE)) ||
+        (has_met_a_hung_node(r, n, ms) && sim_excused(&r->sim, EXCUSE_HUNG_LISTENER)))
         r->slow.prompt++;
     else
         sim_trace(&r->sim, "late", "%s-%d after %llu ms", n->topic, n->partition, (unsigned long long)ms);
@@ -165,7 +174,8 @@ static void check_health(struct run *r, bool is_due)
     }
     arena_fini(&arena);
     uint64_t unnamed = r->service.faulty & ~named;
-    bool is_electing = !sim_cluster_active(r->sim.cluster); // the command waits for that
+    struct sim_node *active = sim_cluster_active(r->sim.cluster);
+    bool is_electing = !active || !quorum_is_active(sim_node_quorum(active)); // the command waits for that
     if (is_due && unnamed && !is_electing && !r->sim.plan->mild_ms)
         sim_fail(&r->sim, "health-names-the-fault", "n%d has a fault, and health does not name it",
                  __builtin_ctzll(unnamed));
