@@ -173,6 +173,8 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
 {
     struct fetcher *f = LIST_ENTRY(l, struct fetcher, line);
     disconnect(f);
+    if (err == ERR_TIMEOUT && was_ready)
+        fetcher__mark_behind(f);
     fetcher__back_off(f, err_text(err));
 }
 

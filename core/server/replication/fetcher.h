@@ -198,6 +198,7 @@ void fetcher__cross(struct fetcher *f); // hands the CROSSING partitions to the 
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
 void followed__resume(struct followed *e);       // fetches from where the log ends now
+void fetcher__mark_behind(struct fetcher *f);    // after a timeout
 void followed__report_start(struct followed *e); // has the next fetch name its saved log start
 void followed__retry(struct followed *e, const char *reason);
 void fetcher__apply_throttle(struct fetcher *f);       // before each fetch

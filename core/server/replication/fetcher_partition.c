@@ -171,6 +171,20 @@ void followed__resume(struct followed *e)
     proceed(e, partition_follow_position(e->partition, &e->at, &why), &why);
 }
 
+// A response that is too large for the link never arrives, so no partition learns that it is behind, and the
+// next response would be larger still. Those that have left the ISR meanwhile go on to catch up.
+void fetcher__mark_behind(struct fetcher *f)
+{
+    struct list fetching;
+    list_init(&fetching);
+    list_splice_tail(&fetching, &f->in_state[FOLLOWED_FETCHING]);
+    while (!list_is_empty(&fetching)) {
+        struct followed *e = LIST_ENTRY(list_first(&fetching), struct followed, link);
+        e->behind = true;
+        followed__resume(e);
+    }
+}
+
 // The response in flight stays valid: the leader would not repeat the high watermark that it carries.
 void followed__report_start(struct followed *e)
 {
