@@ -47,10 +47,14 @@ static struct broker_list examine_quorum(struct problems *list, struct controlle
     state.leader_id = d->leader;
     time_ms now = node_wall(cn->opts.node);
     time_ms elected = now - (time_ms)((node_clock(cn->opts.node) - cn->sessions.started) / 1000);
+    mono_us lately = node_clock(cn->opts.node) - (VOTER_BEHIND_MS * 1000ULL);
     // A voter is behind through no fault of its own if it answers a slow leader, or has yet to answer a new
-    // one.
+    // one. And one that lives may well be answering a leader whose link loses packets.
     for (int32_t i = 0; i < state.current_voters_count; i++) {
         struct kp_describe_quorum_response_replica_state *v = &state.current_voters[i];
+        if (cn->opts.reach && !kp_tag_has(&v->unknown_tags, KP_TAG_VOTER_AWAY) &&
+            reach_has_lived_since(cn->opts.reach, v->replica_id, lately))
+            v->last_fetch_timestamp = now;
         if (is_slow_itself(cn))
             v->last_caught_up_timestamp = v->last_fetch_timestamp;
         if (v->last_caught_up_timestamp < elected && !kp_tag_has(&v->unknown_tags, KP_TAG_VOTER_AWAY))

@@ -443,6 +443,15 @@ uint32_t reach_handicap(struct reach *r, node_id id, mono_us now)
     return handicap;
 }
 
+bool reach_has_lived_since(struct reach *r, node_id id, mono_us since)
+{
+    mutex_lock(&r->lock);
+    const struct contact *c = find_contact(r, id);
+    bool has_lived = c && (c->answered >= since || c->last_sign >= since);
+    mutex_unlock(&r->lock);
+    return has_lived;
+}
+
 bool reach_is_shut_out(struct reach *r, node_id id)
 {
     mutex_lock(&r->lock);

@@ -68,6 +68,8 @@ struct reach_review reach_review(struct reach *r, struct log_sink *log, mono_us 
 
 // For quorum_hooks.handicap; 0 if the node has not reported.
 uint32_t reach_handicap(struct reach *r, node_id id, mono_us now);
+// Whether this controller or another node has heard from the node at that time or later.
+bool reach_has_lived_since(struct reach *r, node_id id, mono_us since);
 // Whether the node runs but cannot connect to this controller, like most others.
 bool reach_is_shut_out(struct reach *r, node_id id);
 
