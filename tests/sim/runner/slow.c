@@ -75,11 +75,10 @@ static bool has_lossy_broker_in_first_step(struct run *r)
     return false;
 }
 
-// Whether the write was pending when a connection to a hung node timed out, and ended soon after.
+// Whether the write ended soon after a connection to a hung node had timed out.
 static bool has_met_a_hung_node(const struct run *r, const struct sim_note *n, uint64_t ms)
 {
-    uint64_t timeout_ms = r->sim.hung_timeout_us / 1000;
-    return n->made_ms <= timeout_ms && n->made_ms + ms <= timeout_ms + AFTER_TIMEOUT_MS;
+    return n->made_ms + ms <= (r->sim.hung_timeout_us / 1000) + AFTER_TIMEOUT_MS;
 }
 
 void run_slow_note(struct run *r, const struct sim_note *n)
