@@ -220,12 +220,38 @@ static void entries_that_slow_disks_are_storing_do_not_split_the_vote(void **sta
             assert_int_equal(cluster_propose(s.c), 0);
             cluster_run(s.c, seed * 40);
         }
+        all_miss_the_leader(&s);
         cluster_crash(s.c, s.leader->number, false);
-        cluster_run(s.c, 9000);
+        cluster_run(s.c, 2000);
+        for (unsigned i = 0; i < s.c->count; i++)
+            s.c->servers[i].misses_leader = false;
+        cluster_run(s.c, 7000);
         assert_true(has_successor(&s));
         assert_int_equal(s.first->term, s.term + 1);
         cluster_free(s.c);
     }
+}
+
+static void transfer_inside(void *data)
+{
+    const struct scene *s = data;
+    assert_int_equal(quorum_transfer_leadership(s->leader->q, (node_id)s->first->number + 1), 0);
+}
+
+// The answer that shows the last entry stored comes after the transfer has timed out.
+static void a_leader_whose_answers_come_late_can_hand_over(void **state)
+{
+    struct scene s = start(1, 3);
+    for (uint32_t us = 100000; us <= 1500000; us += 100000) { // without a gap, for which it would step down
+        for (unsigned i = 0; i < 3; i++)
+            world_set_link_us(s.c->w, s.c->servers[i].host, s.leader->host, us, us);
+        cluster_run(s.c, 300);
+    }
+    assert_int_equal(cluster_propose(s.c), 0);
+    (void)world_call(world_host_node(s.leader->host), transfer_inside, &s);
+    cluster_run(s.c, 1400);
+    assert_true(has_successor(&s));
+    cluster_free(s.c);
 }
 
 static void members_that_are_paused_together_elect_nobody(void **state)
@@ -267,6 +293,7 @@ TEST_GROUP("leader_watch")
         cmocka_unit_test(a_successor_on_slow_disks_is_active_after_six_syncs),
         cmocka_unit_test(members_that_connect_between_two_rounds_stand_in_order_of_rank),
         cmocka_unit_test(entries_that_slow_disks_are_storing_do_not_split_the_vote),
+        cmocka_unit_test(a_leader_whose_answers_come_late_can_hand_over),
         cmocka_unit_test(slow_links_do_not_split_the_vote),
         cmocka_unit_test(a_quiet_leader_whose_node_answers_keeps_the_election_timeout),
         cmocka_unit_test(one_member_cannot_depose_the_leader),

@@ -259,6 +259,29 @@ static void a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link(voi
     nodes_free(&n);
 }
 
+// Connections take turns at a simulated link, so the delay has to be made. Real ones share a queue.
+static void responses_shrink_while_in_sync_partitions_are_late(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "bulk", ON(11, 13), NULL, NULL);
+    create(&n, "small", ON(12, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "bulk", 12);
+    world_set_link_us(n.world, nodes_get(&n, 12)->host, nodes_get(&n, 13)->host, 0, 200000);
+    start_on_narrow_link(&n);
+    for (mono_us until = world_now(n.world) + 6000000; world_now(n.world) < until; world_run(n.world, 37))
+        produce(nodes_get(&n, 12), "small", -1, 10);
+    log_offset first = batches_on(&n, 13, "bulk");
+    for (int ms = 0; ms < 1000; ms++) {
+        log_offset before = batches_on(&n, 13, "bulk");
+        world_run(n.world, 1);
+        assert_in_range(batches_on(&n, 13, "bulk") - before, 0, 4); // a full response has 15
+    }
+    assert_in_range(batches_on(&n, 13, "bulk") - first, BATCHES_PER_MIB / 2, BATCHES_PER_MIB);
+    nodes_free(&n);
+}
+
 // The writes to "small" are late for a reason of their own, so the catch-up yields in vain.
 static void a_distant_catch_up_that_yields_keeps_much_of_its_rate(void **state)
 {
@@ -336,6 +359,7 @@ TEST_GROUP("catch_up")
         cmocka_unit_test(a_throttled_partition_in_greater_need_holds_up_no_other),
         cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
         cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link),
+        cmocka_unit_test(responses_shrink_while_in_sync_partitions_are_late),
         cmocka_unit_test(a_distant_catch_up_that_yields_keeps_much_of_its_rate),
         cmocka_unit_test(a_catch_up_that_yields_keeps_its_rate_on_a_fast_link),
         cmocka_unit_test(the_first_partition_gets_what_the_fetch_limit_allows_all_and_no_more)};
