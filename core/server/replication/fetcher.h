@@ -76,7 +76,7 @@ struct catch_up {
     int64_t expected_bytes;            // that its partitions could give
     bool holds;                        // its partitions have several ranks
     bool is_turn_of_held;              // it also asked for some that are not due
-    bool fell_short;                   // the last response had less than half of what was expected
+    bool was_refused;                  // the last response had none of the records that were expected
     unsigned fetches;                  // so far
     uint64_t bytes_per_ms;             // at which the last full response came; 0 not known
     enum follower_need signalled_need; // what it has last put into `busy_until`

@@ -148,8 +148,9 @@ void fetcher__plan_catch_up(struct fetcher *f)
     // trip, which a narrow link would otherwise seem to make long.
     bool is_first = f->round_trip == 0;
     c->holds |= is_first;
-    // If the leader did not send what came first, as under its throttle, the others need not wait for it.
-    c->is_turn_of_held = !is_first && (++c->fetches % TURNS == 0 || c->fell_short);
+    // If the leader sent nothing of what came first, as under its throttle, the others need not wait for it.
+    // A short response is no such sign, since every response ends with a segment.
+    c->is_turn_of_held = !is_first && (++c->fetches % TURNS == 0 || c->was_refused);
     c->expected_bytes = 0;
     int64_t turn_room = c->is_turn_of_held ? c->bytes_max : 0;
     struct list had_turn;
@@ -230,8 +231,8 @@ static void review_catch_up(struct fetcher *f, mono_us took, size_t bytes)
 {
     struct catch_up *c = &f->catch_up;
     int64_t expected = c->expected_bytes < c->bytes_max ? c->expected_bytes : c->bytes_max;
-    c->fell_short = (int64_t)bytes < expected / 2;
-    if (c->fell_short || bytes == 0) // the time was not spent on copying
+    c->was_refused = bytes == 0 && expected > 0;
+    if (bytes == 0 || (int64_t)bytes < expected / 2) // the time was not spent on copying
         return;
     c->bytes_per_ms = bytes * 1000 / (took + 1) + 1;
     signal_busy(f, node_now(f->loop) + 2 * took + BUSY_SLACK_US);

@@ -346,7 +346,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_RELAPSE] =
         {
             .name = "relapse",
-            .cause = "a node's fault has ended, and comes back",
+            .cause = "a node's fault has ended and comes back, or its demotion was ended without a repair",
             .scope = "the latency of writes, once in a run",
             .ends = "after 10 seconds",
             .row = "A demoted broker has returned",

@@ -85,8 +85,11 @@ void run_slow_note(struct run *r, const struct sim_note *n)
 {
     if (n->kind == NOTE_FAULT && n->event->kind == PLAN_PAUSE) // it may be over before the next tick
         note_faulty(r, 1ULL << n->node->index);
-    if (n->admin && n->admin->kind == ADMIN_DEMOTE)
+    if (n->admin && n->admin->kind == ADMIN_DEMOTE) {
         r->slow.struck_us = world_now(r->sim.world);
+        // A faulty broker whose demotion is ended relapses once it has caught up with a partition.
+        r->slow.has_paused |= n->admin->remove && (r->service.faulty >> (n->admin->broker - 1) & 1);
+    }
     if (n->kind == NOTE_WRITE_MADE) {
         *n->is_due =
             r->sim.plan->latency_ms &&
@@ -113,7 +116,11 @@ void run_slow_check_latency(struct run *r)
     uint64_t late = r->slow.due - r->slow.prompt;
     if (r->sim.plan->latency_ms && r->slow.due == 0 && r->sim.tally.demanded_ms > DEMANDED_MS_MIN)
         sim_fail(&r->sim, "latency-is-bounded", "service was due, and no steady producer has written");
-    if (late * 100 > r->slow.due)
+    // The answers that a relapse still holds up are judged when they come.
+    bool may_relapse =
+        !r->faults_over && r->slow.has_paused &&
+        (r->slow.relapse_ms == 0 || world_now(r->sim.world) / 1000 < r->slow.relapse_ms + RELAPSE_MS);
+    if (late * 100 > r->slow.due && !may_relapse)
         sim_fail(&r->sim, "latency-is-bounded", "%llu of %llu writes took over %u ms while service was due",
                  (unsigned long long)late, (unsigned long long)r->slow.due, r->sim.plan->latency_ms);
 }
