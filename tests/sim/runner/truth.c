@@ -76,11 +76,11 @@ static void look_for_causes(struct run *r)
     r->stops_all = r->stops_coordinators = false;
     r->stopped_nodes = 0;
     for (const struct finding *f = list.first; f; f = f->next) {
-        // A broker that is fenced for a hung disk may still take connections, and answer none.
-        const struct image_broker *b = image_broker(sim_committed(&r->sim), f->subject.node);
-        if (!stops_clients(f) && !(f->type == &problem_types[PROBLEM_SLOW_BROKER] && b && b->fenced))
-            continue;
         const struct sim_node *node = f->subject.node > 0 ? sim_broker(&r->sim, f->subject.node) : NULL;
+        // A broker whose disk hangs may still take requests, and answer none.
+        bool hangs = f->type == &problem_types[PROBLEM_SLOW_BROKER] && node && node->host->stuck;
+        if (!stops_clients(f) && !hangs)
+            continue;
         bool names_all = f->subject.topic.len > 0 && f->count <= PROBLEM_DETAILS_MAX;
         if (!names_all && node && node->roles == SIM_BROKER)
             r->stopped_nodes |= 1ULL << f->subject.node;
