@@ -14,6 +14,12 @@ SCENARIOS = sorted(path for role in ('leader', 'follower') for path in glob.glob
 # Lines that differ because Kraft reports something earlier: a new high watermark, as the vectors' README allows,
 # and RECOVERED, for which a leader without a live follower writes a record of its own.
 EARLIER = {'follower-sessions.jsonl': ['9', '10'], 'follower-after-unclean-election.jsonl': ['18']}
+# Lines that differ because Kafka's answer can lose or hide a record. docs/reference/differences.md lists them.
+SAFER = {'follower-new-leader.jsonl': ['14', '16'],  # a consumer is told the end of what may be committed
+         'leader-high-watermark.jsonl': ['4', '7', '10', '16', '22'],  # the same by a follower
+         'follower-joins-at-high-watermark.jsonl': ['13', '14', '16'],  # it joins only with the acks=1 records
+         'follower-strangers.jsonl': ['6', '7'],  # a process that the leader has not heard of commits nothing
+         'leader-transactions.jsonl': ['11', '13', '14']}  # an inherited transaction that no coordinator knows is aborted
 
 pytestmark = [pytest.mark.extended, pytest.mark.skipif(not SCENARIOS, reason=f'{VECTORS} is missing; set KRAFT_SHARED')]
 
@@ -44,4 +50,4 @@ def test_the_conversation_matches(cluster, puppet, capsys, scenario):
     codec = puppet.Codec(os.path.join(VECTORS, '..', 'schemas.jsonl'))
     difference = puppet.play(codec, (node.host, node.port), (node.host, node.controller_port), scenario, go_on=True)
     report = f'{capsys.readouterr().out}  {difference}'
-    assert set(re.findall(r'  line (\d+)', report)) == set(EARLIER.get(os.path.basename(scenario), [])), report
+    assert set(re.findall(r'  line (\d+)', report)) == set((EARLIER | SAFER).get(os.path.basename(scenario), [])), report
