@@ -157,6 +157,12 @@ bool partition_state_is_demoted(const struct partition_state *s, broker_id id)
     return o != NULL && o->demotion >= DEMOTION_PROBATION;
 }
 
+bool partition_state_refetches(const struct partition_state *s, broker_id id)
+{
+    const struct replica_progress *o = find_other(s, id);
+    return o != NULL && o->refetches;
+}
+
 // KIP-966: nothing becomes visible while the ISR is below its minimum. Replicas that keep up count although
 // they are not in the ISR yet, so that joining it is not a race against a moving mark.
 static bool advance_high_watermark(struct partition_state *s, time_ms now)
@@ -467,6 +473,7 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
     }
     copy_timer_reached(&o->timer, offset, s->log_end, now);
     o->count.copied += offset > o->log_end ? o->count.sent : 0;
+    o->refetches = offset == o->log_end && (o->refetches || o->count.sent > 0);
     o->count.sent = 0;
     o->disk_full = o->disk_full && offset == o->log_end;
     o->lacks_backlog = !has_backlog(s, o, offset, now);

@@ -40,6 +40,7 @@ struct replica_progress {
     bool eligible;                  // unfenced and not in controlled shutdown, by the newest image
     bool kept_pace;                 // it has caught up since it was last fenced, restarted or not waited for
     bool disk_full;                 // the follower could not write what follows `log_end`
+    bool refetches;                 // it has not stored the records that it was last sent
     bool lacks_backlog;             // at its last fetch
     broker_epoch epoch;             // broker epoch in its last fetch; -1 unknown
     broker_epoch registered_epoch;  // broker epoch in the newest image; -1 unknown
@@ -218,6 +219,7 @@ bool partition_state_in_maximal_isr(const struct partition_state *s, broker_id i
 bool partition_state_waits_for(const struct partition_state *s, broker_id id, time_ms now);
 // Whether this follower may be outside the ISR for its demotion alone.
 bool partition_state_is_demoted(const struct partition_state *s, broker_id id);
+bool partition_state_refetches(const struct partition_state *s, broker_id id);
 // Members that an acks=all append needs: min(min.insync.replicas, replication factor).
 int32_t partition_state_min_isr(const struct partition_state *s);
 static inline bool partition_state_under_min_isr(const struct partition_state *s)

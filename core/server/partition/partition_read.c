@@ -275,8 +275,8 @@ static void read_throttled(struct partition *p, struct partition_read_args args,
     throttle_charge(throttle, out->charged ? (int64_t)out->range.len : 0);
 }
 
-// A throttled copy leaves room on the link, and a demoted follower lags for reasons of its own. Others would
-// wait for them in vain.
+// A throttled copy leaves room on the link, a demoted follower lags for reasons of its own, and one with a
+// full disk stores nothing. Others would wait for them in vain, even the drain that would free that disk.
 static void read_catch_up(struct partition *p, const struct partition_read_args *args, time_ms now,
                           struct partition_read *out)
 {
@@ -293,7 +293,8 @@ static void read_catch_up(struct partition *p, const struct partition_read_args 
         return;
     }
     read_bytes(p, args, now, out);
-    bool wants_more = out->range.len > 0 && out->range.next_offset < out->bound;
+    bool wants_more = out->range.len > 0 && out->range.next_offset < out->bound &&
+                      !partition_state_refetches(&p->state, args->replica);
     if (wants_more && (!is_demoted || need == NEED_MIN_ISR)) {
         copy_order_want(&p->env->link_order, rank, args->replica, now);
     }

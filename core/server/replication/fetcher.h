@@ -79,6 +79,7 @@ struct catch_up {
     bool was_refused;                  // the last response had none of the records that were expected
     unsigned fetches;                  // so far
     uint64_t bytes_per_ms;             // at which the last full response came; 0 not known
+    mono_us measured;                  // when that was
     enum follower_need signalled_need; // what it has last put into `busy_until`
     mono_us signalled_until;           // the same
     mono_us gives_way_until;           // to a greater need, at the longest

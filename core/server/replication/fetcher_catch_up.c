@@ -25,6 +25,7 @@
 #define IDLE_US 10000000       // without other appends on the loop
 #define BYTES_IDLE (2 << 20)   // from then on; the next write may wait for one such response
 #define RESPONSE_US_MAX 200000 // beyond two round trips; a partition in greater need may wait for one
+#define RATE_LIFE_US 5000000   // longer than a rest
 #define NARROW_US 800000       // beyond that, for a response of the least size
 
 #define NEAR_BYTES (64 << 10) // partitions that lack less share the first rank; each further one lacks double
@@ -55,9 +56,11 @@ static mono_us response_us_max(const struct fetcher *f)
     return (RESPONSE_US_MAX >> halvings(f)) + 2 * fetcher__round_trip_of_set(f);
 }
 
+// 0 without a recent rate. One from before the link narrowed would ask for a response that never arrives.
 static uint64_t bytes_within(const struct fetcher *f, mono_us us)
 {
-    return f->catch_up.bytes_per_ms * us / 1000; // 0 before the first response
+    const struct catch_up *c = &f->catch_up;
+    return node_now(f->loop) < c->measured + RATE_LIFE_US ? c->bytes_per_ms * us / 1000 : 0;
 }
 
 // A leader with a slow disk answers late whatever the size. Responses that shrank for that would only slow
@@ -235,6 +238,7 @@ static void review_catch_up(struct fetcher *f, mono_us took, size_t bytes)
     if (bytes == 0 || (int64_t)bytes < expected / 2) // the time was not spent on copying
         return;
     c->bytes_per_ms = bytes * 1000 / (took + 1) + 1;
+    c->measured = node_now(f->loop);
     signal_busy(f, node_now(f->loop) + 2 * took + BUSY_SLACK_US);
     c->gives_way_until = end_of_rest(f, took * (TURNS - 1));
     c->rest.fire = rest_cb;

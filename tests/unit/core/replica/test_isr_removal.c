@@ -360,6 +360,21 @@ static void a_demoted_follower_rejoins_while_a_member_stops(void **state)
     }
 }
 
+static void a_follower_that_asks_for_the_same_records_again_is_known(void **state)
+{
+    lead(3, 2);
+    write_to(2);
+    (void)partition_state_fetched(&s, 3, 3, 100, 0, NOW);
+    assert_false(partition_state_refetches(&s, 3));
+    partition_state_sent(&s, 3, 1000);
+    for (int i = 0; i < 2; i++) {
+        (void)partition_state_fetched(&s, 3, 3, 100, 0, NOW);
+        assert_true(partition_state_refetches(&s, 3));
+    }
+    fetch(3);
+    assert_false(partition_state_refetches(&s, 3));
+}
+
 static void a_copy_is_timed_until_it_arrives(void **state)
 {
     lead(3, 2);
@@ -407,6 +422,7 @@ TEST_GROUP("isr_removal")
         cmocka_unit_test(a_demoted_follower_is_not_waited_for_and_rejoins_where_it_is_needed),
         cmocka_unit_test(the_end_of_a_demotion_makes_no_write_wait_for_its_backlog),
         cmocka_unit_test(a_demoted_follower_rejoins_while_a_member_stops),
+        cmocka_unit_test(a_follower_that_asks_for_the_same_records_again_is_known),
         cmocka_unit_test(a_copy_is_timed_until_it_arrives),
         cmocka_unit_test_teardown(a_silent_follower_leaves_once_writes_wait_for_it_alone, release),
         cmocka_unit_test_teardown(a_slow_follower_stays, release),

@@ -259,6 +259,29 @@ static void a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link(voi
     nodes_free(&n);
 }
 
+// After its first catch-up, broker 13 is left out of the ISR for a pause, and its link narrows.
+static void the_rate_of_an_earlier_catch_up_does_not_size_the_next(void **state)
+{
+    struct nodes n;
+    begin(&n);
+    create(&n, "t", ON(11, 12, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "t", 6);
+    node_start(nodes_get(&n, 13));
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    (void)ms_until_in_sync(&n, "t");
+    world_pause(nodes_get(&n, 13)->host);
+    fill(&n, 11, "t", 4);
+    world_run(n.world, 12000);
+    world_host_set_link_rates(nodes_get(&n, 13)->host, 30000, 0);
+    world_resume(nodes_get(&n, 13)->host);
+    world_run(n.world, 45000); // for a fetch of the in-sync connection to time out
+    log_offset before = batches_on(&n, 13, "t");
+    world_run(n.world, 10000);
+    assert_in_range(batches_on(&n, 13, "t") - before, 10, 20);
+    nodes_free(&n);
+}
+
 // Connections take turns at a simulated link, so the delay has to be made. Real ones share a queue.
 static void responses_shrink_while_in_sync_partitions_are_late(void **state)
 {
@@ -359,6 +382,7 @@ TEST_GROUP("catch_up")
         cmocka_unit_test(a_throttled_partition_in_greater_need_holds_up_no_other),
         cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
         cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link),
+        cmocka_unit_test(the_rate_of_an_earlier_catch_up_does_not_size_the_next),
         cmocka_unit_test(responses_shrink_while_in_sync_partitions_are_late),
         cmocka_unit_test(a_distant_catch_up_that_yields_keeps_much_of_its_rate),
         cmocka_unit_test(a_catch_up_that_yields_keeps_its_rate_on_a_fast_link),
