@@ -108,7 +108,8 @@ static bool leads_any(const struct controller *c, broker_id id)
 static bool is_mute_leader(const struct controller *c, const struct image_broker *b)
 {
     const struct pace *pace = pace_seen(c->sessions, b);
-    return leads_any(c, b->id) && (!pace_is_fresh(pace, c->now) || pace->report.lag_limit_ms == 0);
+    return leads_any(c, b->id) && (!pace_is_fresh(pace, c->now) || pace->report.lag_limit_ms == 0 ||
+                                   pace->report.backlogs_count == PACE_REPLICAS_MAX); // it has dropped rows
 }
 
 // A follower that is cut off from an idle leader lacks nothing, but could not rejoin its ISRs either. Either
@@ -155,7 +156,9 @@ bool backlog_is_critical(const struct broker_backlog *b)
 
 bool backlog_is_long(const struct broker_backlog *b)
 {
-    return b->bytes > 0 && (b->catch_up_ms > b->limit_ms || (b->copy_rate == 0 && b->seconds > 1));
+    if (b->copy_rate == 0)
+        return b->bytes > 0 && b->seconds > 1;
+    return b->seconds >= CRITICAL_AFTER_S && b->catch_up_ms > b->limit_ms;
 }
 
 bool backlog_is_caught_up(const struct broker_backlog *b)
