@@ -6,6 +6,7 @@
 #include "core/controller/undo/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/loss/restores.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
 #include "core/protocol/gen/describe_losses_request.h"
@@ -22,8 +23,20 @@ struct record_loss controller__loss(const struct image_topic *t, partition_id in
                                 .to = -1};
 }
 
+// A broker that was down during a mirror's discard still has a log with the drill's records, and reports a
+// crash that has taken some of them. They were to go anyway, so nobody has to be called.
+static bool was_discarded(const struct controller *c, const struct record_loss *loss)
+{
+    struct mirrored_partition p = mirrored_partition_in(c->image, loss->topic_id, loss->partition);
+    const struct image_partition *state = image_partition(c->image, loss->topic_id, loss->partition);
+    bool awaits_cut = state && state->epoch < p.cut_epoch; // nobody has led since, or written other records
+    return awaits_cut && p.cut_kind == CUT_OF_DRILL && loss->from >= p.cut_offset;
+}
+
 void controller__note_loss(struct controller *c, struct record_loss loss, struct record_list *records)
 {
+    if (was_discarded(c, &loss))
+        return;
     loss.id = c->next_offset + records->count;
     loss.time = c->wall;
     loss_store(records, c->image, loss);
