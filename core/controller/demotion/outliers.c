@@ -30,6 +30,7 @@ struct subject {
     struct tally tallies[PACE_PARTS];
     struct log_sum involved; // the waits of it and for it
     int64_t blame;           // slow partitions that it leads or follows
+    int64_t doubt;           // the same of those that are not quick
     int32_t leader_ms;       // its shortest wait, if it is slow as a leader; else 0
     bool withdrawn;          // what it says against others
 };
@@ -113,6 +114,8 @@ static void hear(struct inquiry *q, struct subject *leader)
         *tally_of(follower, r) = with_row(*tally_of(follower, r), r, 1);
         follower->blame += r->slow;
         leader->blame += r->slow;
+        follower->doubt += r->partitions - r->quick;
+        leader->doubt += r->partitions - r->quick;
         if ((r->demoted && r->slow > 0) || follower == leader)
             continue;
         add_wait(&q->waits, r);
@@ -256,7 +259,8 @@ static int32_t lower_median(int32_t *values, int32_t count)
     return values[(count - 1) / 2];
 }
 
-// Of the two ends of one slow link, the same one is chosen in every second.
+// Two brokers that accuse each other have the same blame, and their links to the others tell them apart. Of
+// the two ends of one slow link, the same one is chosen in every second.
 static int most_blamed_first(const void *left, const void *right)
 {
     const struct subject *a = *(struct subject *const *)left, *b = *(struct subject *const *)right;
@@ -264,6 +268,8 @@ static int most_blamed_first(const void *left, const void *right)
         return a->of->own_part == PACE_DEMOTED ? -1 : 1;
     if (a->blame != b->blame)
         return a->blame > b->blame ? -1 : 1;
+    if (a->doubt != b->doubt)
+        return a->doubt > b->doubt ? -1 : 1;
     return by_id(&b->of->broker->id, a);
 }
 
