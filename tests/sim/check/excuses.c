@@ -364,7 +364,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "hung-listener",
             .cause = "a client connects to a node whose hung disk blocks the loop that accepts",
             .scope = "the latency of the writes that wait meanwhile",
-            .ends = "a second after that connection has timed out",
+            .ends = "two seconds after that connection has timed out",
             .row = "A client connects to a broker whose",
         },
     [EXCUSE_SECOND_LOG] =

@@ -15,7 +15,7 @@
 #include "tests/sim/runner/runner.h"
 
 #define GRACE_US 30000000
-#define AFTER_TIMEOUT_MS 1000 // for a client to find the new leaders
+#define AFTER_TIMEOUT_MS 2000 // for a client to find the new leaders, and for its longest backoff
 #define RELAPSE_MS 10000 // nobody can know that a fault will come back, so it may cost that much once more
 #define DEMANDED_MS_MIN 100000 // of all partitions together, in which a write must have been made
 #define CHANGES_MAX 4          // a broker returns, leads again and relapses
