@@ -65,7 +65,9 @@ def broker_in_maintenance(cluster, operator):
     brokers.wait_isr('t', [11, 12])
     brokers.create_topic('moved', [[11, 12]])
     kraft.admin(brokers[11].address, 'partitions', 'move', 'moved', '0', '--to', '11,13', '--wait')
-    assert operator.sees(brokers[11]).startswith('broker 13 is demoted for maintenance: it is ')
+    assert operator.sees(brokers[11]).startswith('broker 13 is demoted for maintenance: it ')
+    # Broker 12 has just returned, and the backlog is unknown until every leader has reported.
+    operator.wait('its backlog', lambda found: found['broker_demoted']['message'].startswith('broker 13 is demoted for maintenance: it is '))
     operator.wait('a healthy cluster', lambda found: 'under_replicated_partitions' not in found)
     elected = operator.admin('topics', 'elect')
     assert 'replica 13 is demoted' in elected.stdout + elected.stderr
