@@ -45,7 +45,9 @@ bool restart_replica_is_spare(const struct image *img, const struct image_partit
 int32_t restart_spares_taken(int32_t spares, int32_t staying, int32_t min_isr)
 {
     int32_t lacking = (min_isr > DEMOTION_ISR_MIN ? min_isr : DEMOTION_ISR_MIN) - staying;
-    return lacking < 0 ? 0 : lacking < spares ? lacking : spares;
+    if (lacking < 0)
+        return 0;
+    return lacking < spares ? lacking : spares;
 }
 
 static const struct {

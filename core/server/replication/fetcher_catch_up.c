@@ -69,7 +69,9 @@ static uint64_t least_response_bytes(const struct fetcher *f)
 {
     uint64_t usual = (uint64_t)BYTES_MIN >> halvings(f), smallest = BYTES_MIN >> HALVINGS_MAX;
     uint64_t bearable = bytes_within(f, NARROW_US + response_us_max(f));
-    return bearable >= usual ? usual : bearable > smallest ? bearable : smallest;
+    if (bearable >= usual)
+        return usual;
+    return bearable > smallest ? bearable : smallest;
 }
 
 static int32_t response_bytes(const struct fetcher *f)

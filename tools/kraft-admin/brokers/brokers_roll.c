@@ -96,9 +96,12 @@ static void add_voter(struct admin *a, struct roll *r, const struct kp_describe_
 static int by_turn(const void *a, const void *b)
 {
     const struct roll_node *x = a, *y = b;
-    int order = y->demoted - x->demoted;
-    order = order ? order : (x->voter ? x->active : 2) - (y->voter ? y->active : 2);
-    return order ? order : (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
+    if (x->demoted != y->demoted)
+        return y->demoted - x->demoted;
+    int x_turn = x->voter ? x->active : 2, y_turn = y->voter ? y->active : 2;
+    if (x_turn != y_turn)
+        return x_turn - y_turn;
+    return (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
 }
 
 // The id that a broker and a separate controller share; -1 if there is none. Controllers before 0.5.0 do not
