@@ -351,6 +351,8 @@ BUGS = [
         'tests/unit/core/server/test_server catch_up'),
     Bug('catch-up-does-not-yield', 'core/server/replication/fetcher_catch_up.c', 'f->probes = catches_up && bytes > 0;', 'catches_up = false;',
         'tests/unit/core/server/test_server catch_up'),
+    Bug('slow-disk-gets-large-responses', 'core/server/replication/fetcher_catch_up.c', 'bytes = f->catch_up.append_bytes_max;', ';',
+        'tests/unit/core/server/test_server catch_up'),
     Bug('older-broker-loses-the-throttle', 'core/controller/moves/plan_schedule.c', 'throttle_keep_move(&s->change.throttle, &s->change.plan, m);', '',
         'tests/unit/core/controller/test_controller move_plan'),
     Bug('move-fills-the-disk', 'core/server/replication/fetcher_partition.c', 'else if (is_move_without_room(e, a->records))', 'else if (false)',

@@ -80,6 +80,7 @@ struct catch_up {
     unsigned fetches;                  // so far
     uint64_t bytes_per_ms;             // at which the last full response came; 0 not known
     mono_us measured;                  // when that was
+    uint64_t append_bytes_max;         // of a response, for the sake of a slow disk; 0 no limit
     enum follower_need signalled_need; // what it has last put into `busy_until`
     mono_us signalled_until;           // the same
     mono_us gives_way_until;           // to a greater need, at the longest
@@ -229,8 +230,9 @@ bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r);
 // fetcher_catch_up.c
 void fetcher__plan_catch_up(struct fetcher *f);                        // before each fetch of that kind
 void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes); // before any response's partitions
-bool fetcher__response_is_stale(const struct fetcher *f);              // the one that is being read
-void followed__note_need(struct followed *e);                          // ends a rest if it has a greater one
+void fetcher__review_appends(struct fetcher *f, size_t record_bytes, mono_us took); // and after them
+bool fetcher__response_is_stale(const struct fetcher *f); // the one that is being read
+void followed__note_need(struct followed *e);             // ends a rest if it has a greater one
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.
 void fetcher__send_fetch(struct fetcher *f);

@@ -28,6 +28,8 @@
 #define RATE_LIFE_US 5000000   // longer than a rest
 #define NARROW_US 800000       // beyond that, for a response of the least size
 
+#define APPEND_US_MAX 200000 // for which one response should hold the loop
+
 #define NEAR_BYTES (64 << 10) // partitions that lack less share the first rank; each further one lacks double
 #define DISTANCES 24
 #define TURNS 8
@@ -74,6 +76,20 @@ static uint64_t least_response_bytes(const struct fetcher *f)
     return bearable > smallest ? bearable : smallest;
 }
 
+// Appends run on the loop. Where a slow disk blocks them, a response that the link brings at once can hold
+// the loop for seconds, and the next one is there by then. The broker would learn late that it is demoted,
+// and would take as long to send its clients to the new leaders and coordinators. So a response that took too
+// long to append limits the next ones, even below the least size: the disk copies no faster in larger pieces.
+// The limit only doubles, since a slow disk also lets some appends through at once.
+void fetcher__review_appends(struct fetcher *f, size_t record_bytes, mono_us took)
+{
+    struct catch_up *c = &f->catch_up;
+    if (record_bytes > 0 && took > APPEND_US_MAX)
+        c->append_bytes_max = (record_bytes * APPEND_US_MAX / took) + 1;
+    else if (record_bytes > 0 && took < APPEND_US_MAX / 2)
+        c->append_bytes_max = c->append_bytes_max < INT32_MAX ? 2 * c->append_bytes_max : 0;
+}
+
 static int32_t response_bytes(const struct fetcher *f)
 {
     uint64_t usual = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US ? BYTES_IDLE : BYTES_MIN;
@@ -81,6 +97,8 @@ static int32_t response_bytes(const struct fetcher *f)
     uint64_t timely = bytes_within(f, response_us_max(f)), least = least_response_bytes(f);
     if (bytes > timely)
         bytes = timely > least ? timely : least;
+    if (f->catch_up.append_bytes_max > 0 && bytes > f->catch_up.append_bytes_max)
+        bytes = f->catch_up.append_bytes_max;
     int32_t allowed = f->broker->config->replica_fetch_response_max_bytes;
     return bytes < (uint64_t)allowed ? (int32_t)bytes : allowed;
 }

@@ -227,11 +227,14 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     f->was_empty = response.responses_count == 0;
     f->session_id = response.session_id;
     f->session_epoch = response.session_id == 0 ? 0 : f->session_epoch % INT32_MAX + 1;
-    fetcher__review_catch_up(f, record_bytes(&response));
+    size_t bytes = record_bytes(&response);
+    fetcher__review_catch_up(f, bytes);
     bool kinds_changed = fetcher__review_bulk(f, &response);
+    mono_us began = node_clock(f->broker->node);
     for (int32_t t = 0; t < response.responses_count; t++)
         for (int32_t i = 0; i < response.responses[t].partitions_count; i++)
             read_partition(f, response.responses[t].topic_id, &response.responses[t].partitions[i]);
+    fetcher__review_appends(f, bytes, node_clock(f->broker->node) - began);
     if (kinds_changed)
         fetcher__find_misplaced(f);
     return 0;

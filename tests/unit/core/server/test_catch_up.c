@@ -282,6 +282,31 @@ static void the_rate_of_an_earlier_catch_up_does_not_size_the_next(void **state)
     nodes_free(&n);
 }
 
+// A broker that appended whole megabytes to such a disk would not hear its clients for many seconds.
+static void responses_shrink_to_what_a_slow_disk_appends_in_time(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 3, false, SETTINGS);
+    world_set_disks(n.world, WORLD_APPENDS_BLOCK);
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    create(&n, "t", ON(11, 12, 13), NULL, NULL);
+    node_end(nodes_get(&n, 13));
+    fill(&n, 11, "t", 12);
+    node_start(nodes_get(&n, 13));
+    world_host_set_disk_rate(nodes_get(&n, 13)->host, 400000);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    world_run(n.world, 8000);
+    log_offset first = batches_on(&n, 13, "t");
+    for (int ms = 0; ms < 10000; ms += 10) {
+        log_offset before = batches_on(&n, 13, "t");
+        world_run(n.world, 10);
+        assert_in_range(batches_on(&n, 13, "t") - before, 0, 20); // the fetch limit allows 63
+    }
+    assert_in_range(batches_on(&n, 13, "t") - first, 3 * BATCHES_PER_MIB, 5 * BATCHES_PER_MIB);
+    nodes_free(&n);
+}
+
 // Connections take turns at a simulated link, so the delay has to be made. Real ones share a queue.
 static void responses_shrink_while_in_sync_partitions_are_late(void **state)
 {
@@ -383,6 +408,7 @@ TEST_GROUP("catch_up")
         cmocka_unit_test(under_kafkas_throttle_an_old_replica_comes_before_a_new_one),
         cmocka_unit_test(a_catch_up_yields_to_in_sync_partitions_and_still_fills_the_link),
         cmocka_unit_test(the_rate_of_an_earlier_catch_up_does_not_size_the_next),
+        cmocka_unit_test(responses_shrink_to_what_a_slow_disk_appends_in_time),
         cmocka_unit_test(responses_shrink_while_in_sync_partitions_are_late),
         cmocka_unit_test(a_distant_catch_up_that_yields_keeps_much_of_its_rate),
         cmocka_unit_test(a_catch_up_that_yields_keeps_its_rate_on_a_fast_link),
