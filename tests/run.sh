@@ -26,22 +26,8 @@ sim=tests/sim/runner/sim_run
 nightly_parts=(models seeds processes upgrades sanitizers fuzz planted optional)
 [ ! -d ../shared/vectors ] || export KRAFT_SHARED=${KRAFT_SHARED:-$PWD/../shared}
 
-# The modes of the simulator: the stage's name, the last fixed seed of CI and that of the nightly run, and the options.
-sim_modes=(
-    'sim            100 400'
-    'sim-break       25 100 --break'
-    'sim-replicated  15  60 --replicated'
-    'sim-share        5  20 --share --faults-ms 15000'
-    'sim-tiered       8  30 --tiered'
-    'sim-autopilot    4  15 --autopilot --faults-ms 15000'
-    'sim-mirror       5  20 --mirror --faults-ms 15000'
-    'sim-mistakes     5  20 --mistakes --faults-ms 30000'
-    'sim-synced      13  50 --synced --faults-ms 12000'
-    'sim-pauses      98 196 --pauses'
-    'sim-slow        15  45 --slow'
-    'sim-recover      5  20 --fault recover,crash,cut'
-    'sim-copy         8  30 --fault copy,crash,power,cut --faults-ms 20000'
-)
+# shellcheck source=tests/sim/modes.sh
+. tests/sim/modes.sh
 
 # Without an option, the unmarked tests of these files run: one or two for each part of the product.
 first_tests=(
@@ -316,7 +302,7 @@ nightly_upgrades() {
 nightly_sanitizers() {
     stage build-asan build_asan || return
     stage asan-slow sanitized unit build-asan --suite slow --no-suite lint
-    stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh build build build-asan build-clang
+    stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh --brief build build build-asan build-clang
 }
 
 nightly_optional() {

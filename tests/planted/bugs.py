@@ -20,6 +20,9 @@ SIMILAR_NAMES = 'tests/sim/runner/sim_run --quiet --jobs 1 --faults-ms 12000 --f
 FORMAT = 'tests/unit/tools/format_model --seeds 50'
 FLUSHES = 'tests/unit/core/server/test_server broker_flushes'
 BROKER_DAMAGE = 'tests/unit/core/server/test_server broker_damage'
+BROKER_DISK = 'tests/unit/core/server/test_server broker_disk'
+BROKER_LEADER = 'tests/unit/core/server/test_server broker_leader'
+BROKER_REPORTS = 'tests/unit/core/server/test_server broker_reports'
 BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
 DEMOTION = 'tests/unit/core/controller/test_controller demotion'
 FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
@@ -151,6 +154,9 @@ BUGS = [
     Bug('restart-renews-silent-producers', 'storage/format/producer_batches.c', 'at = encode_silence(at, e);', '(void)encode_silence;',
         'tests/unit/storage/test_storage side_files'),
     Bug('second-batch-overtakes-at-new-leader', 'core/server/partition/partition_append.c', 's->p->state.epoch == 0 ||', 'true ||', BACKFILLS),
+    Bug('retry-is-stored-again', 'core/server/partition/partition_append.c', 'if (verdict == PRODUCER_OK) { return true; }',
+        'if (verdict == PRODUCER_OK || verdict == PRODUCER_DUPLICATE) { return true; }', BROKER_DISK),
+    Bug('retry-is-answered-before-the-flush', 'core/server/partition/partition_append.c', 'e->flush_due = plog_flush_due(s->p->log);', '', BROKER_DISK),
     Bug('forgotten-producer-is-refused-for-ever', 'storage/format/first_batches.c', 'return is_retry;', 'return is_retry && false;',
         'tests/unit/storage/test_storage producer_state'),
     Bug('duplicate-across-producer-epochs', 'storage/format/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
@@ -211,6 +217,21 @@ BUGS = [
         SEARCH.format('planned 14')),
     Bug('any-absent-follower-is-trusted', 'core/replica/hand_over.c', 's->hand_over.predecessor < 0 ||', 'true ||', SEARCH.format('planned 18')),
     Bug('new-leader-tells-an-old-end', STATE, 's->high_watermark >= s->epoch_start', 'true', SEARCH.format('one-record')),
+
+    # Lost logs
+    Bug('short-leader-serves-on', 'core/server/partition/partition_loss.c', 'p->resigned = p->resigned || p->state.role == REPLICA_LEADER;', '',
+        BROKER_LEADER),
+    Bug('loss-is-not-stored', 'core/server/partition/partition_loss.c',
+        'log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);', '', BROKER_REPORTS),
+    Bug('readmitted-replica-stays-in-sync', 'core/server/partition/partition_loss.c', 'return p->loss.unrefilled && s->partition_epoch',
+        'return false && s->partition_epoch', BROKER_LEADER),
+    Bug('elected-short-log-serves', 'core/server/partition/partition_loss.c', 'if (partition_loss_is_due_locked(p)) { p->resigned = true;',
+        'if (partition_loss_is_due_locked(p)) {', 'tests/unit/core/server/test_server broker_dir_reports'),
+    Bug('start-hides-a-loss', 'core/server/replicas/replica_create.c', 'report_loss(m, p, former_end);', '', BROKER_REPORTS),
+    Bug('only-replica-hides-a-loss', 'core/server/replicas/replica_create.c', 'report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);', '',
+        'tests/sim/runner/sim_run --quiet --jobs 1 --break --faults-ms 10000 --fault damage,wipe --seeds 40'),
+    Bug('log-of-an-older-topic-is-claimed', 'core/server/replicas/replica_create.c', 'if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)',
+        'if (!unknown && (plog_set_topic_id(s->log, topic, &why), true))', 'tests/unit/core/server/test_server broker_partitions'),
 
     # Damage
     Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',
