@@ -292,9 +292,9 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_FAULT:
         add_event(&b, n->event);
         break;
-    case NOTE_REST:
-        add(&b, " bytes %" PRIu64 " blocks %u files %u connections %u segments %u kept %u", n->held->bytes,
-            n->held->blocks, n->held->files, n->held->conns, n->held->segments, n->held->kept);
+    case NOTE_REST: // without the heap, or a new field in a struct would count as another behaviour
+        add(&b, " files %u connections %u segments %u kept %u", n->held->files, n->held->conns,
+            n->held->segments, n->held->kept);
         break;
     case NOTE_IDLE:
     case NOTE_CALM:
