@@ -305,6 +305,18 @@ static bool follows(int32_t last, int32_t next)
 
 #define NO_EPOCH (-1) // of a producer that was given none
 
+static enum producer_verdict check_epoch(const struct producer_entry *e, const struct producer_batch *b)
+{
+    return b->producer_epoch < e->producer_epoch ? PRODUCER_FENCED : PRODUCER_OK;
+}
+
+// Kafka's rule of idempotence (KIP-98). A producer numbers its records in each partition, and begins at 0
+// again when its epoch rises. It repeats a batch whose answer it has not seen, so the leader may get a batch
+// twice, or get a later batch while an earlier one is still missing.
+//
+// A batch is a duplicate if its producer id, its epoch, and its first and last sequence equal those of one of
+// the last PRODUCER_BATCHES batches of that producer. Its records and timestamps are not compared. An older
+// retry is out of order, like a batch after a gap: no client has more batches in flight.
 enum producer_verdict producer_states_check(const struct producer_states *p, const struct producer_batch *b,
                                             struct producer_duplicate *dup)
 {
@@ -314,7 +326,7 @@ enum producer_verdict producer_states_check(const struct producer_states *p, con
     if (!e) // not known (any more): any sequence is a beginning, and any epoch that can be one
         return b->producer_epoch < NO_EPOCH ? PRODUCER_FENCED : PRODUCER_OK;
     if (b->control)
-        return b->producer_epoch < e->producer_epoch ? PRODUCER_FENCED : PRODUCER_OK;
+        return check_epoch(e, b);
     const struct producer_batch_meta *m = find_duplicate(e, b);
     if (m) {
         *dup = (struct producer_duplicate){m->last_offset - m->offset_delta, m->last_offset, m->timestamp};
@@ -595,10 +607,11 @@ enum producer_verdict producer_states_guard(struct producer_states *p, const str
     return PRODUCER_OK;
 }
 
-enum producer_verdict producer_states_admit(const struct producer_states *p, const struct producer_batch *b,
-                                            producer_guard guard, struct producer_duplicate *dup)
+// Adds the rules of transactions and of memory to the `verdict` on a batch's epoch and sequence.
+static enum producer_verdict check_transaction_and_room(const struct producer_states *p,
+                                                        const struct producer_batch *b, producer_guard guard,
+                                                        enum producer_verdict verdict)
 {
-    enum producer_verdict verdict = producer_states_check(p, b, dup);
     if (verdict == PRODUCER_DUPLICATE || verdict == PRODUCER_FENCED)
         return verdict;
     if (b->transactional &&
@@ -615,6 +628,20 @@ enum producer_verdict producer_states_admit(const struct producer_states *p, con
     if (v && (b->base_sequence > v->lowest_sequence || (v->bumps_epoch && !e && b->base_sequence != 0)))
         return PRODUCER_OUT_OF_ORDER;
     return !b->transactional && e && e->txn_first_offset >= 0 ? PRODUCER_IN_TXN : PRODUCER_OK;
+}
+
+enum producer_verdict producer_states_admit(const struct producer_states *p, const struct producer_batch *b,
+                                            producer_guard guard, struct producer_duplicate *dup)
+{
+    return check_transaction_and_room(p, b, guard, producer_states_check(p, b, dup));
+}
+
+enum producer_verdict producer_states_admit_any_sequence(const struct producer_states *p,
+                                                         const struct producer_batch *b, producer_guard guard)
+{
+    const struct producer_entry *e = producer_states_find(p, b->producer_id);
+    MUST(e != NULL);
+    return check_transaction_and_room(p, b, guard, check_epoch(e, b));
 }
 
 enum producer_verdict producer_states_check_marker(const struct producer_states *p,

@@ -105,6 +105,10 @@ enum producer_verdict producer_states_check_guard(const struct producer_states *
 // producer_states_check plus the rules of transactions.
 enum producer_verdict producer_states_admit(const struct producer_states *p, const struct producer_batch *b,
                                             producer_guard guard, struct producer_duplicate *dup);
+// The same for a known producer whose stored sequences say nothing about this batch.
+enum producer_verdict producer_states_admit_any_sequence(const struct producer_states *p,
+                                                         const struct producer_batch *b,
+                                                         producer_guard guard);
 enum producer_verdict producer_states_check_marker(const struct producer_states *p,
                                                    const struct txn_marker *marker);
 // Bounds the memory of ended transactions in a log whose last stable offset nobody asks for.

@@ -9,6 +9,7 @@
 #include "core/metadata/topic_name.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_write.h"
 #include "storage/log/log_unreported.h"
 #include "storage/repair/log_verify.h"
 
@@ -177,6 +178,60 @@ const struct producer_entry *partition_restored_txn_locked(struct partition *p)
         return NULL;
     log_offset later = plog_start_after_epoch(p->log, a->abort_below - 1);
     return later < 0 || oldest->txn_first_offset < later ? oldest : NULL;
+}
+
+// The transaction of a restored log that is being aborted.
+struct restored_txn {
+    struct partition *p;
+    int64_t producer_id;
+};
+
+static int check_still_oldest(void *data, struct errmsg *why)
+{
+    const struct restored_txn *v = data;
+    const struct producer_entry *oldest = partition_restored_txn_locked(v->p);
+    return oldest != NULL && oldest->producer_id == v->producer_id ? 0 : ERR_AGAIN;
+}
+
+// Aborts a restored transaction. The marker raises no epoch, or a fenced coordinator would retry for ever.
+static int abort_locked(struct partition *p, struct producer_entry txn, time_ms now, struct wake_list *wl)
+{
+    MUST_HOLD(&p->lock);
+    struct txn_marker marker = {.producer_id = txn.producer_id,
+                                .producer_epoch = txn.producer_epoch,
+                                .coordinator_epoch = txn.coordinator_epoch > 0 ? txn.coordinator_epoch : 0};
+    struct restored_txn v = {p, txn.producer_id};
+    struct errmsg why = {""};
+    int err = partition_append_marker_locked(p, &marker, now, check_still_oldest, &v, wl, &why);
+    if (err == 0)
+        log_warn(p->env->log, "log",
+                 partition_precedes_undo_locked(p, txn.txn_first_offset)
+                     ? "aborted a transaction that was open before an undo"
+                     : "aborted a transaction that was open in a restored copy",
+                 "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
+                 (long long)txn.producer_id, (long long)txn.txn_first_offset);
+    return err == ERR_AGAIN ? 0 : err;
+}
+
+int partition_abort_restored_txns_locked(struct partition *p, time_ms now, struct wake_list *wl)
+{
+    MUST_HOLD(&p->lock);
+    int err = 0;
+    for (const struct producer_entry *txn; err == 0 && (txn = partition_restored_txn_locked(p)) != NULL;) {
+        err = abort_locked(p, *txn, now, wl);
+    }
+    return err;
+}
+
+void partition_abort_restored_txns(struct partition *p, time_ms now)
+{
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    (void)partition_abort_restored_txns_locked(p, now, &wl);
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    wake_list_send(&wl);
 }
 
 bool partition_has_diverged_locked(const struct partition *p)

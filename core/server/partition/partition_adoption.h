@@ -33,6 +33,8 @@ bool partition_precedes_undo_locked(const struct partition *p, log_offset offset
 const struct producer_entry *partition_restored_txn_locked(struct partition *p);
 // Takes the locks and aborts all restored transactions. After a failure, the next append tries again. Blocks.
 void partition_abort_restored_txns(struct partition *p, time_ms now);
+// The same with the io_lock and the lock held. Releases the lock for its file work. Returns an ERR_ code.
+int partition_abort_restored_txns_locked(struct partition *p, time_ms now, struct wake_list *wl);
 
 // Whether the metadata says that this follower's log has diverged from its restored leader's.
 bool partition_has_diverged_locked(const struct partition *p);

@@ -1,22 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// The critical section of an append: checks, offsets, one write, log end, high watermark.
+// A leader's append: the checks of each batch, its offsets, one write, and the answers that need no wait.
 //
-// A run of batches is cut into stretches that can be written at once. Happy path: check the batch's producer,
-// stamp offset and epoch, go on; at the end one plog_append. A batch of a producer that has another batch in
-// the stretch is checked against that one; where it does not follow it, the stretch is written first. A
-// failed write fails the batches of its stretch and all after it: no offset was given out.
+// A *run* is the batches that have arrived for a partition together. It is written in *stretches*, each with
+// one call of plog_append, so that many small batches cost one system call.
 //
-// A batch for which the log needs file work ends the run. partition_append does that work without the lock
-// and goes on; the batch is then checked again, because the partition may have changed.
+// The exceptions to Kafka's rule have their own files: foreign batches (partition_retry.h), restored
+// transactions (partition_adoption.h), unresolved ones (partition_unresolved.h) and mirrors.
 #include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_retry.h"
 #include "core/server/partition/partition_unresolved.h"
-#include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
 #include "core/record/batch.h"
@@ -38,6 +36,7 @@ struct stretch {
     int err;         // the same as ERR_ code
 };
 
+// ---- outcomes and the write ----
 static void fail(struct partition *p, struct append_entry *e, int16_t error)
 {
     e->error = error;
@@ -81,6 +80,7 @@ static void write_out(struct stretch *s)
     s->pending = 0;
 }
 
+// ---- the producer ----
 // The youngest batch of this producer in the stretch, or NULL.
 static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id)
 {
@@ -92,42 +92,9 @@ static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id
     return NULL;
 }
 
-// Whether check_producer would read the log.
-static bool is_compared_with_log(const struct stretch *s, const struct append_entry *e)
-{
-    struct partition *p = s->p;
-    if (e->admitted || e->marker != NULL || s->failed != KE_NONE)
-        return false;
-    if (!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0 && p->adoption.undo_epoch <= 0)
-        return false;
-    const struct producer_states *states = plog_producers(p->log);
-    struct producer_batch b = producer_batch_of(e->batch);
-    struct producer_duplicate dup;
-    return states != NULL && producer_states_check(states, &b, &dup) == PRODUCER_DUPLICATE &&
-           partition_may_be_namesake_locked(p, e->batch, &dup);
-}
-
-// A producer may have gone on in another topic of this name, or have begun anew. So after an undo any
-// sequence is a beginning, as in a new topic.
-static bool is_first_since_undo(const struct partition *p, const struct producer_states *states,
-                                int64_t producer_id)
-{
-    const struct producer_entry *e = producer_states_find(states, producer_id);
-    return e != NULL && e->batches_count > 0 &&
-           partition_precedes_undo_locked(p, e->batches[e->batches_count - 1].last_offset);
-}
-
-// Sequences that have gone back after an undo meet those of the batches from before it.
-static bool goes_on_since_undo(const struct partition *p, const struct producer_states *states,
-                               const struct producer_batch *b, const struct producer_duplicate *dup)
-{
-    const struct producer_entry *e = producer_states_find(states, b->producer_id);
-    return partition_precedes_undo_locked(p, dup->last_offset) &&
-           (int64_t)e->batches[e->batches_count - 1].last_sequence + 1 == b->base_sequence;
-}
-
-// Whether a batch that follows none in the log may have a predecessor that is yet to come. That one was
-// refused on the same connection, or went to a former leader, of which there is none in the first epoch.
+// The log knows no earlier batch of this producer, so Kafka accepts any sequence. But an earlier batch may be
+// yet to come, because it was refused on the same connection or went to a former leader. It would be out of
+// order for ever once this one is stored (first_batches.h). The first epoch has no former leader.
 static bool may_overtake(const struct stretch *s, struct producer_states *states,
                          const struct append_entry *e, const struct producer_batch *b)
 {
@@ -143,55 +110,51 @@ static bool meets_unresolved(const struct stretch *s, struct append_entry *e, co
     return b->transactional && !partition_admits_txn_batch_locked(s->p, b->producer_id, b->producer_epoch);
 }
 
-// True: append it. False: the entry has its outcome.
-static bool check_producer(struct stretch *s, struct append_entry *e)
+static bool continues_batch(const uint8_t *before, const uint8_t *batch)
 {
-    if (!batch_has_producer(e->batch) || e->admitted) {
-        return true;
-    }
-    const uint8_t *before = find_producer(s, batch_producer_id(e->batch));
-    if (before != NULL) {
-        int32_t expected = batch_last_sequence(before) == INT32_MAX ? 0 : batch_last_sequence(before) + 1;
-        if (batch_producer_epoch(before) == batch_producer_epoch(e->batch) &&
-            batch_base_sequence(e->batch) == expected && !batch_is_control(before) &&
-            batch_is_transactional(before) == batch_is_transactional(e->batch)) {
-            return true;
-        }
-        write_out(s);
-        if (s->failed != KE_NONE) {
-            fail(s->p, e, s->failed);
-            return false;
-        }
-    }
+    int32_t expected = batch_last_sequence(before) == INT32_MAX ? 0 : batch_last_sequence(before) + 1;
+    return batch_producer_epoch(before) == batch_producer_epoch(batch) &&
+           batch_base_sequence(batch) == expected && !batch_is_control(before) &&
+           batch_is_transactional(before) == batch_is_transactional(batch);
+}
+
+// The answer to a retry names the offsets of the stored batch. That batch may not be committed or flushed
+// yet, so the retry waits for both as the original does: an earlier answer could outlive the records.
+static void answer_duplicate(const struct stretch *s, struct append_entry *e,
+                             const struct producer_duplicate *dup)
+{
+    e->error = KE_NONE;
+    e->duplicate = true;
+    e->stored_time = dup->timestamp;
+    e->base_offset = dup->base_offset;
+    e->last_offset = dup->last_offset;
+    e->log_start = s->p->state.log_start;
+    e->epoch = s->p->state.epoch;
+    e->flush_due = plog_flush_due(s->p->log);
+}
+
+// Checks the entry against the batches that the log has of its producer. True: append it. False: the entry
+// has its outcome.
+static bool check_against_log(struct stretch *s, struct producer_states *states, struct append_entry *e)
+{
     struct producer_batch b = producer_batch_of(e->batch);
     struct producer_duplicate dup = {0};
-    struct producer_states *states = plog_producers(s->p->log);
-    // Until the repair, a retry of a batch in the damaged range would look new.
-    bool incomplete =
-        plog_damage_hides_producers(s->p->log) && e->marker == NULL && partition_expects_repair_locked(s->p);
-    if (states == NULL || incomplete) {
-        fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
-        return false;
-    }
     enum producer_verdict verdict = e->marker != NULL ? producer_states_check_marker(states, e->marker)
                                                       : producer_states_admit(states, &b, e->guard, &dup);
     if (verdict == PRODUCER_NO_ROOM && producer_states_make_room(states, s->now)) {
         verdict = producer_states_admit(states, &b, e->guard, &dup);
     }
-    bool goes_on = false;
-    if (verdict == PRODUCER_DUPLICATE && !partition_is_retry_locked(s->p, e->batch, &dup)) {
-        verdict = PRODUCER_OUT_OF_ORDER;
-        goes_on = goes_on_since_undo(s->p, states, &b, &dup);
+    bool is_first_batch = false;
+    if (verdict != PRODUCER_OK && partition_may_hold_foreign_batches(s->p)) {
+        struct foreign_verdict rechecked = partition_recheck_foreign_locked(s->p, states, e, verdict, &dup);
+        verdict = rechecked.verdict;
+        is_first_batch = rechecked.is_first_batch;
     }
-    bool begins_anew = verdict == PRODUCER_OUT_OF_ORDER && is_first_since_undo(s->p, states, b.producer_id);
-    if (goes_on || begins_anew) {
-        b.control = true; // so it need not follow the stored sequences, while the rules of transactions hold
-        verdict = producer_states_admit(states, &b, e->guard, &dup);
-    }
-    if (verdict == PRODUCER_OK && (begins_anew || producer_states_find(states, b.producer_id) == NULL) &&
+    // These two refusals ask for a retry. Every client retries their error, even for its oldest batch.
+    if (verdict == PRODUCER_OK && (is_first_batch || producer_states_find(states, b.producer_id) == NULL) &&
         may_overtake(s, states, e, &b)) {
         e->follows_refused = true;
-        fail(s->p, e, KE_NOT_ENOUGH_REPLICAS); // every client retries that, even for its oldest batch
+        fail(s->p, e, KE_NOT_ENOUGH_REPLICAS);
         return false;
     }
     if ((verdict == PRODUCER_OK || verdict == PRODUCER_OUT_OF_ORDER) && meets_unresolved(s, e, &b)) {
@@ -202,60 +165,120 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
         return true;
     }
     if (verdict == PRODUCER_DUPLICATE) {
-        e->error = KE_NONE;
-        e->duplicate = true;
-        e->stored_time = dup.timestamp;
-        e->base_offset = dup.base_offset;
-        e->last_offset = dup.last_offset;
-        e->log_start = s->p->state.log_start;
-        e->epoch = s->p->state.epoch;
-        e->flush_due = plog_flush_due(s->p->log); // what it repeats may not be on disk yet
-        return false;
+        answer_duplicate(s, e, &dup);
+    } else {
+        fail(s->p, e, (int16_t)error_map_producer(verdict));
     }
-    fail(s->p, e, (int16_t)error_map_producer(verdict));
     return false;
 }
 
-// Whether a marker ends no transaction and can go unwritten, as when a producer aborts after a fence refused
-// it. A repeated marker must wait until the first is committed.
-static bool ends_nothing(const struct stretch *s, const struct txn_marker *marker)
+// True: append the entry. False: it has its outcome.
+//
+// The log's producer state changes only with a write, so it does not know the batches of this stretch. A
+// batch that continues its producer's last one there needs no other check. Any other batch of that producer
+// could be a retry of it, so the stretch is written first.
+static bool check_producer(struct stretch *s, struct append_entry *e)
 {
-    struct partition *p = s->p;
-    const struct producer_states *states = s->failed == KE_NONE ? plog_producers(p->log) : NULL;
-    if (states == NULL || plog_damage_hides_producers(p->log) || plog_flush_due(p->log) ||
-        p->state.high_watermark < s->next) {
+    if (!batch_has_producer(e->batch) || e->admitted) {
+        return true;
+    }
+    const uint8_t *before = find_producer(s, batch_producer_id(e->batch));
+    if (before != NULL && continues_batch(before, e->batch)) {
+        return true;
+    }
+    if (before != NULL) {
+        write_out(s);
+        if (s->failed != KE_NONE) {
+            fail(s->p, e, s->failed);
+            return false;
+        }
+    }
+    struct producer_states *states = plog_producers(s->p->log);
+    // Until the repair, a retry of a batch in the damaged range would look new.
+    bool incomplete =
+        plog_damage_hides_producers(s->p->log) && e->marker == NULL && partition_expects_repair_locked(s->p);
+    if (states == NULL || incomplete) {
+        fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
         return false;
     }
-    const struct producer_entry *e = producer_states_find(states, marker->producer_id);
-    return e == NULL || e->txn_first_offset < 0;
+    return check_against_log(s, states, e);
 }
 
-// Checks a batch for a partition that is or was mirrored. A read-only partition acknowledges, without a
-// write, a marker whose records it does not have. A demoted one also acknowledges a stored batch's retry.
+// ---- the exceptions ----
+static bool reads_foreign_batch(const struct stretch *s, const struct append_entry *e)
+{
+    return !e->admitted && e->marker == NULL && s->failed == KE_NONE &&
+           partition_may_hold_foreign_batches(s->p) && partition_recheck_would_block_locked(s->p, e->batch);
+}
+
+static bool awaits_abort_of_restored_txn(struct partition *p, const struct append_entry *e)
+{
+    bool may_have_any = p->adoption.abort_below > 0 || p->adoption.undo_epoch > 0; // saves a call
+    return may_have_any && !e->admitted && partition_restored_txn_locked(p) != NULL;
+}
+
+// For a partition that is or was mirrored. True: the ordinary checks follow. False: the entry has its
+// outcome.
 static bool check_mirror(struct stretch *s, struct append_entry *e)
 {
-    struct partition *p = s->p;
-    restriction_set set = partition_restrictions_locked(p);
-    bool is_copy = restriction_holds(set, RESTRICTION_MIRROR_COPY),
-         is_demoted = restriction_holds(set, RESTRICTION_DEMOTED);
-    if (e->marker != NULL && (is_copy || (is_demoted && ends_nothing(s, e->marker)))) {
-        if (is_demoted)
-            producer_states_forget_transaction(plog_producers(p->log), e->marker->producer_id);
-        fail(p, e, KE_NONE);
-        return false;
-    }
-    const struct restriction *r = restriction_against(set, e->marker != NULL ? WORK_MARK : WORK_PRODUCE);
-    if (r == NULL)
+    int16_t error = KE_NONE;
+    enum mirror_admission admission =
+        partition_mirror_admit_locked(s->p, e->marker, s->failed == KE_NONE ? s->next : -1, &error);
+    if (admission == MIRROR_ADMITS) {
         return true;
-    if (!is_demoted || check_producer(s, e) || !e->duplicate)
-        fail(p, e, r->error);
+    }
+    bool is_answered = admission == MIRROR_ADMITS_RETRY && !check_producer(s, e) && e->duplicate;
+    if (!is_answered) {
+        fail(s->p, e, error);
+    }
     return false;
 }
 
+// ---- a run ----
 static bool is_ready(const struct stretch *s, struct append_entry *e)
 {
     batch_set_base_offset(e->batch, s->next);
     return plog_append_is_ready(s->p->log, e->batch, s->pending, s->now);
+}
+
+enum admission {
+    ADMISSION_WRITE,      // it joins the stretch
+    ADMISSION_ANSWERED,   // it has its outcome without a write: an error, or the offsets of a duplicate
+    ADMISSION_NEEDS_DISK, // it ends the run, and is checked again after the file work
+};
+
+static enum admission refuse(struct stretch *s, struct append_entry *e, int16_t error)
+{
+    fail(s->p, e, error);
+    return ADMISSION_ANSWERED;
+}
+
+// `is_prepared`: the file work for this entry has been done, on a thread that may block.
+static enum admission admit(struct stretch *s, struct append_entry *e, bool is_prepared)
+{
+    struct partition *p = s->p;
+    if (e->only_in_epoch && e->epoch != p->state.epoch) {
+        return refuse(s, e, KE_NOT_LEADER_OR_FOLLOWER);
+    }
+    if (!is_prepared && reads_foreign_batch(s, e)) {
+        return ADMISSION_NEEDS_DISK;
+    }
+    if (p->mirror != NULL && !check_mirror(s, e)) {
+        return ADMISSION_ANSWERED;
+    }
+    if (e->acks == -1 && partition_state_under_min_isr(&p->state)) {
+        return refuse(s, e, KE_NOT_ENOUGH_REPLICAS);
+    }
+    if (s->failed != KE_NONE) {
+        return refuse(s, e, s->failed);
+    }
+    if (awaits_abort_of_restored_txn(p, e)) {
+        return ADMISSION_NEEDS_DISK;
+    }
+    if (!check_producer(s, e)) {
+        return ADMISSION_ANSWERED;
+    }
+    return is_ready(s, e) || is_prepared ? ADMISSION_WRITE : ADMISSION_NEEDS_DISK;
 }
 
 static void add(struct stretch *s, struct append_entry *e)
@@ -275,6 +298,8 @@ static void add(struct stretch *s, struct append_entry *e)
     s->count++;
 }
 
+// Marks the entries that can be answered at once: those that are committed, and those with acks=1 while the
+// leader has its lease (ack_lease.h). The others wait in partition_await_ack or partition_hold_ack.
 static void mark_acked(struct partition *p, struct append_entry *first, const struct append_entry *end,
                        time_ms now)
 {
@@ -291,7 +316,8 @@ static void mark_acked(struct partition *p, struct append_entry *first, const st
     }
 }
 
-// What has refused a batch of this run may be over when the rest is appended.
+// The reason for which a batch of this run was refused may be gone when the rest is appended. A later batch
+// of the same producer could then be stored before the retry of the refused one, so may_overtake is told.
 static void mark_followers_of_refused(const struct append_entry *first, struct append_entry *rest)
 {
     bool has_refused = false;
@@ -303,7 +329,34 @@ static void mark_followers_of_refused(const struct append_entry *first, struct a
     }
 }
 
-// Moves *rest to the first batch that is not ready. `prepared`: the first one is written in any case.
+// KE_NONE if this replica may write as the leader, with a log whose producers it knows.
+static int16_t check_leader(struct partition *p)
+{
+    int16_t error = KE_NONE;
+    if (p->log != NULL && (!plog_is_loaded(p->log) || partition_is_outdated_locked(p)) &&
+        partition_may_locked(p, WORK_LEAD)) {
+        error = partition_load_locked(p);
+    }
+    return error != KE_NONE ? error : partition_check_locked(p, -1, WORK_WRITE);
+}
+
+// Appends a run. Several loops append to one partition while its leadership changes. If the checks, the
+// offsets and the write were separate steps, a deposed leader could write in its old epoch, two copies of a
+// batch could both pass for new, and a failed write could leave a gap. So all of it is one critical section,
+// and follows Kafka's rule:
+//
+//  1. Only the leader appends.
+//  2. A batch with acks=all is refused while the ISR is below min.insync.replicas.
+//  3. A batch of an idempotent producer must continue that producer's sequence. One that repeats a stored
+//     batch is answered with the stored offsets (producer_states_check says what makes it a duplicate).
+//  4. The batch gets the next offsets and the leader's epoch, and is written.
+//
+// A failed write gives out no offsets. It also fails every later batch of the run, or a producer's second
+// batch could be stored without its first.
+//
+// A data loop must not wait for the disk. So a batch that needs a new file or a read ends the run, and *rest
+// is left at it. partition_append does that work on a pool, and calls again with `prepared`. All checks are
+// then repeated, because the partition may have changed while its lock was released.
 static int append_locked(struct partition *p, struct append_entry **rest, bool prepared, time_ms now,
                          struct wake_list *wl)
 {
@@ -318,40 +371,20 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
     s.failed = KE_NONE;
     s.err = 0;
     s.pending = 0;
-    int16_t refused = KE_NONE;
-    if (p->log != NULL && (!plog_is_loaded(p->log) || partition_is_outdated_locked(p)) &&
-        partition_may_locked(p, WORK_LEAD)) {
-        refused = partition_load_locked(p); // sequences of producers are on disk
-    }
-    if (refused == KE_NONE) {
-        refused = partition_check_locked(p, -1, WORK_WRITE);
-    }
+    int16_t refused = check_leader(p);
     s.next = p->state.log_end;
     for (struct append_entry *e; (e = *rest) != NULL; *rest = e->next) {
         e->duplicate = e->flush_due = e->acked = false;
-        if (refused != KE_NONE) {
-            fail(p, e, refused);
-        } else if (e->only_in_epoch && e->epoch != p->state.epoch) {
-            fail(p, e, KE_NOT_LEADER_OR_FOLLOWER);
-        } else if (!(prepared && e == first) && is_compared_with_log(&s, e)) {
+        enum admission admission =
+            refused != KE_NONE ? refuse(&s, e, refused) : admit(&s, e, prepared && e == first);
+        if (admission == ADMISSION_NEEDS_DISK) {
             break;
-        } else if (p->mirror != NULL && !check_mirror(&s, e)) {
-            continue;
-        } else if (e->acks == -1 && partition_state_under_min_isr(&p->state)) {
-            fail(p, e, KE_NOT_ENOUGH_REPLICAS);
-        } else if (s.failed != KE_NONE) {
-            fail(p, e, s.failed);
-        } else if ((p->adoption.abort_below > 0 || p->adoption.undo_epoch > 0) && !e->admitted &&
-                   partition_restored_txn_locked(p)) {
-            break;
-        } else if (check_producer(&s, e)) {
-            if (!is_ready(&s, e) && !(prepared && e == first)) {
-                break;
-            }
+        }
+        if (admission == ADMISSION_WRITE) {
             add(&s, e);
-            if (s.count == STRETCH_MAX) {
-                write_out(&s);
-            }
+        }
+        if (s.count == STRETCH_MAX) {
+            write_out(&s);
         }
     }
     if (refused == KE_NONE) {
@@ -364,7 +397,6 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
     if (*rest != NULL) {
         mark_followers_of_refused(first, *rest);
     }
-    // A later batch of a producer must not be written after an earlier one has failed.
     for (; s.failed != KE_NONE && *rest != NULL; *rest = (*rest)->next) {
         fail(p, *rest, s.failed);
     }
@@ -406,66 +438,12 @@ int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms
     return err;
 }
 
-// The transaction of a restored log that is being aborted.
-struct restored_txn {
-    struct partition *p;
-    int64_t producer_id;
-};
-
-static int check_still_oldest(void *data, struct errmsg *why)
-{
-    const struct restored_txn *v = data;
-    const struct producer_entry *oldest = partition_restored_txn_locked(v->p);
-    return oldest != NULL && oldest->producer_id == v->producer_id ? 0 : ERR_AGAIN;
-}
-
-// Aborts a restored transaction. The marker raises no epoch, or a fenced coordinator would retry for ever.
-static int abort_locked(struct partition *p, struct producer_entry txn, time_ms now, struct wake_list *wl)
-{
-    MUST_HOLD(&p->lock);
-    struct txn_marker marker = {.producer_id = txn.producer_id,
-                                .producer_epoch = txn.producer_epoch,
-                                .coordinator_epoch = txn.coordinator_epoch > 0 ? txn.coordinator_epoch : 0};
-    struct restored_txn v = {p, txn.producer_id};
-    struct errmsg why = {""};
-    int err = partition_append_marker_locked(p, &marker, now, check_still_oldest, &v, wl, &why);
-    if (err == 0)
-        log_warn(p->env->log, "log",
-                 partition_precedes_undo_locked(p, txn.txn_first_offset)
-                     ? "aborted a transaction that was open before an undo"
-                     : "aborted a transaction that was open in a restored copy",
-                 "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
-                 (long long)txn.producer_id, (long long)txn.txn_first_offset);
-    return err == ERR_AGAIN ? 0 : err;
-}
-
-static int abort_restored_locked(struct partition *p, time_ms now, struct wake_list *wl)
-{
-    MUST_HOLD(&p->lock);
-    int err = 0;
-    for (const struct producer_entry *txn; err == 0 && (txn = partition_restored_txn_locked(p)) != NULL;) {
-        err = abort_locked(p, *txn, now, wl);
-    }
-    return err;
-}
-
-void partition_abort_restored_txns(struct partition *p, time_ms now)
-{
-    struct wake_list wl = {.count = 0};
-    mutex_lock(&p->io_lock);
-    mutex_lock(&p->lock);
-    (void)abort_restored_locked(p, now, &wl);
-    mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
-    wake_list_send(&wl);
-}
-
 // Does the file work for the first batch, which may be withdrawn meanwhile, and appends what is ready then.
 static int prepare_and_append_locked(struct partition *p, struct append_entry **rest, time_ms now,
                                      struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
-    int err = abort_restored_locked(p, now, wl);
+    int err = partition_abort_restored_txns_locked(p, now, wl);
     const struct append_entry *prepared = *rest;
     if (err == 0 && prepared != NULL) {
         err = prepare_locked(p, prepared->batch, now);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Compares a batch with the stored one that it seems to repeat.
+// Compares a batch with the foreign one that it seems to repeat or to follow.
 #include "core/server/partition/partition_retry.h"
 
 #include "core/base/mem.h"
@@ -9,17 +9,23 @@
 #include "core/server/partition/partition_priv.h"
 #include "storage/repair/log_verify.h"
 
-bool partition_is_on_mirror_site(const struct partition *p)
+// A producer that comes over from the other site also writes to topics that were never mirrored.
+static bool is_on_mirror_site(const struct partition *p)
 {
     return p->mirror != NULL || (p->env != NULL && atomic_load(&p->env->has_own_ids));
 }
 
-bool partition_may_be_namesake_locked(const struct partition *p, const uint8_t *batch,
-                                      const struct producer_duplicate *dup)
+bool partition_may_hold_foreign_batches(const struct partition *p)
 {
-    MUST_HOLD(&p->lock);
+    return is_on_mirror_site(p) || p->adoption.copy_end > 0 || p->adoption.undo_epoch > 0;
+}
+
+// `dup` is the stored batch with the sequence of `batch`.
+static bool may_be_of_namesake(const struct partition *p, const uint8_t *batch,
+                               const struct producer_duplicate *dup)
+{
     return dup->last_offset < p->adoption.copy_end || partition_precedes_undo_locked(p, dup->last_offset) ||
-           (partition_is_on_mirror_site(p) && batch_producer_id(batch) < PRODUCER_SHARED_END);
+           (is_on_mirror_site(p) && batch_producer_id(batch) < PRODUCER_SHARED_END);
 }
 
 // By mem_alloc. NULL unless the local log has that batch as it was appended.
@@ -43,19 +49,63 @@ static struct slice records_of(const uint8_t *batch)
     return slice_of(batch + BATCH_HEADER_BYTES, batch_size(batch) - BATCH_HEADER_BYTES);
 }
 
-// LogAppendTime changes only the max timestamp. Without the stored records that one must do, and such a topic
-// then refuses the retry: its producer may repeat a record, but loses none.
-bool partition_is_retry_locked(struct partition *p, const uint8_t *batch,
-                               const struct producer_duplicate *dup)
+// Retention or compaction may have taken the stored records, and then only the max timestamps can be
+// compared. LogAppendTime changes that timestamp, so such a topic refuses the retry: its producer may then
+// repeat a record, but loses none.
+static bool is_retry(struct partition *p, const uint8_t *batch, const struct producer_duplicate *dup)
 {
-    MUST_HOLD(&p->lock);
-    if (!partition_may_be_namesake_locked(p, batch, dup))
+    if (!may_be_of_namesake(p, batch, dup))
         return true;
     uint8_t *stored = read_stored(p, dup);
-    bool is_retry = dup->timestamp == batch_max_timestamp(batch);
+    bool is_same = dup->timestamp == batch_max_timestamp(batch);
     if (stored != NULL && batch_codec(stored) == batch_codec(batch))
-        is_retry = batch_base_timestamp(stored) == batch_base_timestamp(batch) &&
-                   slice_equal(records_of(stored), records_of(batch));
+        is_same = batch_base_timestamp(stored) == batch_base_timestamp(batch) &&
+                  slice_equal(records_of(stored), records_of(batch));
     mem_free(stored);
-    return is_retry;
+    return is_same;
+}
+
+// Whether all that the log has of this producer is from before an undo.
+static bool is_first_since_undo(const struct partition *p, const struct producer_entry *producer)
+{
+    return producer != NULL && producer->batches_count > 0 &&
+           partition_precedes_undo_locked(p, producer->batches[producer->batches_count - 1].last_offset);
+}
+
+// A producer that has begun at 0 again after an undo comes to the sequences of its batches from before the
+// undo, which the log still remembers. Its batch is new if it follows the producer's last one.
+static bool goes_on_since_undo(const struct partition *p, const struct producer_entry *producer,
+                               const struct producer_batch *b, const struct producer_duplicate *dup)
+{
+    return partition_precedes_undo_locked(p, dup->last_offset) &&
+           (int64_t)producer->batches[producer->batches_count - 1].last_sequence + 1 == b->base_sequence;
+}
+
+struct foreign_verdict partition_recheck_foreign_locked(struct partition *p,
+                                                        const struct producer_states *states,
+                                                        const struct append_entry *e,
+                                                        enum producer_verdict verdict,
+                                                        const struct producer_duplicate *dup)
+{
+    MUST_HOLD(&p->lock);
+    bool is_false_duplicate = verdict == PRODUCER_DUPLICATE && !is_retry(p, e->batch, dup);
+    if (!is_false_duplicate && verdict != PRODUCER_OUT_OF_ORDER)
+        return (struct foreign_verdict){.verdict = verdict};
+    struct foreign_verdict out = {.verdict = PRODUCER_OUT_OF_ORDER};
+    struct producer_batch b = producer_batch_of(e->batch);
+    const struct producer_entry *producer = producer_states_find(states, b.producer_id);
+    out.is_first_batch = is_first_since_undo(p, producer);
+    if (out.is_first_batch || (is_false_duplicate && goes_on_since_undo(p, producer, &b, dup)))
+        out.verdict = producer_states_admit_any_sequence(states, &b, e->guard);
+    return out;
+}
+
+bool partition_recheck_would_block_locked(struct partition *p, const uint8_t *batch)
+{
+    MUST_HOLD(&p->lock);
+    const struct producer_states *states = plog_producers(p->log);
+    struct producer_batch b = producer_batch_of(batch);
+    struct producer_duplicate dup;
+    return states != NULL && producer_states_check(states, &b, &dup) == PRODUCER_DUPLICATE &&
+           may_be_of_namesake(p, batch, &dup);
 }

@@ -1,23 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells a producer's retry from the batch of a namesake: a producer to which another cluster gave the same
-// id.
+// The exception to Kafka's rule of duplicates, for a log that may hold foreign batches.
 //
-// Namesakes exist in a restored copy, and on either site of a mirror. There a batch with a known
-// sequence counts as a retry only if it has the stored records.
+// A batch is *foreign* if it was written to another cluster, or to an earlier topic: a restored copy, either
+// site of a mirror and a topic after an undo can hold such batches. Kafka takes a batch with a stored
+// producer id, epoch and sequence for a retry, and acknowledges it without a write. But another cluster gives
+// out the same producer ids, so the stored batch may be that of a *namesake*, and the new records would be
+// lost. Here a batch therefore counts as a retry only if it also has the stored records.
+//
+// An undo adds a second case. While the topic was deleted, its producer may have gone on in another topic of
+// that name, or have begun at 0 again. Its sequence then fits none that the log has stored, and Kafka's rule
+// would refuse it for ever. So a producer's first batch after an undo may have any sequence.
 #ifndef KRAFT_SERVER_PARTITION_RETRY_H
 #define KRAFT_SERVER_PARTITION_RETRY_H
 
 #include "storage/format/producer_state.h"
 
+struct append_entry;
 struct partition;
 
-// A producer that comes over from the other site also writes to topics that were never mirrored.
-bool partition_is_on_mirror_site(const struct partition *p);
-// `dup` is the stored batch with the sequence of `batch`.
-bool partition_may_be_namesake_locked(const struct partition *p, const uint8_t *batch,
-                                      const struct producer_duplicate *dup);
-// Reads the log if it may be a namesake's.
-bool partition_is_retry_locked(struct partition *p, const uint8_t *batch,
-                               const struct producer_duplicate *dup);
+// With the lock.
+bool partition_may_hold_foreign_batches(const struct partition *p);
+
+struct foreign_verdict {
+    enum producer_verdict verdict;
+    bool is_first_batch; // of its producer since an undo, so the log has no predecessor of it
+};
+// Corrects the verdict of producer_states_admit on the entry, which has filled in `dup`. May read the log.
+struct foreign_verdict partition_recheck_foreign_locked(struct partition *p,
+                                                        const struct producer_states *states,
+                                                        const struct append_entry *e,
+                                                        enum producer_verdict verdict,
+                                                        const struct producer_duplicate *dup);
+// Whether that function would read the log for this batch, which a data loop must not do.
+bool partition_recheck_would_block_locked(struct partition *p, const uint8_t *batch);
 
 #endif

@@ -13,6 +13,7 @@
 #include "core/server/partition/mirror/partition_mirror_priv.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_write.h"
+#include "storage/log/log_damage.h"
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_prepare.h"
 #include "storage/repair/log_verify.h"
@@ -342,6 +343,41 @@ restriction_set partition_mirror_restrictions_locked(const struct partition *p)
     if (role->mode == MIRROR_MODE_PROMOTED)
         return set | restrictions_of_promoted(p);
     return set | restriction_if(RESTRICTION_DEMOTED, role->mode == MIRROR_MODE_WAITING);
+}
+
+// Whether a marker ends no transaction, as when a producer aborts after the switch has refused its batch. A
+// marker that repeats one which is not committed yet must wait for that one, so it does not count.
+static bool ends_nothing(struct partition *p, const struct txn_marker *marker, log_offset next_offset)
+{
+    const struct producer_states *states = next_offset >= 0 ? plog_producers(p->log) : NULL;
+    if (states == NULL || plog_damage_hides_producers(p->log) || plog_flush_due(p->log) ||
+        p->state.high_watermark < next_offset)
+        return false;
+    const struct producer_entry *e = producer_states_find(states, marker->producer_id);
+    return e == NULL || e->txn_first_offset < 0;
+}
+
+// A read-only partition must not grow. But a coordinator repeats its marker until it is acknowledged, so a
+// refusal would keep a transaction open for ever, and the marker is skipped where it decides nothing. During
+// a switch, a producer may also repeat a batch that the old source has stored. A refusal would make it send
+// that batch to the other site too, so the retry is acknowledged.
+enum mirror_admission partition_mirror_admit_locked(struct partition *p, const struct txn_marker *marker,
+                                                    log_offset next_offset, int16_t *error)
+{
+    MUST_HOLD(&p->lock);
+    restriction_set set = partition_restrictions_locked(p);
+    bool is_copy = restriction_holds(set, RESTRICTION_MIRROR_COPY);
+    bool is_demoted = restriction_holds(set, RESTRICTION_DEMOTED);
+    if (marker != NULL && (is_copy || (is_demoted && ends_nothing(p, marker, next_offset)))) {
+        if (is_demoted)
+            producer_states_forget_transaction(plog_producers(p->log), marker->producer_id);
+        return MIRROR_SKIPS_MARKER;
+    }
+    const struct restriction *r = restriction_against(set, marker != NULL ? WORK_MARK : WORK_PRODUCE);
+    if (r == NULL)
+        return MIRROR_ADMITS;
+    *error = r->error;
+    return is_demoted ? MIRROR_ADMITS_RETRY : MIRROR_REFUSES;
 }
 
 // ---- status

@@ -76,6 +76,16 @@ void partition_set_mirror(struct partition *p, const struct mirrored_partition *
 
 // ---- for the partition's own files, if it has mirror state
 restriction_set partition_mirror_restrictions_locked(const struct partition *p);
+// What becomes of a client's batch or a coordinator's marker.
+enum mirror_admission {
+    MIRROR_ADMITS,       // the ordinary checks apply
+    MIRROR_SKIPS_MARKER, // acknowledge it without a write
+    MIRROR_ADMITS_RETRY, // acknowledge it if it is stored already; otherwise refuse it with *error
+    MIRROR_REFUSES,      // with *error
+};
+// `marker` is NULL for a batch. `next_offset` is the one that it would get; -1 if a write has just failed.
+enum mirror_admission partition_mirror_admit_locked(struct partition *p, const struct txn_marker *marker,
+                                                    log_offset next_offset, int16_t *error);
 // Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.
 struct plog_keep;
 bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep);
