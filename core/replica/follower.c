@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A follower's decisions: append, truncate, resync in full, or wait.
+// A follower's decisions: append, truncate, resync in full, or wait. truncation.c plans the cut itself.
 #include "core/replica/follower.h"
 
 #include "core/base/backoff.h"
@@ -190,15 +190,6 @@ struct follower_action follower_on_offset(const struct follower_position *at, en
     if (at->last_epoch > at->epoch) // no leader has had it: recovery took a flipped bit for a new epoch
         return (struct follower_action){.step = FOLLOWER_TRUNCATE, .epoch = at->epoch, .offset = at->log_end};
     return pause_with(FOLLOWER_RETRY, why, "the fetch offset was out of range, but no longer is");
-}
-
-log_offset follower_truncation_offset(const struct follower_position *at, const struct follower_action *a,
-                                      log_offset own_end)
-{
-    log_offset keep = at->log_end;
-    if (a->epoch >= 0) // without an epoch that old, the two logs have no record in common
-        keep = own_end < 0 ? at->log_start : own_end;
-    return a->offset < keep ? a->offset : keep;
 }
 
 uint32_t follower_backoff_ms(unsigned failures, uint32_t limit_ms)

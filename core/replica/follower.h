@@ -76,7 +76,7 @@ struct follower_source {
 enum follower_step {
     FOLLOWER_APPEND,    // append `records` (may be empty), then take over `high_watermark` and `log_start`
     FOLLOWER_RESTART,   // empty the log, let it begin at `offset`, then continue as for APPEND
-    FOLLOWER_TRUNCATE,  // cut the log at follower_truncation_offset()
+    FOLLOWER_TRUNCATE,  // cut the log where it leaves the leader's (truncation.h)
     FOLLOWER_ASK_END,   // send ListOffsets for the leader's log end
     FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
     FOLLOWER_ASK_UNEXPIRED, // send ListOffsets for the first record younger than retention.ms
@@ -128,9 +128,6 @@ void follower_check_purged(struct follower_source *source, const struct follower
 // The ListOffsets response to `asked`, which is one of the FOLLOWER_ASK steps.
 struct follower_action follower_on_offset(const struct follower_position *at, enum follower_step asked,
                                           int16_t error, log_offset offset, struct errmsg *why);
-// Where FOLLOWER_TRUNCATE cuts. `own_end`: the local end of the newest epoch not above a->epoch; -1 none.
-log_offset follower_truncation_offset(const struct follower_position *at, const struct follower_action *a,
-                                      log_offset own_end);
 
 // The pause after `failures` (1 or more) attempts in a row. It doubles from 1 ms to `limit_ms`, because a new
 // leader usually learns of its election within milliseconds of its followers.

@@ -172,7 +172,7 @@ BUGS = [
     Bug('unknown-process-commits', STATE, 'epoch > o->registered_epoch &&', 'false &&', REPLICA_STATE),
     Bug('old-assignment-applied', STATE, '|| a->partition_epoch <= s->partition_epoch', '', REPLICA_STATE),
     Bug('end-offset-before-epoch-start', STATE, 's->high_watermark >= s->epoch_start', 'true', REPLICAS),
-    Bug('follower-keeps-its-own-epoch', 'core/replica/follower.c', 'keep = own_end < 0 ? at->log_start : own_end;', ';', REPLICAS),
+    Bug('follower-keeps-its-own-epoch', 'core/replica/truncation.c', 'own_end = epoch_end < 0 ? at->log_start : epoch_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
     Bug('election-without-hand-over', 'core/controller/partition_change.c', 'release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL)', 'false', PLANNED),
@@ -234,8 +234,8 @@ BUGS = [
         'if (!unknown && (plog_set_topic_id(s->log, topic, &why), true))', 'tests/unit/core/server/test_server broker_partitions'),
 
     # Damage
-    Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',
-        'return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));', 'return false;', LAST_COPY),
+    Bug('truncated-records-not-kept', 'core/replica/truncation.c',
+        'else if (offset < f->log_end && (removes_committed(f, offset) || !f->in_isr))', 'else if (false)', LAST_COPY),
     Bug('patch-never-completes', 'storage/repair/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
     Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),

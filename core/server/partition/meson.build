@@ -22,6 +22,7 @@ server_sources += files(
   'partition_retry.c',
   'partition_search.c',
   'partition_throttle.c',
+  'partition_truncate.c',
   'partition_unresolved.c',
   'partition_usage.c',
   'partition_write.c',

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// A follower's appends and truncations. Each checks the leader epoch under the partition's lock, so a late
-// response of a former leader changes nothing.
+// A follower's appends, and the way to its truncations. Each checks the leader epoch under the partition's
+// lock, so a late response of a former leader changes nothing.
 #include "core/server/partition/partition_follow.h"
 
 #include "core/base/prefetch.h"
 #include "core/server/partition/partition_adoption.h"
-#include "core/server/partition/partition_cut.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_throttle.h"
-#include "core/server/partition/mirror/partition_mirror.h"
+#include "core/server/partition/partition_truncate.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_write.h"
 #include "core/server/partition/traffic.h"
@@ -156,68 +155,6 @@ struct follow_step {
     struct wake_list *wl;
 };
 
-// Whether a truncation only removes superseded records. A leader that has fetched a compacted log lacks the
-// epochs of which no record was left, and takes a follower's records of those epochs for diverging.
-static bool is_compacted_away(const struct partition *p, const struct follower_action *a,
-                              log_offset high_watermark)
-{
-    return a->step == FOLLOWER_TRUNCATE && p->rules->log->cleanup_compact && a->epoch >= 0 &&
-           a->epoch >= p->loss.whole_since && a->offset >= high_watermark;
-}
-
-static void report_truncation(struct partition *p, const struct follower_action *a,
-                              const struct partition_cut *cut)
-{
-    const struct partition_state *s = &p->state;
-    log_offset committed_end = cut->old_high_watermark;
-    if (p->env == NULL || s->log_end == cut->old_end)
-        return;
-    bool committed = s->log_end < committed_end && cut->old_start < committed_end &&
-                     !is_compacted_away(p, a, committed_end);
-    const char *message = "truncated the log to match the leader";
-    if (committed)
-        message = "truncated committed records that the leader does not have";
-    else if (s->log_end > cut->old_end)
-        message = "restarted the log at the leader's log start";
-    log_write(p->env->log, committed ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica", message,
-              "log=%s-%d leader=%d epoch=%d old_end=%lld new_end=%lld high_watermark=%lld",
-              plog_topic(p->log), p->index, s->leader, s->epoch, (long long)cut->old_end,
-              (long long)s->log_end, (long long)committed_end);
-    if (committed)
-        partition_report_removal_locked(p, REPORT_TRUNCATED, s->log_end, committed_end);
-}
-
-// The loss is reported after the cut, so that a report that is still unsent ends when the log has been
-// copied. A start may then report it too, so the checkpoints can wait: a restore resyncs thousands of logs at
-// once. The log lacks nothing when it reaches `end` again.
-static void report_resync(struct partition *p, const struct follower_action *a, struct partition_cut *cut,
-                          log_offset end)
-{
-    partition_report_loss_locked(p, end);
-    cut->checkpoint = CUT_CHECKPOINT_NONE;
-    if (p->env != NULL)
-        log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
-                 "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
-                 p->index, (long long)cut->old_start, (long long)cut->old_end, (long long)a->offset,
-                 a->full_resync);
-}
-
-// Whether the records from `offset` on must be kept, and as what. The high watermark lags, so only membership
-// of the ISR proves that the leader has every committed record.
-static bool must_keep(const struct partition *p, const struct follower_action *a, log_offset offset,
-                      enum aside_reason *reason)
-{
-    const struct partition_state *s = &p->state;
-    if (a->step == FOLLOWER_RESTART) {
-        // Before the first fetch, the leader has not said whether it has the end of this log.
-        *reason = s->unchecked_start > 0 ? ASIDE_UNCONFIRMED : ASIDE_REPLACED;
-        return a->full_resync != NULL;
-    }
-    bool committed = offset < s->high_watermark && s->log_start < s->high_watermark;
-    *reason = committed && !is_compacted_away(p, a, s->high_watermark) ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED;
-    return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));
-}
-
 static int check_still_following(void *data, struct errmsg *why)
 {
     const struct follow_step *f = data;
@@ -227,87 +164,6 @@ static int check_still_following(void *data, struct errmsg *why)
     if (result == FOLLOW_STALE || f->p->state.log_end != f->at->log_end)
         return err_set(why, ERR_AGAIN, "the replica has changed meanwhile");
     return 0;
-}
-
-// Stores the committed offsets that a cut will remove, since nothing else tells a later start of them.
-static void store_removal(struct partition *p, const struct follower_action *a, const struct plog_keep *keep)
-{
-    log_offset start = p->state.log_start, end = p->state.high_watermark;
-    if (start < end && keep->whole && p->adoption.diverged_id != 0)
-        partition_store_removal_locked(p, REPORT_EMPTIED, start, end);
-    else if (start < end && !keep->restart && keep->offset < end && !is_compacted_away(p, a, end))
-        partition_store_removal_locked(p, REPORT_TRUNCATED, keep->offset, end);
-}
-
-// Whether compaction may have dropped records below `offset` in favour of later ones that the leader lacks.
-static bool would_lack_records(const struct partition *p, const struct follower_action *a, log_offset offset)
-{
-    const struct partition_state *s = &p->state;
-    bool leaves_records =
-        s->log_start < offset && a->epoch >= 0 && a->log_start >= 0 && a->log_start < offset;
-    log_offset reach = plog_reach_bound(p->log, s->high_watermark);
-    // The high watermark may come from an old checkpoint, and the records below the reach were committed too.
-    log_offset used = reach < s->log_end ? reach : s->log_end;
-    log_offset committed = used > s->high_watermark ? used : s->high_watermark;
-    return leaves_records && offset < used && !is_compacted_away(p, a, committed) &&
-           !(p->mirror != NULL && partition_mirror_discards_drill_locked(p, a->offset));
-}
-
-// The log stays as it is until the resync, so every later fetch and start finds the divergence again.
-static int request_resync(const struct follow_step *f, log_offset diverges_at, struct errmsg *why)
-{
-    struct follower_action resync = follower_full_resync(f->action->log_start, FOLLOWER_LACKS_REPLACED);
-    partition_request_full_resync_locked(f->p, f->at->epoch, &resync, diverges_at);
-    return err_set(why, ERR_AGAIN, "%s", FOLLOW_AWAITS_RESYNC);
-}
-
-// Where the truncation would have cut that this action replaces; 0 if it replaces none.
-static log_offset replaced_truncation(const struct partition *p, const struct follower_action *a)
-{
-    bool is_requested = a->full_resync != NULL && partition_full_resync_reason_locked(p) != NULL;
-    return is_requested && !partition_has_diverged_locked(p) ? p->damage.diverges_at : 0;
-}
-
-static int truncate_log(struct follow_step *f, struct partition_cut *cut, struct errmsg *why)
-{
-    struct partition *p = f->p;
-    const struct follower_action *a = f->action;
-    struct plog_keep *keep = &cut->keep;
-    *cut = (struct partition_cut){.keep = {.now = f->now,
-                                           .offset = a->offset,
-                                           .restart = a->step == FOLLOWER_RESTART,
-                                           .whole = partition_has_diverged_locked(p),
-                                           .reason = ASIDE_COMMITTED},
-                                  .recheck = check_still_following,
-                                  .data = f};
-    if (!keep->restart) {
-        leader_epoch found;
-        log_offset own_end;
-        (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
-        keep->offset = follower_truncation_offset(f->at, a, own_end);
-        if (would_lack_records(p, a, keep->offset))
-            return request_resync(f, keep->offset, why);
-    }
-    bool is_mirror_cut = !keep->whole && p->mirror != NULL && partition_mirror_keeps_locked(p, keep);
-    cut->keeps = keep->whole || is_mirror_cut || must_keep(p, a, keep->offset, &keep->reason);
-    store_removal(p, a, keep);
-    log_offset diverges_at = replaced_truncation(p, a);
-    bool loses_committed = diverges_at > 0 && diverges_at < p->state.high_watermark;
-    if (loses_committed) {
-        keep->reason = is_mirror_cut ? keep->reason : ASIDE_COMMITTED;
-        partition_store_removal_locked(p, REPORT_TRUNCATED, diverges_at, p->state.high_watermark);
-    }
-    int err = partition_cut_locked(p, cut, f->wl, why);
-    if (cut->was_tried && a->full_resync != NULL)
-        report_resync(p, a, cut, diverges_at > 0 ? diverges_at : cut->old_end);
-    else if (cut->was_tried)
-        report_truncation(p, a, cut);
-    if (loses_committed && p->state.log_end < cut->old_high_watermark)
-        partition_report_removal_locked(p, REPORT_TRUNCATED, diverges_at, cut->old_high_watermark);
-    partition_drop_removal_locked(p, REPORT_TRUNCATED); // if the cut was given up
-    if (err == 0 && keep->whole)
-        partition_emptied_locked(p, cut->old_start, cut->old_high_watermark);
-    return err;
 }
 
 // Whether the action was decided for another state of the log. A diverged replica does nothing but a full
@@ -387,7 +243,8 @@ static enum follow_result carry_out(struct follow_step *f, struct partition_cut 
 {
     struct partition *p = f->p;
     const struct follower_action *a = f->action;
-    int err = a->step == FOLLOWER_APPEND ? 0 : truncate_log(f, cut, why);
+    int err =
+        a->step == FOLLOWER_APPEND ? 0 : partition_truncate_locked(p, f->at, a, f->now, cut, f->wl, why);
     if (err == 0 && a->records.len > 0)
         err = inherit_reach(f, why);
     if (err == 0 && a->step == FOLLOWER_APPEND && a->records.len > 0)
@@ -412,7 +269,7 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
         result = FOLLOW_FAILED;
     }
     struct follow_step step = {.p = p, .at = at, .action = a, .now = now, .wl = wl};
-    struct partition_cut cut = {.checkpoint = CUT_CHECKPOINT_NONE};
+    struct partition_cut cut = {.recheck = check_still_following, .data = &step};
     if (result == FOLLOW_READY)
         result = is_outdated(p, at, a) ? read_position(p, at) : carry_out(&step, &cut, why);
     mutex_unlock(&p->lock);

@@ -5,6 +5,7 @@
 
 #include "core/metadata/mirror/mirrors.h"
 #include "core/replica/restrictions.h"
+#include "core/replica/truncation.h"
 #include "core/server/partition/partition.h"
 
 #define MIRROR_TRANSACTIONS_MAX 32 // that a status lists
@@ -86,11 +87,10 @@ enum mirror_admission {
 // `marker` is NULL for a batch. `next_offset` is the one that it would get; -1 if a write has just failed.
 enum mirror_admission partition_mirror_admit_locked(struct partition *p, const struct txn_marker *marker,
                                                     log_offset next_offset, int16_t *error);
-// Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.
+struct mirror_cut partition_mirror_cut_locked(const struct partition *p); // for a follower's truncation
+// Says in `keep` under which reason that cut saves the records.
 struct plog_keep;
-bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep);
-// Whether a truncation at `offset` removes only the writes of a drill, which no compaction has used.
-bool partition_mirror_discards_drill_locked(const struct partition *p, log_offset offset);
+void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_keep *keep);
 void partition_mirror_resign_locked(struct partition *p); // another replica may change the log from now on
 
 #endif

@@ -35,21 +35,19 @@ static void name_cut(const struct mirrored_partition *role, struct plog_keep *ke
     keep->fork = role->cut_offset;
 }
 
-bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
-{
-    MUST_HOLD(&p->lock);
-    bool cuts =
-        partition_mirror__is_cut_due(p) && (keep->restart || keep->offset <= p->mirror->role.cut_offset);
-    if (cuts)
-        name_cut(&p->mirror->role, keep);
-    return cuts;
-}
-
-bool partition_mirror_discards_drill_locked(const struct partition *p, log_offset offset)
+struct mirror_cut partition_mirror_cut_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
     const struct mirrored_partition *role = &p->mirror->role;
-    return role->cut_kind == CUT_OF_DRILL && offset >= role->cut_offset && partition_mirror__is_cut_due(p);
+    return (struct mirror_cut){.is_due = partition_mirror__is_cut_due(p),
+                               .ends_drill = role->cut_kind == CUT_OF_DRILL,
+                               .offset = role->cut_offset};
+}
+
+void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_keep *keep)
+{
+    MUST_HOLD(&p->lock);
+    name_cut(&p->mirror->role, keep);
 }
 
 // Finds a compacted log whose emptying a crash has interrupted, by the cutoff files of its tail. Such a log

@@ -14,6 +14,7 @@ groups = [
   'repair_rules',
   'restrictions',
   'retention_clock',
+  'truncation',
 ]
 sources = []
 foreach group : groups

@@ -8,7 +8,7 @@
 
 #include "core/protocol/gen/errors.h"
 #include "core/record/batch.h"
-#include "core/replica/follower.h"
+#include "core/replica/truncation.h"
 #include "tests/unit/core/record/legacy_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -230,9 +230,9 @@ static void a_diverging_epoch_cuts_at_the_lower_end(void **state)
     struct follower_response response = {.diverging_epoch = 3, .diverging_end = 7};
     struct follower_action cut = follower_on_fetch(&at, &response, NULL);
     assert_int_equal(cut.step, FOLLOWER_TRUNCATE);
-    assert_int_equal(follower_truncation_offset(&at, &cut, 9), 7);
-    assert_int_equal(follower_truncation_offset(&at, &cut, 4), 4);
-    assert_int_equal(follower_truncation_offset(&at, &cut, -1), at.log_start);
+    assert_int_equal(truncation_offset(&at, &cut, 9), 7);
+    assert_int_equal(truncation_offset(&at, &cut, 4), 4);
+    assert_int_equal(truncation_offset(&at, &cut, -1), at.log_start);
     response.diverging_end = -1;
     assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_REJECT);
 }
@@ -279,7 +279,7 @@ static void an_epoch_that_no_leader_has_had_is_cut_off(void **state)
     struct follower_action a = follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 0, NULL);
     assert_int_equal(a.step, FOLLOWER_TRUNCATE);
     assert_int_equal(a.epoch, at.epoch);
-    assert_int_equal(follower_truncation_offset(&from, &a, 7), 7);
+    assert_int_equal(truncation_offset(&from, &a, 7), 7);
 }
 
 TEST_GROUP("follower")

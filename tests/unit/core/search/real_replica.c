@@ -5,7 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/replica/divergence.h"
-#include "core/replica/follower.h"
+#include "core/replica/truncation.h"
 #include "core/replica/partition_state.h"
 
 #define NOW_MS 1
@@ -275,7 +275,7 @@ static void truncate_follower(struct state *s, broker_id id, leader_epoch last_e
         .diverging_epoch = leaders.epoch, .diverging_end = leaders.offset, .purged_below = -1};
     struct follower_action action = follower_on_fetch(&at, &response, NULL);
     MUST(action.step == FOLLOWER_TRUNCATE);
-    int end = (int)follower_truncation_offset(&at, &action, end_of_epoch(s, r->log, action.epoch).offset);
+    int end = (int)truncation_offset(&at, &action, end_of_epoch(s, r->log, action.epoch).offset);
     if (bound.late_flushes && r->untruncated.end == 0)
         r->untruncated = r->log;
     r->log = log_copy_prefix(r->log, end);
