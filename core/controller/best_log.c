@@ -43,7 +43,7 @@ static bool find_diverged(const struct partition_change *b, broker_id id, struct
 static bool lacks_notes(const struct partition_change *b, broker_id id)
 {
     struct restore r;
-    return find_diverged(b, id, &r) && r.state == RESTORE_WAITING && r.log.former_end == 0;
+    return find_diverged(b, id, &r) && r.state == RESTORE_WAITING && r.log.replaced_end == 0;
 }
 
 // Whether the replica's offsets and epochs may be of another history, and so say nothing about this one. If
@@ -53,7 +53,7 @@ static bool is_foreign(const struct partition_change *b, broker_id id)
     if (lacks_notes(b, id) && lacks_notes(b, last_leader_of(b->p)))
         return false;
     struct restore r;
-    return find_diverged(b, id, &r) && (r.state == RESTORE_REPLACED || r.log.end != r.log.former_end);
+    return find_diverged(b, id, &r) && (r.state == RESTORE_REPLACED || r.log.end != r.log.replaced_end);
 }
 
 static bool can_answer(const struct partition_change *b, broker_id id)
@@ -244,8 +244,8 @@ static mono_us waits_until(const struct tally *t)
 static bool makes_up_for_loss(const struct tally *t)
 {
     const struct log_answer *last = current_answer(t, t->last_leader);
-    return t->best && last && last->former_end > 0 && t->best->end >= last->former_end &&
-           is_lost(t->b, t->last_leader);
+    return t->best && last && last->loss.kind == LOG_LOSS_SHORTENED &&
+           t->best->end >= last->loss.former_end && is_lost(t->b, t->last_leader);
 }
 
 static broker_id choose(const struct tally *t, broker_id usual)
@@ -401,7 +401,7 @@ bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, s
 {
     const struct log_survey *survey = survey_of_flags(b, b->candidate);
     const struct log_answer *own = survey ? log_survey_answer(survey, leader) : NULL;
-    if (!own || own->unreadable || own->former_end <= own->end)
+    if (!own || own->unreadable || !log_loss_reaches_beyond(own->loss, own->end))
         return false;
     *out = controller__loss(b->topic, b->index, LOSS_UNCLEAN_SHUTDOWN, leader);
     out->from = own->end;
@@ -428,7 +428,7 @@ bool best_log_ask(const struct partition_change *b)
 static log_offset known_end(const struct tally *t)
 {
     const struct log_answer *last = readable_answer(t, t->last_leader);
-    log_offset end = last && last->former_end < INT64_MAX ? last->former_end : 0;
+    log_offset end = last ? last->loss.former_end : 0;
     for (int32_t i = 0; i < t->survey->answers_count; i++) {
         const struct log_answer *a = &t->survey->answers[i];
         if (!a->unreadable && a->high_watermark > end && !is_foreign(t->b, a->broker))
@@ -451,12 +451,12 @@ static const char *cause_of_loss(const struct tally *t, broker_id leader)
     struct restore replaced; // the last leader knows where its log ended before it got a copy
     bool knows_end = !lacks_notes(b, t->last_leader) || lacks_notes(b, leader);
     if (own && !is_short && find_diverged(b, t->last_leader, &replaced) &&
-        replaced.state == RESTORE_WAITING && knows_end && own->end >= replaced.log.former_end &&
+        replaced.state == RESTORE_WAITING && knows_end && own->end >= replaced.log.replaced_end &&
         t->silent.count == 0)
         return NULL;
     if (is_lost(b, t->last_leader) && (!own || !last || !makes_up_for_loss(t) || is_short))
         return LOSS_LOG_LOST;
-    if (is_lost(b, t->last_leader) && last->exact_former_end)
+    if (is_lost(b, t->last_leader) && last->is_loss_exact)
         return NULL;
     return leader != t->last_leader && !last ? LOSS_UNCLEAN_ELECTION : LOSS_UNCLEAN_SHUTDOWN;
 }

@@ -13,7 +13,7 @@
 
 // ---- losses ---------------------------------------------------------------------------------------------
 broker_id controller__retire_log(struct controller *c, const struct image_topic *t, partition_id index,
-                                 broker_id id, log_offset former_end, struct record_list *records)
+                                 broker_id id, struct log_loss loss, struct record_list *records)
 {
     const struct image_partition *p = topic_partition(t, index);
     struct log_survey *survey = log_survey_find(&c->sessions->surveys, topic_id(t), index, p->epoch);
@@ -30,8 +30,8 @@ broker_id controller__retire_log(struct controller *c, const struct image_topic 
     if (leader == LEADER_NONE) {
         leader_epoch epoch = p->epoch + (elected != LEADER_NO_CHANGE);
         log_mark_set(records, t, index, id, LOG_MARK_LOST, epoch);
-        if (former_end != lost_log_former_end(c->image, t, index, id))
-            lost_log_set_former_end(records, t, index, id, former_end, epoch);
+        if (log_loss_encode(loss) != log_loss_encode(lost_log_reported(c->image, t, index, id)))
+            lost_log_set_reported(records, t, index, id, loss, epoch);
         c->sessions->repair = true; // the mark may start a survey
     }
     return leader;
@@ -52,9 +52,9 @@ static enum kafka_error take_loss(struct controller *c, broker_id id,
         controller__note_loss(c, controller__loss(t, loss->partition_index, LOSS_LOG_LOST, id), records);
         return KE_NONE;
     }
-    log_offset known_end = lost_log_former_end(c->image, t, loss->partition_index, id);
+    struct log_loss earlier = lost_log_reported(c->image, t, loss->partition_index, id);
     (void)controller__retire_log(c, t, loss->partition_index, id,
-                                 loss->former_end > known_end ? loss->former_end : known_end, records);
+                                 log_loss_merge(earlier, log_loss_decode(loss->former_end)), records);
     return KE_NONE;
 }
 
@@ -108,10 +108,10 @@ static void apply_earlier_losses(const struct controller *c, const struct log_su
                                  struct log_answer *a)
 {
     const struct image_topic *t = image_topic(c->image, survey->topic_id);
-    log_offset former_end = lost_log_former_end(c->image, t, survey->index, a->broker);
-    if (former_end > a->former_end) {
-        a->former_end = former_end;
-        a->exact_former_end = false;
+    struct log_loss earlier = lost_log_reported(c->image, t, survey->index, a->broker);
+    if (log_loss_is_wider(earlier, a->loss)) {
+        a->loss = earlier;
+        a->is_loss_exact = false;
     }
 }
 
@@ -133,8 +133,8 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .unreadable = in->error_code != KE_NONE,
                                 .end = in->end_offset,
                                 .high_watermark = in->high_watermark,
-                                .former_end = in->former_end,
-                                .exact_former_end = in->exact_former_end,
+                                .loss = log_loss_decode(in->former_end),
+                                .is_loss_exact = in->exact_former_end,
                                 .damaged = in->damaged_offsets};
     read_epochs(in, &answer);
     apply_earlier_losses(c, survey, &answer);

@@ -7,6 +7,7 @@
 #define KRAFT_CONTROLLER_LOG_SURVEY_H
 
 #include "core/base/hmap.h"
+#include "core/base/log_loss.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 
@@ -24,8 +25,8 @@ struct log_answer {
     bool unreadable;           // the fields below are unknown
     log_offset end;            // log end offset
     log_offset high_watermark; // as far as the replica knows
-    log_offset former_end;     // where the log ended before a loss; 0 unknown
-    bool exact_former_end;     // no crash can have hidden later records
+    struct log_loss loss;      // the last one, as far as the replica or the metadata knows it
+    bool is_loss_exact;        // no crash can have hidden records beyond its former end
     int64_t damaged;           // offsets in damaged ranges
     int32_t epochs_count;      // 0: the log has no records
     struct {

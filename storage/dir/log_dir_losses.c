@@ -11,7 +11,7 @@
 #define BLANK_TOPIC "*" // no topic has this name; its entry stands for a directory that was found empty
 
 struct loss {
-    log_offset former_end;  // above 0
+    log_offset offset;      // for a log, its encoded loss
     bool confirmed;         // the metadata has this replica here
     partition_id partition; // of the topic
     size_t topic_len;       // bytes of TOPIC in `name`
@@ -25,7 +25,7 @@ static struct slice name_of(struct slice topic, partition_id partition, char out
 }
 
 // Under the directory's mutex, or before other threads use it.
-static struct loss *add(struct log_dir *d, struct slice topic, partition_id partition, log_offset former_end)
+static struct loss *add(struct log_dir *d, struct slice topic, partition_id partition, log_offset offset)
 {
     char text[LOG_DIR_NAME_BYTES];
     struct slice name = name_of(topic, partition, text);
@@ -37,8 +37,8 @@ static struct loss *add(struct log_dir *d, struct slice topic, partition_id part
         l->topic_len = topic.len < name.len ? topic.len : name.len;
         (void)hmap_put(&d->losses, slice_str(l->name), l);
     }
-    if (former_end > l->former_end) {
-        l->former_end = former_end;
+    if (offset > l->offset) {
+        l->offset = offset;
         d->losses_changed = true;
     }
     return l;
@@ -72,7 +72,7 @@ int log_dir__read_losses(struct log_dir *d, struct errmsg *msg)
     if (rc) {
         (void)err_set(&d->warning, rc, "%s cannot be read (%s): every missing log counts as lost", path,
                       why.text);
-        (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, LOG_LOST_WHOLE);
+        (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, log_loss_encode(log_loss_whole()));
     }
     d->losses_changed = rc != 0;
     return 0;
@@ -90,7 +90,7 @@ int log_dir__write_losses(struct log_dir *d, struct errmsg *msg)
         const struct loss *l = slot->value;
         char topic[LOG_DIR_NAME_BYTES];
         (void)snprintf(topic, sizeof topic, "%.*s", (int)l->topic_len, l->name);
-        checkpoint_add(&w, topic, l->partition, l->former_end);
+        checkpoint_add(&w, topic, l->partition, l->offset);
     }
     mutex_unlock(&d->mutex);
     struct strbuf text;
@@ -119,14 +119,14 @@ void log_dir__free_losses(struct log_dir *d)
     hmap_fini(&d->losses);
 }
 
-// The end before a loss; 0 none. For an empty log only the high watermark counts, since a recovery point can
-// outlive a deleted log.
-static log_offset former_end_of(const struct log_dir_saved *s, log_offset end)
+// What the checkpoints show of a log that ends at `end`. For an empty log only the high watermark counts,
+// since a recovery point can outlive a deleted log.
+static struct log_loss loss_by_checkpoints(const struct log_dir_saved *s, log_offset end)
 {
     if (end == 0)
-        return s->watermark > 0 && s->watermark > s->start ? LOG_LOST_WHOLE : 0;
+        return s->watermark > 0 && s->watermark > s->start ? log_loss_whole() : log_loss_none();
     log_offset had = s->watermark > s->recovery ? s->watermark : s->recovery;
-    return had > end ? had : 0;
+    return had > end ? log_loss_shortened(had) : log_loss_none();
 }
 
 void log_dir_find_losses(struct log_dir *d)
@@ -153,16 +153,16 @@ void log_dir_find_losses(struct log_dir *d)
         const struct log_dir_saved *s = slot->value;
         struct partition_log *log = hmap_get(&open, slice_str(s->name));
         struct slice topic = slice_of(s->name, s->topic_len);
-        log_offset former_end = former_end_of(s, log ? plog_end_offset(log) : 0);
+        struct log_loss loss = loss_by_checkpoints(s, log ? plog_end_offset(log) : 0);
         // A checkpoint may lie above a log that was truncated. The table of log ends follows each truncation.
         bool is_whole = log && plog__verdict(log, &log->expected, 0) != LOG_SHORT;
-        if (former_end > 0 && !is_whole && !slice_equal_str(topic, "__cluster_metadata")) {
-            (void)add(d, topic, s->partition, former_end);
+        if (loss.kind != LOG_LOSS_NONE && !is_whole && !slice_equal_str(topic, "__cluster_metadata")) {
+            (void)add(d, topic, s->partition, log_loss_encode(loss));
             urgent = true;
         }
     }
     if (d->origin == ORIGIN_NONE)
-        (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, LOG_LOST_WHOLE);
+        (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, log_loss_encode(log_loss_whole()));
     mutex_unlock(&d->mutex);
     hmap_fini(&open);
     if (urgent)
@@ -184,14 +184,19 @@ void log_dir_write_losses(struct log_dir *d)
     mutex_unlock(&d->writer);
 }
 
-log_offset log_dir_loss(struct log_dir *d, const char *topic, partition_id partition)
+log_offset log_dir_loss_entry(struct log_dir *d, const char *key, partition_id partition)
 {
     char name[LOG_DIR_NAME_BYTES];
     mutex_lock(&d->mutex);
-    const struct loss *l = hmap_get(&d->losses, name_of(slice_str(topic), partition, name));
-    log_offset former_end = l ? l->former_end : 0;
+    const struct loss *l = hmap_get(&d->losses, name_of(slice_str(key), partition, name));
+    log_offset offset = l ? l->offset : 0;
     mutex_unlock(&d->mutex);
-    return former_end;
+    return offset;
+}
+
+struct log_loss log_dir_loss(struct log_dir *d, const char *topic, partition_id partition)
+{
+    return log_loss_decode(log_dir_loss_entry(d, topic, partition));
 }
 
 // The entry's topic is "#BOUND:TOPIC", which no topic can be called.
@@ -215,20 +220,25 @@ void log_dir_store_cut(const struct partition_log *log, const char *bound, log_o
 log_offset log_dir_cut(const struct partition_log *log, const char *bound)
 {
     char key[LOG_DIR_NAME_BYTES];
-    return log_dir_loss(log->dir, cut_key(log, bound, key), log->partition);
+    return log_dir_loss_entry(log->dir, cut_key(log, bound, key), log->partition);
 }
 
 bool log_dir_is_blank(struct log_dir *d)
 {
-    return log_dir_loss(d, BLANK_TOPIC, 0) > 0;
+    return log_dir_loss_entry(d, BLANK_TOPIC, 0) > 0;
 }
 
-void log_dir_note_loss(struct log_dir *d, const char *topic, partition_id partition, log_offset former_end)
+void log_dir_raise_loss_entry(struct log_dir *d, const char *key, partition_id partition, log_offset offset)
 {
     mutex_lock(&d->mutex);
-    add(d, slice_str(topic), partition, former_end)->confirmed = true;
+    add(d, slice_str(key), partition, offset)->confirmed = true;
     mutex_unlock(&d->mutex);
     log_dir__touch(d, false);
+}
+
+void log_dir_note_loss(struct log_dir *d, const char *topic, partition_id partition, struct log_loss loss)
+{
+    log_dir_raise_loss_entry(d, topic, partition, log_loss_encode(loss));
 }
 
 void log_dir_clear_loss(struct log_dir *d, const char *topic, partition_id partition)

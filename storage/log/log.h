@@ -154,11 +154,11 @@ enum plog_adoption_kind {
 };
 struct plog_adoption {
     enum plog_adoption_kind kind;
-    log_offset start, end;               // of the log at its adoption
-    leader_epoch highest_epoch;          // of its batches then; -1 none
-    uint64_t aside_bytes;                // of overlapping segments, which are now in cutoff files
-    log_offset former_start, former_end; // of the log that the checkpoints describe; 0 none
-    bool other_topic;                    // the copy's files have the id of another topic
+    log_offset start, end;                   // of the log at its adoption
+    leader_epoch highest_epoch;              // of its batches then; -1 none
+    uint64_t aside_bytes;                    // of overlapping segments, which are now in cutoff files
+    log_offset replaced_start, replaced_end; // of the log that the checkpoints describe; 0 none
+    bool other_topic;                        // the copy's files have the id of another topic
 };
 // Whether this process has adopted the log. An idle log is not adopted before it is loaded.
 struct plog_adoption plog_adoption(const struct partition_log *log);

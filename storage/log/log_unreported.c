@@ -12,10 +12,10 @@
 
 #define TEXT_BYTES 48
 
-static void set_former(struct partition_log *log, log_offset start, log_offset end)
+static void set_replaced(struct partition_log *log, log_offset start, log_offset end)
 {
-    log->adoption.former_start = start > 0 ? start : 0;
-    log->adoption.former_end = end > 0 ? end : 0;
+    log->adoption.replaced_start = start > 0 ? start : 0;
+    log->adoption.replaced_end = end > 0 ? end : 0;
 }
 
 // `checksums` names the copy's topic since 0.4. LOG_RESTORED_NAME may be its former partition.metadata.
@@ -32,14 +32,14 @@ static bool is_of_other_topic(const struct partition_log *log)
     return !uuid_is_zero(origin) && !uuid_is_zero(log->topic_id) && !uuid_equal(origin, log->topic_id);
 }
 
-int plog__unreported_note(struct partition_log *log, log_offset former_start, log_offset former_end,
+int plog__unreported_note(struct partition_log *log, log_offset replaced_start, log_offset replaced_end,
                           struct errmsg *msg)
 {
     char text[TEXT_BYTES];
-    set_former(log, former_start, former_end);
+    set_replaced(log, replaced_start, replaced_end);
     log->adoption.other_topic = is_of_other_topic(log);
-    (void)snprintf(text, sizeof text, "%lld %lld %d\n", (long long)log->adoption.former_start,
-                   (long long)log->adoption.former_end, log->adoption.other_topic);
+    (void)snprintf(text, sizeof text, "%lld %lld %d\n", (long long)log->adoption.replaced_start,
+                   (long long)log->adoption.replaced_end, log->adoption.other_topic);
     int rc = plog__replace_file(log, LOG_UNREPORTED_NAME, slice_str(text), true, msg);
     return rc == ERR_NOSPACE ? 0 : rc;
 }
@@ -61,7 +61,7 @@ int plog__unreported_load(struct partition_log *log, struct errmsg *msg)
     int64_t end = 0;
     int64_t other_topic = 0;
     if (text_line(&rest, &line) && text_word_number(&line, &start) && text_word_number(&line, &end))
-        set_former(log, start, end);
+        set_replaced(log, start, end);
     log->adoption.other_topic = text_word_number(&line, &other_topic) && other_topic > 0;
     mem_free(text);
     return 0;

@@ -13,7 +13,7 @@
 void plog_copy_reported(struct partition_log *log);
 
 // For the adoption. A full disk does not stop it.
-int plog__unreported_note(struct partition_log *log, log_offset former_start, log_offset former_end,
+int plog__unreported_note(struct partition_log *log, log_offset replaced_start, log_offset replaced_end,
                           struct errmsg *msg);
 // For a load that has found the file.
 int plog__unreported_load(struct partition_log *log, struct errmsg *msg);

@@ -149,7 +149,7 @@ static struct note note_of(log_offset event, const struct kept_log_offsets *o)
                           [NOTE_END] = o->end,
                           [NOTE_WATERMARK] = o->watermark,
                           [NOTE_RECOVERY] = o->recovery,
-                          [NOTE_FORMER_END] = o->former_end}};
+                          [NOTE_FORMER_END] = log_loss_encode(o->loss)}};
 }
 
 // ---- keeping ----------------------------------------------------------------------------------------------
@@ -193,14 +193,14 @@ static void close_files(struct partition_log *log, uint64_t process, struct note
 }
 
 int kept_log_retire(struct partition_log *log, const struct kept_log_name *name, log_offset watermark,
-                    log_offset former_end, uint64_t process, struct errmsg *msg)
+                    struct log_loss loss, uint64_t process, struct errmsg *msg)
 {
     struct log_dir *d = log->dir;
     char id[ID_DIGITS + 1], folder[LAYOUT_PATH_BYTES];
     format_id(name, id);
     (void)log_journal__flush(log, NULL, msg); // the retirement cancels its entries
     struct kept_log_offsets offsets = {plog_start_offset(log), plog_end_offset(log), watermark,
-                                       plog_recovery_point(log), former_end};
+                                       plog_recovery_point(log), loss};
     bool has_files = log->on_disk;
     if (has_files) {
         struct note note = note_of(name->event, &offsets);
@@ -312,7 +312,7 @@ int kept_log_strip(struct log_dir *d, const struct kept_log_name *name)
 {
     char folder[LAYOUT_PATH_BYTES];
     kept_log_path(d, name, folder);
-    int rc = kept_log_describe(d, name, &(struct kept_log_offsets){.former_end = LOG_LOST_WHOLE}, NULL);
+    int rc = kept_log_describe(d, name, &(struct kept_log_offsets){.loss = log_loss_whole()}, NULL);
     if (rc == 0)
         rc = move_files(d->fs, folder, NULL);
     kept_log__changed(d, folder);
@@ -325,8 +325,8 @@ int kept_log_fill(struct partition_log *future, const struct kept_log_name *name
     struct log_dir *d = future->dir;
     char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
     log_offset end = plog_end_offset(future);
-    struct note note =
-        note_of(name->event, &(struct kept_log_offsets){plog_start_offset(future), end, end, end, 0});
+    struct note note = note_of(
+        name->event, &(struct kept_log_offsets){plog_start_offset(future), end, end, end, log_loss_none()});
     close_files(future, process, &note);
     plog__dir(future, from);
     kept_log_path(d, name, to);
@@ -434,7 +434,7 @@ static int move_and_open(struct log_dir *d, const char *kept, const char *plain,
 }
 
 int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const struct plog_open_args *args,
-                  uint64_t process, struct partition_log **out, log_offset *former_end, struct errmsg *msg)
+                  uint64_t process, struct partition_log **out, struct log_loss *loss, struct errmsg *msg)
 {
     char kept[LAYOUT_PATH_BYTES], plain[LOG_DIR_NAME_BYTES];
     kept_log_path(d, name, kept);
@@ -445,7 +445,7 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
         return err_set(msg, rc, "cannot read %s/" NOTE_NAME ": %s", kept, err_text(rc));
     bool has_note = rc == 0;
     if (!has_note)
-        note = (struct note){{[NOTE_FORMER_END] = kept_log_doubt(0)}};
+        note = (struct note){{[NOTE_FORMER_END] = log_loss_encode(log_loss_possible(0))}};
     const int64_t *of = note.of;
     struct plog_open_args open = *args;
     open.existing = true;
@@ -454,10 +454,12 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
                                   (of[NOTE_PROCESS] == (int64_t)process && sync_or_discard(d, kept) == 0));
     if (!kept_log_exists(d, name))
         return err_set(msg, ERR_NOTFOUND, "%s is missing", kept);
-    log_offset had = of[NOTE_FORMER_END] > of[NOTE_END] ? of[NOTE_FORMER_END] : of[NOTE_END];
+    struct log_loss noted = log_loss_decode(of[NOTE_FORMER_END]);
+    struct log_loss at_worst = log_loss_merge(noted, log_loss_shortened(of[NOTE_END]));
+    bool had_lost = noted.kind != LOG_LOSS_NONE;
     log_dir_clear_loss(d, args->topic, args->partition);
-    if (had > 0 && (!open.clean || of[NOTE_FORMER_END] > 0)) { // until the log is known to be whole
-        log_dir_note_loss(d, args->topic, args->partition, had);
+    if (at_worst.kind != LOG_LOSS_NONE && (!open.clean || had_lost)) { // until the log is known to be whole
+        log_dir_note_loss(d, args->topic, args->partition, at_worst);
         log_dir_write_losses(d);
     }
     rc = move_and_open(d, kept, plain, &open, &note, out, msg);
@@ -470,10 +472,12 @@ int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const str
         (*out)->adoption = (struct plog_adoption){.kind = PLOG_NOT_ADOPTED};
     log_dir__touch(d, false);
     log_offset end = plog_end_offset(*out);
-    *former_end = of[NOTE_FORMER_END] > 0 || end < had ? had : 0;
+    *loss = log_loss_none();
     if (!has_note)
-        *former_end = kept_log_doubt(end);
-    if (*former_end == 0)
+        *loss = log_loss_possible(end);
+    else if (had_lost || log_loss_reaches_beyond(at_worst, end))
+        *loss = kept_log_classify_loss(at_worst, end);
+    if (loss->kind == LOG_LOSS_NONE)
         log_dir_clear_loss(d, args->topic, args->partition);
     return 0;
 }

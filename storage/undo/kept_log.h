@@ -11,6 +11,7 @@
 #ifndef KRAFT_STORAGE_KEPT_LOG_H
 #define KRAFT_STORAGE_KEPT_LOG_H
 
+#include "core/base/log_loss.h"
 #include "storage/layout.h"
 #include "storage/log/log.h"
 
@@ -24,15 +25,17 @@ struct kept_log_name {
 // What a log had when it was kept.
 struct kept_log_offsets {
     log_offset start, end;
-    log_offset watermark;  // the high watermark
-    log_offset recovery;   // everything below is on the disk
-    log_offset former_end; // 0: it is whole. Else it may lack committed records, and has ended there
+    log_offset watermark; // the high watermark
+    log_offset recovery;  // everything below is on the disk
+    struct log_loss loss;
 };
 
-// The former end of a log that ends at `end`, and may have lost later records.
-static inline log_offset kept_log_doubt(log_offset end)
+// A kept log that ends at its stored former end is not known to lack anything: that number stands for a
+// possible loss. No other log stores one.
+static inline struct log_loss kept_log_classify_loss(struct log_loss stored, log_offset end)
 {
-    return end > 0 ? end : 1;
+    struct log_loss possible = log_loss_possible(end);
+    return log_loss_encode(stored) == log_loss_encode(possible) ? possible : stored;
 }
 
 // Whether the log directory provably has all that this registration of its broker wrote.
@@ -41,7 +44,7 @@ bool kept_log_dir_has_writes_of(const struct log_dir *d, broker_epoch epoch);
 // Like plog_delete_unsynced, but the directory becomes a kept log. `process` is a number above 0 that no
 // other process of this broker uses.
 int kept_log_retire(struct partition_log *log, const struct kept_log_name *name, log_offset watermark,
-                    log_offset former_end, uint64_t process, struct errmsg *msg);
+                    struct log_loss loss, uint64_t process, struct errmsg *msg);
 // Makes the directory of a kept log if it is missing, and replaces its note. The caller may fill it with
 // segments, which are recovered from offsets->recovery on when the log is taken.
 int kept_log_describe(struct log_dir *d, const struct kept_log_name *name,
@@ -57,11 +60,11 @@ int kept_log_pass_on(struct log_dir *d, const struct kept_log_name *from, const 
 void kept_log_path(const struct log_dir *d, const struct kept_log_name *name, char out[LAYOUT_PATH_BYTES]);
 bool kept_log_exists(struct log_dir *d, const struct kept_log_name *name);
 
-// Makes a kept log the log of args->topic, and opens it. *former_end is as in kept_log_offsets; unless it is
-// 0, it is among the directory's losses (log_dir_losses.h). The checkpoints should be written soon.
+// Makes a kept log the log of args->topic, and opens it. What it has lost is put into *loss, and is
+// among the directory's losses (log_dir_losses.h). The checkpoints should be written soon.
 // ERR_NOTFOUND: there is no such kept log. After any other error it is still kept.
 int kept_log_take(struct log_dir *d, const struct kept_log_name *name, const struct plog_open_args *args,
-                  uint64_t process, struct partition_log **out, log_offset *former_end, struct errmsg *msg);
+                  uint64_t process, struct partition_log **out, struct log_loss *loss, struct errmsg *msg);
 
 bool kept_log_has_name(const char *directory);
 

@@ -238,7 +238,7 @@ static int make_folder(struct log_dir *d, const struct kept_log_name *name, char
     kept_log_path(d, name, folder);
     if (kept_log_exists(d, name))
         return 0;
-    return kept_log_describe(d, name, &(struct kept_log_offsets){.former_end = LOG_LOST_WHOLE}, NULL);
+    return kept_log_describe(d, name, &(struct kept_log_offsets){.loss = log_loss_whole()}, NULL);
 }
 
 static bool kept_path(char out[LAYOUT_PATH_BYTES], const char *folder, const struct segment_file *s)

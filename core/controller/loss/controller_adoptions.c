@@ -25,9 +25,9 @@ static void raise_epoch(struct controller *c, const struct image_topic *t, parti
         enum log_mark mark = log_mark_of(c->image, t, index, partition_replicas(p)[i]);
         if (mark != LOG_MARK_NONE)
             log_mark_set(records, t, index, partition_replicas(p)[i], mark, epoch);
-        log_offset former_end = lost_log_former_end(c->image, t, index, partition_replicas(p)[i]);
-        if (former_end > 0)
-            lost_log_set_former_end(records, t, index, partition_replicas(p)[i], former_end, epoch);
+        struct log_loss loss = lost_log_reported(c->image, t, index, partition_replicas(p)[i]);
+        if (loss.kind != LOG_LOSS_NONE)
+            lost_log_set_reported(records, t, index, partition_replicas(p)[i], loss, epoch);
     }
     if (logs_are_restored(c->image, t, index))
         log_mark_restored(records, t, index, epoch);
@@ -65,13 +65,14 @@ static void hold(struct controller *c, const struct restore *r, struct record_li
     // The given-up ranges were those of the log before the copy.
     private_section_clear(records, c->image, partition_section(PRIVATE_GIVEN_UP, r->topic_id, r->partition));
     bool is_unrelated = r->log.other_topic && !is_held_copy(c, r);
-    if (r->log.former_start >= r->log.former_end || (r->log.former_end == r->log.end && !is_unrelated))
+    if (r->log.replaced_start >= r->log.replaced_end || (r->log.replaced_end == r->log.end && !is_unrelated))
         return;
     struct record_loss loss =
         controller__loss(image_topic(c->image, r->topic_id), r->partition, LOSS_LOG_LOST, r->broker);
-    bool is_older = !is_unrelated && r->log.start <= r->log.former_start && r->log.end < r->log.former_end;
-    loss.from = is_older && r->log.end > r->log.former_start ? r->log.end : r->log.former_start;
-    loss.to = r->log.former_end;
+    bool is_older =
+        !is_unrelated && r->log.start <= r->log.replaced_start && r->log.end < r->log.replaced_end;
+    loss.from = is_older && r->log.end > r->log.replaced_start ? r->log.end : r->log.replaced_start;
+    loss.to = r->log.replaced_end;
     controller__note_loss(c, loss, records);
 }
 
@@ -119,7 +120,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
 static void take_copy(struct controller *c, const struct restore *r, struct record_list *records)
 {
     const struct image_topic *t = image_topic(c->image, r->topic_id);
-    broker_id leader = controller__retire_log(c, t, r->partition, r->broker, 0, records);
+    broker_id leader = controller__retire_log(c, t, r->partition, r->broker, log_loss_none(), records);
     // A new leader epoch ends what an idle follower's fetch session says of it. That would bring it back into
     // the ISR with the copy.
     if (leader != LEADER_NONE)

@@ -54,8 +54,8 @@ void controller_describe_restores(struct controller *c, const struct kp_describe
             .broker_id = r->broker,
             .start_offset = log.start,
             .end_offset = log.end,
-            .former_start = log.former_start,
-            .former_end = log.former_end};
+            .former_start = log.replaced_start,
+            .former_end = log.replaced_end};
     }
 }
 

@@ -88,28 +88,28 @@ static struct slice end_key(broker_id id, char out[END_KEY_BYTES])
     return slice_str(out);
 }
 
-static log_offset former_end_in(struct slice value, const struct image_partition *p)
+static struct log_loss loss_in(struct slice value, const struct image_partition *p)
 {
     if (!p || slice_is_null(value) || private_state_take_number(&value) != p->epoch)
-        return 0;
-    log_offset end = private_state_take_number(&value);
-    return end > 0 ? end : 0;
+        return log_loss_none();
+    return log_loss_decode(private_state_take_number(&value));
 }
 
-log_offset lost_log_former_end(const struct image *img, const struct image_topic *t, partition_id index,
-                               broker_id id)
+struct log_loss lost_log_reported(const struct image *img, const struct image_topic *t, partition_id index,
+                                  broker_id id)
 {
     char key[END_KEY_BYTES];
     struct private_section s = partition_section(PRIVATE_LOST_LOG, topic_id(t), index);
-    return former_end_in(private_section_get(img, s, end_key(id, key)), topic_partition(t, index));
+    return loss_in(private_section_get(img, s, end_key(id, key)), topic_partition(t, index));
 }
 
-void lost_log_set_former_end(struct record_list *records, const struct image_topic *t, partition_id index,
-                             broker_id id, log_offset former_end, leader_epoch epoch)
+void lost_log_set_reported(struct record_list *records, const struct image_topic *t, partition_id index,
+                           broker_id id, struct log_loss loss, leader_epoch epoch)
 {
     char key[END_KEY_BYTES];
-    private_section_set(records, partition_section(PRIVATE_LOST_LOG, topic_id(t), index), end_key(id, key),
-                        slice_str(arena_printf(records->arena, "%d %lld", epoch, (long long)former_end)));
+    private_section_set(
+        records, partition_section(PRIVATE_LOST_LOG, topic_id(t), index), end_key(id, key),
+        slice_str(arena_printf(records->arena, "%d %lld", epoch, (long long)log_loss_encode(loss))));
 }
 
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
@@ -173,5 +173,5 @@ bool log_mark_has_lapsed(const struct image *img, struct private_section s, stru
     const struct image_partition *p = image_partition(img, s.topic, s.index);
     if (p && private_state_take_prefix(&e.key, SLICE_LIT(UNCONFIRMED_PREFIX)))
         return !broker_list_has(PARTITION_LIST(p, elr), (broker_id)private_state_take_number(&e.key));
-    return mark_in(e.value, p) == LOG_MARK_NONE && former_end_in(e.value, p) == 0;
+    return mark_in(e.value, p) == LOG_MARK_NONE && loss_in(e.value, p).kind == LOG_LOSS_NONE;
 }

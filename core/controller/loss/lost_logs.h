@@ -7,6 +7,7 @@
 #ifndef KRAFT_CONTROLLER_LOST_LOGS_H
 #define KRAFT_CONTROLLER_LOST_LOGS_H
 
+#include "core/base/log_loss.h"
 #include "core/metadata/private_state.h"
 
 enum log_mark {
@@ -24,12 +25,12 @@ bool log_marks_exist(const struct image *img, const struct image_topic *t, parti
 // `epoch` is the partition's leader epoch after `records`.
 void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
                   enum log_mark mark, leader_epoch epoch);
-// Where a marked log is known to have ended before its losses; 0 unknown. Its broker forgets that offset
-// with the next restart or loss.
-log_offset lost_log_former_end(const struct image *img, const struct image_topic *t, partition_id index,
-                               broker_id id);
-void lost_log_set_former_end(struct record_list *records, const struct image_topic *t, partition_id index,
-                             broker_id id, log_offset former_end, leader_epoch epoch);
+// The widest loss that was reported of a marked log, which its broker forgets with the next restart or loss.
+// LOG_LOSS_NONE if only the mark is known.
+struct log_loss lost_log_reported(const struct image *img, const struct image_topic *t, partition_id index,
+                                  broker_id id);
+void lost_log_set_reported(struct record_list *records, const struct image_topic *t, partition_id index,
+                           broker_id id, struct log_loss loss, leader_epoch epoch);
 // A restore of the metadata leaves a partition without an in-sync replica, although no log is in doubt.
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
                        leader_epoch epoch);

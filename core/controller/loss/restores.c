@@ -40,7 +40,7 @@ bool restored_logs_agree(const struct restored_log *a, const struct restored_log
 
 bool restored_log_is_current(const struct restored_log *copy)
 {
-    return copy->end == copy->former_end && !copy->other_topic;
+    return copy->end == copy->replaced_end && !copy->other_topic;
 }
 
 static struct private_section section_of(struct uuid topic)
@@ -73,8 +73,8 @@ static struct restore parse(struct uuid topic, struct slice key, struct slice va
     r.time = private_state_take_number(&value);
     r.log.start = private_state_take_number(&value);
     r.log.end = private_state_take_number(&value);
-    r.log.former_start = private_state_take_number(&value);
-    r.log.former_end = private_state_take_number(&value);
+    r.log.replaced_start = private_state_take_number(&value);
+    r.log.replaced_end = private_state_take_number(&value);
     r.log.fingerprint = private_state_take_number(&value);
     r.log.other_topic = private_state_take_number(&value) > 0;
     r.log.next_epoch = (leader_epoch)private_state_take_number(&value);
@@ -93,7 +93,7 @@ void restore_store(struct record_list *records, const struct restore *r)
     const char *value = arena_printf(records->arena, "%s %d %lld %lld %lld %lld %lld %lld %lld %d %d",
                                      restore_state_name(r->state), r->broker, (long long)r->id,
                                      (long long)r->time, (long long)log->start, (long long)log->end,
-                                     (long long)log->former_start, (long long)log->former_end,
+                                     (long long)log->replaced_start, (long long)log->replaced_end,
                                      (long long)log->fingerprint, log->other_topic, log->next_epoch);
     set(records, r, slice_str(value));
 }

@@ -21,11 +21,11 @@ enum restore_state {
 const char *restore_state_name(enum restore_state state);
 
 struct restored_log {
-    log_offset start, end;               // of the copy
-    log_offset former_start, former_end; // of the log in whose place it was put
-    int64_t fingerprint;                 // from restore_fingerprint; above 0
-    bool other_topic;                    // it is known to be of a topic with another id
-    leader_epoch next_epoch;             // above those of the copy, and at most that of any later batch
+    log_offset start, end;                   // of the copy
+    log_offset replaced_start, replaced_end; // of the log in whose place it was put
+    int64_t fingerprint;                     // from restore_fingerprint; above 0
+    bool other_topic;                        // it is known to be of a topic with another id
+    leader_epoch next_epoch;                 // above those of the copy, and at most that of any later batch
 };
 
 // Of the digests of a copy's first and last batch, each 0 if the batch cannot be read.

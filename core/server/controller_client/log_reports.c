@@ -116,7 +116,7 @@ static int published_version(struct broker *b)
 static void add_to_request(struct kp_report_logs_request *out, const struct log_report *report)
 {
     const struct kp_report_logs_request_adoption *f = &report->facts;
-    log_offset to = f->end_offset == LOG_LOST_WHOLE ? -1 : f->end_offset;
+    log_offset to = f->end_offset == REMOVAL_END_UNKNOWN ? -1 : f->end_offset;
     if (report_array_of(report->cause) == IN_LOSSES)
         out->losses[out->losses_count++] =
             (struct kp_report_logs_request_loss){.topic_id = f->topic_id,

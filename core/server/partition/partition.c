@@ -328,9 +328,9 @@ static void take_offsets(struct partition *p)
     }
     plog_set_high_watermark(p->log, p->state.high_watermark);
     if (end < had && p->state.replicas_count == 1) {
-        partition_report_only_loss_locked(p, had);
+        partition_report_only_loss_locked(p, log_loss_shortened(had));
     } else if (end < had) {
-        partition_report_loss_locked(p, had);
+        partition_report_loss_locked(p, log_loss_shortened(had));
     }
     if (copied) {
         plog_adoption_save(p->log);
@@ -502,8 +502,8 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     p->state.unsynced_from = p->log != NULL ? partition_unsynced_from(p) : INT64_MAX;
     enum partition_change change = partition_state_apply(&p->state, a, now);
     p->copying = a->copying;
-    p->loss.whole_since = a->whole_since;
-    p->loss.unclean_epoch = a->unclean_epoch;
+    p->whole_since = a->whole_since;
+    p->unclean_epoch = a->unclean_epoch;
     p->sync_below = a->copying ? p->state.log_end : 0;
     if (p->state.role == REPLICA_LEADER && isr_before > 0) {
         traffic_add(p, TRAFFIC_ISR_EXPANDS, p->state.isr_count - isr_before);
@@ -511,7 +511,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
                     isr_before - p->state.isr_count);
     }
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
-        p->resigned = false;
+        partition_loss_end_resignation_locked(p);
         partition_inherit_txns_locked(p);
         partition_forget_outages(p);
         if (p->mirror != NULL) {

@@ -110,7 +110,8 @@ void partition_review_adoption_locked(struct partition *p)
     MUST_HOLD(&p->lock);
     if (p->report.states[REPORT_COPY] == REPORT_TAKEN && p->state.partition_epoch > p->report.taken_epoch)
         partition_report_move_locked(p, REPORT_COPY, REPORT_NONE);
-    if (p->adoption.divergence == DIVERGED_UNLISTED && p->state.role == REPLICA_LEADER && !p->resigned)
+    if (p->adoption.divergence == DIVERGED_UNLISTED && p->state.role == REPLICA_LEADER &&
+        !p->loss.has_resigned)
         set_divergence(p, DIVERGED_NOT, 0);
     review_last_epoch(p);
     partition_report_queue_locked(p);
@@ -121,7 +122,7 @@ static bool passes_for_earlier(const struct restore *diverged, bool is_held)
 {
     if (diverged->state == RESTORE_REPLACED)
         return restored_log_is_current(&diverged->log);
-    return diverged->log.end <= diverged->log.former_end && !is_held;
+    return diverged->log.end <= diverged->log.replaced_end && !is_held;
 }
 
 // Two kinds of open transaction are left to their coordinator: those of a restored copy that ends where the
@@ -272,7 +273,7 @@ void partition_copy_answered_locked(struct partition *p, const struct log_report
              "log=%s-%d", plog_topic(p->log), p->index);
     if (p->state.replicas_count > 1) {
         set_divergence(p, DIVERGED_UNLISTED, 0);
-        partition_report_loss_locked(p, p->state.log_end);
+        partition_report_loss_locked(p, log_loss_shortened(p->state.log_end));
     }
 }
 
@@ -301,8 +302,8 @@ void partition_describe_adoption_locked(const struct partition *p, struct log_re
         out->kind = has_served ? ADOPTION_SERVED : ADOPTION_COPY;
         out->start_offset = found.start;
         out->end_offset = found.end;
-        out->former_start = found.former_start;
-        out->former_end = found.former_end;
+        out->former_start = found.replaced_start;
+        out->former_end = found.replaced_end;
         out->fingerprint = a->fingerprint;
         out->other_topic = found.other_topic;
         out->next_producer_id = next_producer_id(p->log);

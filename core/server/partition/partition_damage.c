@@ -248,7 +248,7 @@ void partition_request_full_resync_locked(struct partition *p, leader_epoch epoc
 {
     MUST_HOLD(&p->lock);
     if (p->state.epoch == epoch && partition_full_resync_reason_locked(p) == NULL) {
-        partition_report_loss_locked(p, diverges_at > 0 ? diverges_at : p->state.log_end);
+        partition_report_loss_locked(p, log_loss_shortened(diverges_at > 0 ? diverges_at : p->state.log_end));
         partition_wake_repairer_locked(p);
     }
     p->damage.full_resync = a->full_resync;

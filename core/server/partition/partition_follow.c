@@ -80,7 +80,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->reach = reach.below;
     at->reach_epoch = reach.epoch;
     at->clean_offset = reach.clean_offset;
-    at->unclean_epoch = p->loss.unclean_epoch;
+    at->unclean_epoch = p->unclean_epoch;
     if (!plog_is_loaded(p->log))
         return FOLLOW_READY;
     log_offset synced = plog_durable_offset(p->log);
@@ -125,15 +125,12 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark, a->stock_leader);
-    bool caught_up = s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark);
-    if (a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark)
-        p->loss.unrefilled = false;
+    if (a->step == FOLLOWER_APPEND)
+        partition_loss_fetched_locked(p, a->high_watermark, a->records.len > 0);
     if (p->copying && (a->step == FOLLOWER_APPEND || a->records.len > 0) && s->log_end >= a->high_watermark) {
         p->sync_below = s->log_end;
         p->copying = false;
     }
-    if (p->lost_end > 0 && caught_up && a->step == FOLLOWER_APPEND)
-        partition_clear_loss_locked(p);
     traffic_add(p, TRAFFIC_REPLICATION_IN, (int64_t)a->records.len);
     p->follower_lag = a->high_watermark > s->log_end ? a->high_watermark - s->log_end : 0;
     log_offset start = a->log_start < s->high_watermark ? a->log_start : s->high_watermark;

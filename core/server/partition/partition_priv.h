@@ -10,6 +10,7 @@
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_report.h"
 #include "storage/dir/log_dir.h"
 #include "storage/log/log_presence.h"
@@ -19,17 +20,6 @@ struct partition_report {
     uint8_t states[REPORT_CAUSES]; // enum report_state
     int32_t taken_epoch;           // partition epoch of the last loss or copy that the controller took
     bool queued;                   // its rounds are under way
-};
-
-// Committed records that a replica has lost (partition_loss.h).
-struct partition_loss {
-    log_offset former_end; // where the log ended before the last loss; 0 none
-    log_offset
-        inexact_end; // the former end found at the start; an earlier start may have followed a power cut
-    uint32_t count;  // of losses so far
-    leader_epoch whole_since, unclean_epoch; // as in partition_assignment
-    bool was_short;                          // the log was cut already when the loss was reported
-    bool unrefilled;                         // no fetch has reached the high watermark since the loss
 };
 
 // How a replica's log relates to that of a restored leader.
@@ -103,11 +93,10 @@ struct partition {
     struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
     bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
     bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
-    bool resigned;               // the leader has a damaged log, and serves nobody until replaced
     bool tier_resyncing;         // the leader serves nobody until its log fits the remote tier
     bool copying;                // as of the assignment in `state`, until it has caught up
     log_offset sync_below;       // it fetches only once this is synced, since joining the ISR can end a move
-    log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
+    leader_epoch whole_since, unclean_epoch; // as in partition_assignment
     struct partition_loss loss;
     struct partition_report report;
     struct partition_adoption adoption;

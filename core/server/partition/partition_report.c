@@ -69,7 +69,7 @@ static log_offset stored(const struct partition *p, enum report_cause cause, con
     log_offset offset = 0;
     for (unsigned i = 0; offset == 0 && i < p->env->settings->log_dirs_count; i++)
         if (p->env->dirs[i].dir != NULL)
-            offset = log_dir_loss(p->env->dirs[i].dir, key, p->index);
+            offset = log_dir_loss_entry(p->env->dirs[i].dir, key, p->index);
     return offset;
 }
 
@@ -93,8 +93,8 @@ void partition_store_removal_locked(struct partition *p, enum report_cause cause
     log_offset old_from = stored(p, cause, "from"), old_to = stored(p, cause, "to");
     from = old_to > 0 && old_from < from ? old_from : from;
     unstore(p, key_of(p, cause, "from", key), from == old_from ? dir : NULL); // an entry only rises
-    log_dir_note_loss(dir, key, p->index, from);
-    log_dir_note_loss(dir, key_of(p, cause, "to", key), p->index, old_to > to ? old_to : to);
+    log_dir_raise_loss_entry(dir, key, p->index, from);
+    log_dir_raise_loss_entry(dir, key_of(p, cause, "to", key), p->index, old_to > to ? old_to : to);
     unstore(p, key, dir);
 }
 
@@ -180,7 +180,7 @@ static struct log_report describe(const struct partition *p, enum report_cause c
     if (causes[cause].array == IN_ADOPTIONS)
         partition_describe_adoption_locked(p, &r);
     else if (cause == REPORT_LOSS)
-        r.facts.former_end = p->loss.former_end;
+        r.facts.former_end = log_loss_encode(p->loss.last);
     return r;
 }
 

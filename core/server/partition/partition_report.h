@@ -57,7 +57,8 @@ void partition_report_queue_locked(struct partition *p);
 // Ends the causes that a deleted replica no longer has. The controller still learns which records are gone.
 void partition_report_deleted_locked(struct partition *p);
 
-// The offsets [from, to) are gone; `to` may be LOG_LOST_WHOLE. The controller lists them (losses.h).
+#define REMOVAL_END_UNKNOWN INT64_MAX // as the end of a removal; it is stored so
+// The offsets [from, to) are gone. The controller lists them (losses.h).
 void partition_report_removal_locked(struct partition *p, enum report_cause cause, log_offset from,
                                      log_offset to);
 // Only stores such a removal, ahead of the cut that makes it.

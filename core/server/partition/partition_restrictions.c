@@ -28,7 +28,7 @@ restriction_set partition_restrictions_locked(const struct partition *p)
         restriction_if(RESTRICTION_NOT_LEADER, p->state.role != REPLICA_LEADER) |
         restriction_if(RESTRICTION_OUT_OF_SYNC,
                        p->state.role != REPLICA_LEADER && !partition_state_in_isr(&p->state, p->state.self)) |
-        restriction_if(RESTRICTION_RESIGNED, p->resigned) |
+        restriction_if(RESTRICTION_RESIGNED, p->loss.has_resigned) |
         restriction_if(RESTRICTION_LOW_EPOCH, partition_epoch_is_low(p)) |
         restriction_if(RESTRICTION_TIER_RESYNC, p->tier_resyncing) |
         restriction_if(RESTRICTION_UNLOADABLE, p->load_error != KE_NONE && !plog_is_loaded(p->log));

@@ -21,7 +21,7 @@ static struct truncation_facts gather_facts(struct partition *p, const struct fo
                                  .in_isr = partition_state_in_isr(s, s->self),
                                  .start_is_unchecked = s->unchecked_start > 0,
                                  .is_compacted = p->rules->log->cleanup_compact,
-                                 .whole_since = p->loss.whole_since,
+                                 .whole_since = p->whole_since,
                                  .has_diverged = partition_has_diverged_locked(p),
                                  .divergence_is_listed = p->adoption.diverged_id != 0};
     if (a->step == FOLLOWER_TRUNCATE) {
@@ -73,7 +73,7 @@ static void report_truncation(struct partition *p, const struct follower_action 
     const struct truncation_facts before = {.log_start = cut->old_start,
                                             .high_watermark = cut->old_high_watermark,
                                             .is_compacted = p->rules->log->cleanup_compact,
-                                            .whole_since = p->loss.whole_since};
+                                            .whole_since = p->whole_since};
     bool committed = truncation_loses_committed(&before, a, s->log_end);
     const char *message = "truncated the log to match the leader";
     if (committed)
@@ -94,7 +94,7 @@ static void report_truncation(struct partition *p, const struct follower_action 
 static void report_resync(struct partition *p, const struct follower_action *a, struct partition_cut *cut,
                           log_offset former_end)
 {
-    partition_report_loss_locked(p, former_end);
+    partition_report_loss_locked(p, log_loss_shortened(former_end));
     cut->checkpoint = CUT_CHECKPOINT_NONE;
     if (p->env != NULL)
         log_warn(p->env->log, "replica", "copying the log again from the leader's log start",

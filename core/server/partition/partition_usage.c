@@ -134,7 +134,7 @@ bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partiti
             .bytes_in = meter->rate_in,
             .bytes_out = meter->rate_out,
             .moved = atomic_load(&meter->moved),
-            .damaged = p->damage.ranges > 0 || p->lost_end > 0};
+            .damaged = p->damage.ranges > 0 || partition_loss_is_short(&p->loss)};
     mutex_unlock(&p->lock);
     return found;
 }

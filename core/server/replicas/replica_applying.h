@@ -72,7 +72,7 @@ bool replica_holds_kept_log(const struct applying *a, const struct delta_partiti
 struct taken_log {
     struct partition_log *log; // NULL: it is missing, or cannot be opened now
     unsigned dir;              // where it is or may be; dirs_count: it is missing
-    log_offset former_end;     // as in log_dir_losses.h; 0: it is whole
+    struct log_loss loss;
 };
 struct taken_log replica_take_log(struct applying *a, const struct delta_partition *d, const char *topic,
                                   struct topic_rules *rules);

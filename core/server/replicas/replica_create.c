@@ -241,16 +241,16 @@ static bool has_lost_a_disk(const struct replica_manager *m)
     return false;
 }
 
-// At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. A
+// At startup: what the replica's log has lost (log_dir_losses.h). A
 // replaced directory that the image names does not count here. *cut_end becomes that of the stored log.
-static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
-                                struct uuid wanted, log_offset *cut_end)
+static struct log_loss loss_at_start(struct replica_manager *m, const struct delta_partition *d,
+                                     const char *name, struct uuid wanted, log_offset *cut_end)
 {
     // A new broker may be given replicas before it has seen any metadata, and its directories are blank.
     bool was_never_in_sync =
         d->after->partition_epoch == 0 && !partition_in_isr(d->after, m->env->settings->id);
     if (m->seen_image || was_never_in_sync) {
-        return 0;
+        return log_loss_none();
     }
     char key[300];
     (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
@@ -273,42 +273,42 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
     }
     // The controller never learned where this log was. It deals with such replicas unless they are alone.
     if (own == NULL && uuid_is_reserved(wanted) && d->after->replicas_count == 1 && has_lost_a_disk(m)) {
-        return LOG_LOST_WHOLE;
+        return log_loss_whole();
     }
     if (recreated || dir == m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
-        return 0;
+        return log_loss_none();
     }
     return unidentified || log_dir_is_blank(m->dirs[dir].dir)
-               ? LOG_LOST_WHOLE
+               ? log_loss_whole()
                : log_dir_loss(m->dirs[dir].dir, name, d->index);
 }
 
-static void report_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
+static void report_loss(struct replica_manager *m, struct partition *p, struct log_loss loss)
 {
-    if (former_end == LOG_LOST_WHOLE) {
+    if (loss.kind == LOG_LOSS_WHOLE) {
         log_warn(m->env->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
                  plog_topic(p->log), p->index);
-    } else if (p->state.log_end >= former_end) {
+    } else if (p->state.log_end >= loss.former_end) {
         log_warn(m->env->log, "log", "log was about to be copied again, and counts as out of sync",
                  "log=%s-%d", plog_topic(p->log), p->index);
     } else {
         log_warn(m->env->log, "log", "log is shorter than it was and will be copied from the leader",
                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
-                 (long long)p->state.log_end, (long long)former_end);
+                 (long long)p->state.log_end, (long long)loss.former_end);
     }
-    partition_report_loss_locked(p, former_end);
+    partition_report_loss_locked(p, loss);
 }
 
-static void report_only_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
+static void report_only_loss(struct replica_manager *m, struct partition *p, struct log_loss loss)
 {
     log_error(m->env->log, "log", "the only replica has lost records, and will give out their offsets again",
               "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
-              (long long)p->state.log_end, former_end == LOG_LOST_WHOLE ? -1 : (long long)former_end);
-    partition_report_only_loss_locked(p, former_end);
+              (long long)p->state.log_end, loss.kind == LOG_LOSS_WHOLE ? -1 : (long long)loss.former_end);
+    partition_report_only_loss_locked(p, loss);
 }
 
 // Reports what a replica's log has lost before this start, as loss_at_start has found it. With the lock.
-static void report_at_start(struct replica_manager *m, struct partition *p, bool alone, log_offset former_end,
+static void report_at_start(struct replica_manager *m, struct partition *p, bool alone, struct log_loss loss,
                             log_offset cut_end)
 {
     const struct partition_log *log = p->log;
@@ -321,12 +321,12 @@ static void report_at_start(struct replica_manager *m, struct partition *p, bool
                   "log=%s-%d from=%lld to=%lld", plog_topic(log), p->index, (long long)from, (long long)end);
         partition_report_removal_locked(p, REPORT_MISSING, from,
                                         end); // other records have taken their offsets
-    } else if (alone && former_end == 0 && cut_end > 0 && log_synced_has_valid_flag(log)) {
-        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(log), LOG_LOST_WHOLE);
-    } else if (alone && (former_end > 0 || cut_end > 0)) {
-        report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
-    } else if (former_end > 0) {
-        report_loss(m, p, former_end);
+    } else if (alone && loss.kind == LOG_LOSS_NONE && cut_end > 0 && log_synced_has_valid_flag(log)) {
+        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(log), REMOVAL_END_UNKNOWN);
+    } else if (alone && (loss.kind != LOG_LOSS_NONE || cut_end > 0)) {
+        report_only_loss(m, p, log_loss_merge(loss, log_loss_shortened(cut_end)));
+    } else if (loss.kind != LOG_LOSS_NONE) {
+        report_loss(m, p, loss);
     }
 }
 
@@ -363,7 +363,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     bool withheld = is_withheld(m, name, d->index);
     bool alone = d->after->replicas_count == 1;
     log_offset cut_end = 0;
-    log_offset former_end = withheld ? 0 : loss_at_start(m, d, name, wanted, &cut_end);
+    struct log_loss loss = withheld ? log_loss_none() : loss_at_start(m, d, name, wanted, &cut_end);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     unsigned dir = log == NULL ? m->dirs_count : replica_find_dir(m, log_dir_id(plog_dir(log)));
     bool is_holder = !withheld && replica_holds_kept_log(a, d);
@@ -371,9 +371,9 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
         struct taken_log taken = replica_take_log(a, d, name, rules);
         log = taken.log;
         dir = taken.dir;
-        former_end = taken.former_end;
-    } else if (is_holder && former_end == 0) { // the last process has taken it
-        former_end = log_dir_loss(plog_dir(log), name, d->index);
+        loss = taken.loss;
+    } else if (is_holder && loss.kind == LOG_LOSS_NONE) { // the last process has taken it
+        loss = log_dir_loss(plog_dir(log), name, d->index);
     }
     bool starts_empty = dir == m->dirs_count;
     bool by_room = broker_list_has(PARTITION_LIST(d->after, adding), m->env->settings->id);
@@ -392,8 +392,8 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
                       "the replica's log directory is missing; it starts empty, and its records are lost "
                       "unless another replica has them",
                       "log=%s-%d directory.id=%s", name, d->index, text);
-            former_end =
-                alone ? LOG_LOST_WHOLE : 0; // of others, the directory assignment tells the controller
+            loss = alone ? log_loss_whole()
+                         : log_loss_none(); // of others, the directory assignment tells the controller
         }
     }
     mem_free(name);
@@ -413,8 +413,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     struct remote_head head;
     mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
-    p->loss.former_end = cut_end; // for an election that compares logs
-    p->loss.inexact_end = former_end;
+    partition_loss_init_locked(p, loss, cut_end);
     partition_note_epochs_locked(p, !m->seen_image && accepts_older_metadata(m), alone);
     partition_note_adoption_locked(p);
     mutex_unlock(&p->lock);
@@ -425,10 +424,11 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     MUST(old == NULL);
     mutex_unlock(&m->lock);
     mutex_lock(&p->lock);
-    if (p->log != NULL && is_holder && alone && former_end == kept_log_doubt(plog_end_offset(p->log))) {
-        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(p->log), LOG_LOST_WHOLE);
+    if (p->log != NULL && is_holder && alone &&
+        kept_log_classify_loss(loss, plog_end_offset(p->log)).kind == LOG_LOSS_POSSIBLE) {
+        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(p->log), REMOVAL_END_UNKNOWN);
     } else if (p->log != NULL) {
-        report_at_start(m, p, alone, former_end, cut_end);
+        report_at_start(m, p, alone, loss, cut_end);
     }
     mutex_unlock(&p->lock);
     return p;

@@ -70,12 +70,12 @@ static struct log_dir *retire(struct replica_manager *m, const struct retirement
     partition_end_waits_locked(p, partition_check_locked(p, -1, WORK_USE), &wl);
     int64_t delay_ms = p->rules->log->file_delete_delay_ms;
     bool may_be_kept = partition_is_settled(p);
-    log_offset watermark = p->state.high_watermark, lost_end = p->loss.unrefilled ? p->loss.former_end : 0;
-    lost_end = p->lost_end > lost_end ? p->lost_end : lost_end;
+    log_offset watermark = p->state.high_watermark;
+    struct log_loss loss = p->loss.state != LOST_LOG_NONE ? p->loss.last : log_loss_none();
     mutex_unlock(&p->lock);
     if (log != NULL) {
         (void)atomic_fetch_sub(&replica_dir_of(m->env, dir)->partitions, 1);
-        if (!may_be_kept || !replica_keep_log(m, r->keeping, log, watermark, lost_end))
+        if (!may_be_kept || !replica_keep_log(m, r->keeping, log, watermark, loss))
             delete_log(m, r, log, delay_ms);
     }
     mutex_unlock(&p->io_lock);

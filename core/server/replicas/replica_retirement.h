@@ -13,6 +13,7 @@
 #ifndef KRAFT_SERVER_REPLICAS_REPLICA_RETIREMENT_H
 #define KRAFT_SERVER_REPLICAS_REPLICA_RETIREMENT_H
 
+#include "core/base/log_loss.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/undo/kept_log.h"
 
@@ -49,9 +50,9 @@ bool replica_is_retiring(struct replica_manager *m, struct slice topic, partitio
 log_offset
 replica_retired_up_to(struct replica_manager *m); // no log of an event up to it waits; may be INT64_MAX
 
-// replica_undo.c: keeps the log, and frees it. `lost_end` is the former end of a loss; 0 none. False: it is
+// replica_undo.c: keeps the log, and frees it. False: it is
 // not kept, and still the caller's.
 bool replica_keep_log(struct replica_manager *m, struct keeping keeping, struct partition_log *log,
-                      log_offset watermark, log_offset lost_end);
+                      log_offset watermark, struct log_loss loss);
 
 #endif

@@ -100,7 +100,7 @@ static void resign_locked(struct repair_attempt *a)
     if (damage_may_log(p->env))
         log_warn(p->env->log, "repair", "handing over the leadership of a damaged log",
                  "log=%s-%d successor=eligible", plog_topic(p->log), p->index);
-    partition_report_loss_locked(p, p->state.log_end);
+    partition_report_loss_locked(p, log_loss_shortened(p->state.log_end));
 }
 
 static struct repair_command finish(struct repair_attempt *a)

@@ -309,7 +309,7 @@ static void cut_cb(struct node_task *t)
         due = partition_check_locked(p, c->where.epoch, WORK_USE) == KE_NONE &&
               p->state.high_watermark <= c->action.offset;
         if (due)
-            partition_report_loss_locked(p, p->state.log_end);
+            partition_report_loss_locked(p, log_loss_shortened(p->state.log_end));
         mutex_unlock(&p->lock);
     }
     if (due) {

@@ -137,7 +137,7 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
         same_log = r->start < r->log_end && (copy.state.cut_epoch < 0 || r->log_end <= copy.state.cut_offset);
     if (m->sim->mirror && generation != r->generation && !image_topic(sim_committed(m->sim), p->topic_id))
         same_log = false; // the cut may have gone with its deleted topic
-    if (p->report.states[REPORT_COPY] != REPORT_NONE || p->resigned)
+    if (p->report.states[REPORT_COPY] != REPORT_NONE || p->loss.has_resigned)
         same_log = false; // it serves nothing until its copy is decided, or its damage is cut off
     if (r->life == n->life && same_log &&
         (s->high_watermark < r->high_watermark || s->log_end < r->log_end || s->log_start < r->start ||

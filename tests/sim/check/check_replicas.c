@@ -33,7 +33,7 @@ static void note(void *state, const struct sim_note *n)
         const struct partition *r = sim_node_replica(sim_broker(s, id), n->topic_id, n->partition);
         // An idle log joins the ISR unread. Once it has found a loss, it refuses to lead until it is
         // refilled.
-        bool resigns = r && (partition_must_report(r, REPORT_LOSS) || r->loss.unrefilled);
+        bool resigns = r && (partition_must_report(r, REPORT_LOSS) || partition_loss_is_unrefilled(&r->loss));
         if (r && !resigns && replica_set_must_hold(&p->replicas, id) &&
             plog_end_offset(r->log) < n->offset + n->count)
             sim_fail(s, REPLICATED,

@@ -27,7 +27,9 @@ static void keep(struct store *s, log_offset event, int batches, log_offset form
     store_fill(s, log, batches, 1);
     assert_int_equal(plog_advance_start(log, batches > 0 ? START : 0, NULL), 0);
     struct kept_log_name name = name_of(s, event);
-    assert_int_equal(kept_log_retire(log, &name, batches > 0 ? WATERMARK : 0, former_end, PROCESS, NULL), 0);
+    assert_int_equal(
+        kept_log_retire(log, &name, batches > 0 ? WATERMARK : 0, log_loss_decode(former_end), PROCESS, NULL),
+        0);
     assert_int_equal(log_dir_sync_retired(s->dir, NULL), 0);
 }
 
@@ -43,7 +45,9 @@ static int take(struct store *s, uint64_t process, struct partition_log **log, l
 {
     struct kept_log_name name = name_of(s, EVENT);
     struct plog_open_args args = {.topic = "u", .topic_id = NEW_ID, .config = log_config_new(&s->config)};
-    int rc = kept_log_take(s->dir, &name, &args, process, log, former_end, NULL);
+    struct log_loss loss = log_loss_none();
+    int rc = kept_log_take(s->dir, &name, &args, process, log, &loss, NULL);
+    *former_end = log_loss_encode(loss);
     log_config_unref(args.config);
     return rc;
 }
@@ -107,7 +111,7 @@ static void a_log_is_whole_or_says_that_it_is_not_after_a_power_failure(void **s
             assert_int_equal(former_end, 0);
             expect_whole(log);
         }
-        assert_int_equal(log_dir_loss(s.dir, "u", 0) > 0, former_end > 0);
+        assert_int_equal(log_dir_loss(s.dir, "u", 0).kind != LOG_LOSS_NONE, former_end > 0);
         whole += former_end == 0;
         short_ones += plog_end_offset(log) < END;
         plog_drop(log);

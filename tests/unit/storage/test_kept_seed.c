@@ -67,11 +67,10 @@ static void expect_records(struct scene *s, const char *expected, unsigned abort
     store_open_dir(&s->store);
     struct plog_open_args args = {
         .topic = "u", .topic_id = {{9}}, .config = log_config_new(&s->store.config)};
-    log_offset former_end = -1;
-    assert_int_equal(kept_log_take(s->store.dir, &s->name, &args, NEXT_PROCESS, &s->log, &former_end, NULL),
-                     0);
+    struct log_loss loss = log_loss_whole();
+    assert_int_equal(kept_log_take(s->store.dir, &s->name, &args, NEXT_PROCESS, &s->log, &loss, NULL), 0);
     log_config_unref(args.config);
-    assert_int_equal(former_end, 0);
+    assert_int_equal(loss.kind, LOG_LOSS_NONE);
     size_t len = 0;
     uint8_t *bytes = store_read_all(s->log, plog_start_offset(s->log), &len);
     struct strbuf found = {0};

@@ -127,7 +127,7 @@ static void what_was_not_flushed_still_ends_at_a_bad_batch(void **state)
     store_fill(&s, t, 5, 1);
     restart(KILL, 6);
     assert_int_equal(plog_end_offset(t), 6);
-    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+    assert_int_equal(log_loss_encode(log_dir_loss(s.dir, "t", 0)), 0);
 }
 
 static void a_synced_end_that_is_destroyed_is_a_loss_until_that_is_cleared(void **state)
@@ -135,10 +135,10 @@ static void a_synced_end_that_is_destroyed_is_a_loss_until_that_is_cleared(void 
     append_and_flush(5); // `checksums` lists this end only, so nothing bounds damage behind it
     append_and_flush(5);
     restart(KILL, 9);
-    assert_int_equal(log_dir_loss(s.dir, "t", 0), 10);
+    assert_int_equal(log_loss_encode(log_dir_loss(s.dir, "t", 0)), 10);
     set_flush_messages(1);
     restart(KILL, -1);
-    assert_int_equal(log_dir_loss(s.dir, "t", 0), 10);
+    assert_int_equal(log_loss_encode(log_dir_loss(s.dir, "t", 0)), 10);
 }
 
 static void a_damaged_note_says_nothing(void **state)
@@ -148,7 +148,7 @@ static void a_damaged_note_says_nothing(void **state)
     assert_int_equal(vfs_faulty_corrupt(s.disk, "/data/" LOG_SYNCED_NAME, 32 + 20, 1), 0); // its offset
     restart(POWER_CUT, -1);
     assert_int_equal(plog_end_offset(t), 10);
-    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+    assert_int_equal(log_loss_encode(log_dir_loss(s.dir, "t", 0)), 0);
 }
 
 static void a_truncation_is_no_loss(void **state)
@@ -156,7 +156,7 @@ static void a_truncation_is_no_loss(void **state)
     append_and_flush(10);
     assert_int_equal(plog_truncate_to(t, 5, NULL), 0);
     restart(KILL, -1);
-    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+    assert_int_equal(log_loss_encode(log_dir_loss(s.dir, "t", 0)), 0);
 }
 
 static void the_disk_has_the_lower_note_before_a_truncated_log_grows(void **state)
@@ -177,7 +177,7 @@ static void a_new_log_does_not_inherit_the_note_of_a_deleted_one(void **state)
     t = store_create(&s, "t");
     append_and_flush(2);
     restart(POWER_CUT, -1);
-    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+    assert_int_equal(log_loss_encode(log_dir_loss(s.dir, "t", 0)), 0);
 }
 
 // ---- promises ---------------------------------------------------------------------------------------------

@@ -49,7 +49,8 @@ static int check_locked(const struct attempt *a)
 {
     MUST_HOLD(&a->p->lock);
     const struct partition *p = a->p;
-    if (p->deleted || p->log == NULL || p->resigned || !plog_is_loaded(p->log) || p->state.epoch != a->epoch)
+    if (p->deleted || p->log == NULL || p->loss.has_resigned || !plog_is_loaded(p->log) ||
+        p->state.epoch != a->epoch)
         return err_set(a->why, ERR_AGAIN, "the replica is not ready");
     const struct remote_head *head = &p->tier->head;
     if (head->branch != a->head.branch || head->start > a->head.end)

@@ -46,12 +46,13 @@ static bool find_deletion(const struct applying *a, struct uuid topic, struct ev
     return found != 0 && event_find(a->image, (log_offset)found - 1, out);
 }
 
-// The controller has named the holders as of their registrations at the deletion. It has not learned of a
-// crash since, so a log that a later process cannot vouch for is in doubt.
-static log_offset former_end_of(const struct log_dir *dir, broker_epoch epoch, log_offset end,
-                                log_offset lost_end)
+// The controller has named the holders as of their registrations at the deletion, and has not learned of a
+// crash since. So unless the directory provably has all that this registration wrote, a loss is possible.
+static struct log_loss loss_to_keep(const struct log_dir *dir, broker_epoch epoch, log_offset end,
+                                    struct log_loss known)
 {
-    return lost_end > 0 || kept_log_dir_has_writes_of(dir, epoch) ? lost_end : kept_log_doubt(end);
+    return known.kind != LOG_LOSS_NONE || kept_log_dir_has_writes_of(dir, epoch) ? known
+                                                                                 : log_loss_possible(end);
 }
 
 struct keeping replica_keeping_of(const struct applying *a, struct uuid topic, partition_id index)
@@ -66,18 +67,18 @@ struct keeping replica_keeping_of(const struct applying *a, struct uuid topic, p
 }
 
 bool replica_keep_log(struct replica_manager *m, struct keeping keeping, struct partition_log *log,
-                      log_offset watermark, log_offset lost_end)
+                      log_offset watermark, struct log_loss loss)
 {
-    if (lost_end == LOG_LOST_WHOLE || keeping.event < 0)
+    if (loss.kind == LOG_LOSS_WHOLE || keeping.event < 0)
         return false;
     char text[KEPT_TOPIC_BYTES];
     (void)snprintf(text, sizeof text, "%s", plog_topic(log));
     struct kept_log_name name = {keeping.event, plog_topic_id(log), text, plog_partition(log)};
     if (kept_log_exists(plog_dir(log), &name)) // the journal has replayed a part of it after a crash
         return false;
-    log_offset former_end = former_end_of(plog_dir(log), keeping.epoch, plog_end_offset(log), lost_end);
+    loss = loss_to_keep(plog_dir(log), keeping.epoch, plog_end_offset(log), loss);
     struct errmsg why = {""};
-    if (kept_log_retire(log, &name, watermark, former_end, replica_kept_process(m), &why) != 0)
+    if (kept_log_retire(log, &name, watermark, loss, replica_kept_process(m), &why) != 0)
         log_warn(m->env->log, "log", "log could not be kept for an undo", "log=%s-%d reason=%s", text,
                  name.partition, why.text);
     return true;
@@ -95,7 +96,7 @@ static bool has_lost(const struct replica_manager *m, const struct kept_log_name
 {
     for (unsigned i = 0; i < m->dirs_count; i++)
         if (!replica_manager_dir_is_online(m, i) || log_dir_is_blank(m->dirs[i].dir) ||
-            log_dir_loss(m->dirs[i].dir, name->topic, name->partition) > 0)
+            log_dir_loss(m->dirs[i].dir, name->topic, name->partition).kind != LOG_LOSS_NONE)
             return true;
     return false;
 }
@@ -129,7 +130,7 @@ static void keep_empty_logs(struct applying *a, const struct event *e, bool has_
     for (; name.partition < count; name.partition++)
         if (is_kept(m, &name))
             return;
-    struct kept_log_offsets empty = {.former_end = former_end_of(dir, keeper.epoch, 0, 0)};
+    struct kept_log_offsets empty = {.loss = loss_to_keep(dir, keeper.epoch, 0, log_loss_none())};
     for (name.partition = 0; name.partition < count; name.partition++)
         if (broker_list_has(kept[name.partition].holders, m->env->settings->id) && !is_stored(m, &name) &&
             !has_lost(m, &name))
@@ -144,12 +145,13 @@ static void retire_stored(struct applying *a, struct stored_log *s)
     char topic[KEPT_TOPIC_BYTES], hex[33];
     (void)snprintf(topic, sizeof topic, "%s", plog_topic(s->log));
     partition_id index = plog_partition(s->log);
-    log_offset lost_end = log_dir_loss(dir, topic, index), cut_end = journal_replay_missed_end(s->log);
+    struct log_loss loss = log_dir_loss(dir, topic, index);
+    loss = log_loss_merge(loss, log_loss_shortened(journal_replay_missed_end(s->log)));
     log_dir_clear_loss(dir, topic, index);
     replica_removed_keep_stored(m->env, s->log);
     (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
     if (!replica_keep_log(m, replica_keeping_of(a, plog_topic_id(s->log), index), s->log,
-                          plog_high_watermark(s->log), lost_end > cut_end ? lost_end : cut_end)) {
+                          plog_high_watermark(s->log), loss)) {
         int64_t bytes = (int64_t)plog_size(s->log);
         replica_random_hex(m, hex);
         (void)plog_delete_unsynced(s->log, hex, NULL); // a failure takes the directory offline
@@ -301,7 +303,7 @@ struct taken_log replica_take_log(struct applying *a, const struct delta_partiti
                                   struct topic_rules *rules)
 {
     struct replica_manager *m = a->m;
-    struct taken_log taken = {.dir = m->dirs_count, .former_end = LOG_LOST_WHOLE};
+    struct taken_log taken = {.dir = m->dirs_count, .loss = log_loss_whole()};
     struct event e;
     if (!find_undo(a, d, &e))
         return taken;
@@ -322,7 +324,7 @@ struct taken_log replica_take_log(struct applying *a, const struct delta_partiti
         struct errmsg why = {""};
         uint64_t process = replica_kept_process(m);
         step_begin(a, m->dirs[i].dir);
-        int err = kept_log_take(m->dirs[i].dir, &name, &args, process, &taken.log, &taken.former_end, &why);
+        int err = kept_log_take(m->dirs[i].dir, &name, &args, process, &taken.log, &taken.loss, &why);
         bool is_still_kept =
             err != 0 && replica_manager_dir_is_online(m, i) && kept_log_exists(m->dirs[i].dir, &name);
         if (!step_end(a) && err == 0)

@@ -323,7 +323,7 @@ static void a_second_loss_does_not_lower_the_end_that_a_leader_must_reach(void *
     answer(2, (struct log){.end = 10});
     answer(3, (struct log){.end = 100});
     assert_int_equal(leader(), 3);
-    assert_int_equal(lost_log_former_end(k->img, image_topic(k->img, topic()), 0, 2), 0);
+    assert_int_equal(lost_log_reported(k->img, image_topic(k->img, topic()), 0, 2).kind, LOG_LOSS_NONE);
 }
 
 static void a_repeated_report_does_not_hit_a_replica_that_has_rejoined(void **state)

@@ -128,8 +128,8 @@ static void write_marks(const struct metadata *m, struct record_list *records)
         if (n->mark != LOG_MARK_NONE)
             log_mark_set(records, topic, 0, id, n->mark, IMAGE_LEADER_EPOCH);
         if (n->former_end != 0)
-            lost_log_set_former_end(records, topic, 0, id, former_end_offset(n->former_end),
-                                    IMAGE_LEADER_EPOCH);
+            lost_log_set_reported(records, topic, 0, id, log_loss_decode(former_end_offset(n->former_end)),
+                                  IMAGE_LEADER_EPOCH);
         if (set_has(m->unconfirmed, id))
             log_mark_unconfirmed(records, topic, 0, id, true);
     }
@@ -155,7 +155,7 @@ struct log_answer real_image_answer(broker_id id, struct answer a, const uint8_t
                              .registration = is_stale ? broker_epoch_before(id) : broker_epoch_now(id),
                              .end = a.log.end,
                              .high_watermark = a.high_watermark,
-                             .former_end = former_end_offset(a.former_end)};
+                             .loss = log_loss_decode(former_end_offset(a.former_end))};
     for (int offset = a.log.end - 1; offset >= 0; offset--) {
         leader_epoch epoch = record_epochs[a.log.records[offset]];
         if (out.epochs_count == 0 || out.epochs[out.epochs_count - 1].epoch != epoch)
@@ -178,7 +178,7 @@ static struct answer read_answer(const struct log_answer *a, const struct image_
     return (struct answer){.source = a->registration == broker->epoch ? ANSWER_OF_THIS_PROCESS
                                                                       : ANSWER_OF_EARLIER_PROCESS,
                            .high_watermark = (uint8_t)a->high_watermark,
-                           .former_end = read_former_end(a->former_end)};
+                           .former_end = read_former_end(log_loss_encode(a->loss))};
 }
 
 struct metadata real_image_read(const struct controller *c)
@@ -211,7 +211,7 @@ struct metadata real_image_read(const struct controller *c)
             m.unconfirmed |= set_of(id);
         m.notes[id] = (struct replica_notes){
             .mark = (uint8_t)log_mark_of(image, t, 0, id),
-            .former_end = read_former_end(lost_log_former_end(image, t, 0, id)),
+            .former_end = read_former_end(log_loss_encode(lost_log_reported(image, t, 0, id))),
             .answer = read_answer(survey ? log_survey_answer(survey, id) : NULL, broker)};
     }
     if (bound.planned && m.leader != NOBODY) {

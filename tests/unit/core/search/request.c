@@ -62,12 +62,12 @@ static void report_logs(struct controller *c, const struct request *r, struct re
                                              .leader_epoch = IMAGE_LEADER_EPOCH,
                                              .end_offset = a.end,
                                              .high_watermark = a.high_watermark,
-                                             .former_end = a.former_end,
+                                             .former_end = log_loss_encode(a.loss),
                                              .epochs = epochs,
                                              .epochs_count = a.epochs_count};
     struct kp_report_logs_request_loss loss = {.topic_id = real_image_topic_id(),
                                                .partition_epoch = IMAGE_PARTITION_EPOCH,
-                                               .former_end = a.former_end};
+                                               .former_end = log_loss_encode(a.loss)};
     struct kp_report_logs_request in = {.broker_id = r->broker,
                                         .broker_epoch = broker_epoch_now(r->broker),
                                         .logs = &log,

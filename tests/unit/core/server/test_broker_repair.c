@@ -385,7 +385,7 @@ static void a_compacted_log_is_kept_if_the_leaders_is_damaged_too(void **state)
 static bool truncation_is_reported(leader_epoch whole_since, log_offset leader_end)
 {
     (void)copy_batch(BATCHES, 1);
-    partition()->loss.whole_since = whole_since;
+    partition()->whole_since = whole_since;
     struct follower_position at = {.epoch = 1, .log_end = BATCHES + 1, .last_epoch = 1};
     struct follower_action cut = {.step = FOLLOWER_TRUNCATE, .epoch = 0, .offset = leader_end};
     struct wake_list wl = {.count = 0};

@@ -171,7 +171,7 @@ static void the_answer_to_a_truncation_leaves_a_loss_stored(void **state)
     truncate_to(BATCHES);
     assert_sends(REPORT_NONE, REPORT_TRUNCATED, BATCHES, BATCHES + 2);
     mutex_lock(&partition()->lock);
-    partition_report_loss_locked(partition(), BATCHES);
+    partition_report_loss_locked(partition(), log_loss_shortened(BATCHES));
     mutex_unlock(&partition()->lock);
     assert_sends(REPORT_TAKEN, REPORT_LOSS, 0, 0);
     fixture_restart(&f, true);
