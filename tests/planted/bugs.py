@@ -227,11 +227,11 @@ BUGS = [
         'return false && s->partition_epoch', BROKER_LEADER),
     Bug('elected-short-log-serves', 'core/server/partition/partition_loss.c', 'if (partition_loss_is_due_locked(p)) { l->has_resigned = true;',
         'if (partition_loss_is_due_locked(p)) {', 'tests/unit/core/server/test_server broker_dir_reports'),
-    Bug('start-hides-a-loss', 'core/server/replicas/replica_create.c', 'report_loss(m, p, loss);', '', BROKER_REPORTS),
-    Bug('only-replica-hides-a-loss', 'core/server/replicas/replica_create.c', 'report_only_loss(m, p, log_loss_merge(loss, log_loss_shortened(cut_end)));',
-        '',
+    Bug('start-hides-a-loss', 'core/server/replicas/replica_start_loss.c', 'report_loss(m, p, found.loss);', '', BROKER_REPORTS),
+    Bug('only-replica-hides-a-loss', 'core/server/replicas/replica_start_loss.c',
+        'report_only_loss(m, p, log_loss_merge(found.loss, log_loss_shortened(found.cut_end)));', '',
         'tests/sim/runner/sim_run --quiet --jobs 1 --break --faults-ms 10000 --fault damage,wipe --seeds 40'),
-    Bug('log-of-an-older-topic-is-claimed', 'core/server/replicas/replica_create.c', 'if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)',
+    Bug('log-of-an-older-topic-is-claimed', 'core/server/replicas/replica_stored.c', 'if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)',
         'if (!unknown && (plog_set_topic_id(s->log, topic, &why), true))', 'tests/unit/core/server/test_server broker_partitions'),
 
     # Damage

@@ -49,8 +49,32 @@ void replica_dismiss_all(struct applying *a);
 // With `why`, which is the line to log, the replica's log is only set aside.
 void replica_dismiss(struct applying *a, const struct delta_partition *d, const char *why);
 
-// replica_create.c
+// In the next three files, `name` is the topic's and `wanted` is the log directory that the image names.
+// replica_dir_choice.c
 unsigned replica_find_dir(const struct replica_manager *m, struct uuid id); // dirs_count: none
+// The result may be offline, or dirs_count if no directory is online.
+unsigned replica_choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted);
+
+// replica_stored.c
+// Takes the replica's log from those that the start has found. NULL: there is none.
+struct partition_log *replica_claim_stored(struct replica_manager *m, const struct delta_partition *d,
+                                           const char *name, struct uuid wanted, struct topic_rules *rules);
+bool replica_accepts_older_metadata(const struct replica_manager *m);
+
+// replica_start_loss.c
+struct start_loss {
+    struct log_loss loss; // of records that the log is known to have had
+    log_offset cut_end;   // of intact batches that recovery or the journal could not leave in it; 0 none
+    bool is_of_kept_log;  // an undo has brought the log back
+};
+// Call it before the log is claimed. Finds nothing after the first image, or for a directory that is missing.
+struct start_loss replica_find_start_loss(struct replica_manager *m, const struct delta_partition *d,
+                                          const char *name, struct uuid wanted);
+// The partition has a log. `is_alone`: it has no other replica.
+void replica_report_start_loss_locked(struct replica_manager *m, struct partition *p, bool is_alone,
+                                      struct start_loss found);
+
+// replica_create.c
 // Puts the partition into the table. NULL: the walk was abandoned.
 struct partition *replica_create(struct applying *a, const struct delta_partition *d,
                                  struct topic_rules *rules);

@@ -145,7 +145,7 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
 void replica_read_settings(struct replica_manager *m, const struct image *image);
 // replica_apply.c
 void replica_notify(struct replica_manager *m, const struct role_change *change);
-// replica_create.c
+// replica_stored.c
 void replica_random_hex(struct replica_manager *m, char out[33]); // for the name of a retired directory
 void replica_retire_strays(struct replica_manager *m);
 
