@@ -75,12 +75,6 @@ static void drop_stray_snapshots(struct partition_log *log)
     }
 }
 
-// Whether recovery has left the directory as it found it. `names`: names_changed before it began.
-static bool is_untouched(const struct partition_log *log, uint32_t names)
-{
-    return !log->no_producers && !log->dir->had_failed_sync && log->loaded->names_changed == names;
-}
-
 // What an unfinished truncation removed must not come back between this log's end and what is appended to it.
 // Unless recovery has changed the directory itself, the sync can wait for that append or a flush. A log
 // without segments is never flushed.
@@ -151,99 +145,202 @@ static int complete_epochs(struct partition_log *log, bool clean, struct errmsg 
     return plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
 }
 
-int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
-                     struct plog_recovery *report, struct errmsg *msg)
-{
+// ---- the steps of a load ----
+struct load {
+    struct partition_log *log;
+    bool clean;              // the log was closed in order
+    log_offset intact_below; // the log must reach this offset without a cut; -1 none
+    unsigned *found;         // enum log_finding
+    struct plog_recovery *report;
     char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    struct log_files files;
-    int rc = log_files_list(log_dir_fs(log->dir), dir, &files, msg);
-    if (rc)
-        return rc;
-    for (enum small_file_kind kind = 0; kind < SMALL_FILES && !clean; kind++)
+
+    // What the directory held.
+    bool had_damage;     // a list of damaged ranges
+    bool was_unsettled;  // traces of segments that were being removed on purpose
+    bool is_plain_crash; // none of those, and no unfinished work, after a stop that was not clean
+    uint32_t names;      // names_changed before recovery
+};
+
+// Whether recovery has left the directory as it found it, so that its syncs can wait for the next flush.
+static bool is_untouched(const struct load *o)
+{
+    const struct partition_log *log = o->log;
+    return o->is_plain_crash && !log->no_producers && !log->dir->had_failed_sync &&
+           log->loaded->names_changed == o->names;
+}
+
+// After a crash of the process, the files that can be read may still be in the page cache only.
+static void assume_unsynced(struct partition_log *log)
+{
+    for (enum small_file_kind kind = 0; kind < SMALL_FILES; kind++)
         plog__note_written(log->loaded, kind);
-    if (!clean && log->metadata == METADATA_SYNCED)
+    if (log->metadata == METADATA_SYNCED)
         log->metadata = METADATA_UNSYNCED;
-    log->loaded->names_changed += files.changed || !clean; // names that are there need not be on the disk
-    uint32_t names = log->loaded->names_changed;
-    bool plain = !clean && !files.changed && !files.has_damage && files.retired < 0;
-    rc = add_segments(log, &files, clean, report, msg);
-    if (rc == 0)
-        rc = compare_files(log, &files, clean, found, msg);
+}
+
+static int read_directory(struct load *o, struct errmsg *msg)
+{
+    struct partition_log *log = o->log;
     struct log_loaded *l = log->loaded;
+    struct log_files files;
+    int rc = log_files_list(log_dir_fs(log->dir), o->dir, &files, msg);
+    if (rc)
+        return rc;
+    if (!o->clean)
+        assume_unsynced(log);
+    l->names_changed += files.changed || !o->clean; // names that are there need not be on the disk
+    o->names = l->names_changed;
+    o->had_damage = files.has_damage;
+    o->was_unsettled = files.retired >= 0;
+    o->is_plain_crash = !o->clean && !files.changed && !o->had_damage && !o->was_unsettled;
+    rc = add_segments(log, &files, o->clean, o->report, msg);
+    if (rc == 0)
+        rc = compare_files(log, &files, o->clean, o->found, msg);
     l->history_below = 0;
-    bool had_damage = files.has_damage, unsettled = files.retired >= 0;
     if (rc == 0)
-        rc = plog__holes_load(log, &files, clean, msg);
+        rc = plog__holes_load(log, &files, o->clean, msg);
     log_files_fini(&files);
-    if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
+    if (rc)
+        return rc;
+    if (l->count && l->segments[0]->base > plog__load(&log->start))
         plog__store(&log->start, l->segments[0]->base);
-    if (rc == 0)
-        rc = plog__load_epochs(log, msg);
-    if (rc)
-        return rc;
-    if (clean) {
-        struct errmsg why;
-        rc = load_tail(log, plog__load(&log->end), &why);
-        if (rc == 0 && plog__load(&log->end) < intact_below)
-            rc = ERR_CORRUPT;
-        if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) { // was changed while nobody ran: as after a crash
-            txn_index_fini(&l->aborted);
-            rc = plog__recover(log, intact_below, report, msg);
-        } else if (rc) {
-            rc = err_set(msg, rc, "%s", why.text);
-        }
-    } else {
-        rc = plog__recover(log, intact_below, report, msg);
-    }
-    if (rc == 0 && !clean)
-        rc = sync_or_postpone(log, dir, plain && l->count && is_untouched(log, names), msg);
-    if (rc)
-        return rc;
+    return plog__load_epochs(log, msg);
+}
+
+// A tail that does not fit was changed while nobody ran, so the log is then read as after a crash.
+static int find_end_after_stop(struct load *o, struct errmsg *msg)
+{
+    struct partition_log *log = o->log;
+    struct errmsg why;
+    int rc = load_tail(log, plog__load(&log->end), &why);
+    if (rc == 0 && plog__load(&log->end) < o->intact_below)
+        rc = ERR_CORRUPT;
+    if (rc != ERR_CORRUPT && rc != ERR_NOTFOUND)
+        return rc ? err_set(msg, rc, "%s", why.text) : 0;
+    txn_index_fini(&log->loaded->aborted);
+    return plog__recover(log, o->intact_below, o->report, msg);
+}
+
+static int find_end_after_crash(struct load *o, struct errmsg *msg)
+{
+    int rc = plog__recover(o->log, o->intact_below, o->report, msg);
+    return rc ? rc : sync_or_postpone(o->log, o->dir, o->log->loaded->count && is_untouched(o), msg);
+}
+
+// The checkpoints may be older or newer than the files. A recovery point above the end would let the next
+// recovery skip batches that were never synced, so it falls to the end.
+static int settle_offsets(struct load *o, struct errmsg *msg)
+{
+    struct partition_log *log = o->log;
+    struct log_loaded *l = log->loaded;
     log->size = 0;
     for (unsigned i = 0; i < l->count; i++)
         log->size += l->segments[i]->size;
     restore_start(log);
-    log_offset end = plog__load(&log->end), start = plog__load(&log->start);
-    if (end >= start && (plog__load(&log->recovery) > end || l->count == 0))
+    log_offset end = plog__load(&log->end);
+    bool reaches_start = end >= plog__load(&log->start);
+    if (reaches_start && (plog__load(&log->recovery) > end || l->count == 0))
         plog__store(&log->recovery, end);
     if (l->count == 0)
         plog__snapshots_drop_stale(log);
-    if (end >= start && (rc = complete_epochs(log, clean, msg)) != 0)
-        return rc;
-    if (plog__verdict(log, &log->expected, *found | (report->cut ? FOUND_CUT : 0)) == LOG_COPIED)
-        return ERR_STATE;
-    if (end < start)
-        return continue_at_start(log, report, msg);
+    return reaches_start ? complete_epochs(log, o->clean, msg) : 0;
+}
+
+// An epoch or a producer snapshot beyond the end describes batches that are gone. It would be taken for that
+// of the next batches, which get the same offsets.
+static int trim_side_files(struct load *o, struct errmsg *msg)
+{
+    struct partition_log *log = o->log;
+    struct log_loaded *l = log->loaded;
+    log_offset end = plog__load(&log->end);
     epoch_cache_truncate_end(&l->epochs, end);
-    epoch_cache_truncate_start(&l->epochs, start);
+    epoch_cache_truncate_start(&l->epochs, plog__load(&log->start));
     l->history_below = INT64_MAX;
-    rc = plog__snapshots_remove_above(log, end, msg);
+    int rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
     // Older releases did not record the gaps that Kafka had left, and noted no list CRC.
-    if (rc == 0 && (!l->checksums.found || (clean && log->expected.list_crc == LIST_CRC_UNKNOWN)))
+    if (rc == 0 && (!l->checksums.found || (o->clean && log->expected.list_crc == LIST_CRC_UNKNOWN)))
         rc = plog__gaps_find(log, msg);
+    return rc;
+}
+
+// A repair may have put batches back, and been interrupted before the transaction indexes had them.
+static int finish_patch(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
     bool postponed = false;
-    if (rc == 0 && l->patched.to > 0 && l->count)
+    int rc = 0;
+    if (l->patched.to > 0 && l->count)
         rc = plog__rebuild_or_postpone(log, plog__segment_index(log, l->patched.from), &postponed, msg);
+    if (rc == 0 && !postponed && !l->holes_unstored)
+        l->patched = (struct batch_hole){0};
+    return rc;
+}
+
+static void store_damage(const struct load *o)
+{
+    struct partition_log *log = o->log;
+    plog__holes_changed(log);
+    for (unsigned i = 0; plog_is_damaged(log) && i < log->loaded->count; i++)
+        plog__holes_lost_markers(log, i);
+    if (o->had_damage || plog_is_damaged(log)) // if it fails, writing the checksums tries again
+        (void)plog__holes_store(log, NULL);
+}
+
+static int store_findings(struct load *o, struct errmsg *msg)
+{
+    struct partition_log *log = o->log;
+    drop_stray_snapshots(log);
+    store_damage(o);
+    if (!o->clean)
+        log->changed = true;
+    if (plog__load(&log->recovery) < plog__load(&log->end))
+        log->loaded->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
+    int rc = plog__checksums_settle(log, is_untouched(o) && !plog_is_damaged(log), msg);
+    if (rc == 0 && o->was_unsettled)
+        (void)plog__remove_file(log, LOG_UNSETTLED_NAME, NULL);
+    return rc;
+}
+
+// A crash can leave a segment whose last batch is half written, and indexes, epochs and producer snapshots
+// that are ahead of the segments or behind them. A log that trusted those files would serve garbage, or take
+// a new batch for a retry. So, as in Kafka, the segments are the truth:
+//
+//  1. List the files, and finish or undo an interrupted compaction or deletion.
+//  2. Find the log's end. After a clean stop that takes only the tail behind the last index entry. After a
+//     crash, every batch from the recovery point on is verified, and the log ends in front of a torn one.
+//  3. Bring the offsets and the other files in line with that end.
+//
+// Kafka deletes all that follows a bad batch. Kraft deletes nothing: log_recover.c says which bad bytes end
+// the log and go into a cutoff file, and which become a damaged range that a replica repairs. The load itself
+// reports no loss. The log directory later compares the new end with its checkpoints (log_dir_losses.h).
+//
+// There are two more exceptions. Files that are not those which this broker left are a restored copy
+// (log_verdict.h), which shows after step 1 or once the end is known; the caller then adopts them and loads
+// again. And a log that ends below its own start is emptied.
+int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below, unsigned *found,
+                     struct plog_recovery *report, struct errmsg *msg)
+{
+    struct load o = {
+        .log = log, .clean = clean, .intact_below = intact_below, .found = found, .report = report};
+    plog__dir(log, o.dir);
+    int rc = read_directory(&o, msg);
+    if (rc == 0)
+        rc = clean ? find_end_after_stop(&o, msg) : find_end_after_crash(&o, msg);
+    if (rc == 0)
+        rc = settle_offsets(&o, msg);
     if (rc)
         return rc;
-    if (!postponed && !l->holes_unstored)
-        l->patched = (struct batch_hole){0};
-    drop_stray_snapshots(log);
-    plog__holes_changed(log);
-    for (unsigned i = 0; plog_is_damaged(log) && i < l->count; i++)
-        plog__holes_lost_markers(log, i);
-    if (had_damage || plog_is_damaged(log)) // if it fails, writing the checksums tries again
-        (void)plog__holes_store(log, NULL);
-    if (!clean)
-        log->changed = true;
-    if (plog__load(&log->recovery) < end)
-        l->unflushed_since = 0; // since before this start: due as soon as flush.ms is looked at
-    rc = plog__checksums_settle(log, plain && is_untouched(log, names) && !plog_is_damaged(log), msg);
-    if (rc == 0 && unsettled)
-        (void)plog__remove_file(log, LOG_UNSETTLED_NAME, NULL);
+    if (plog__verdict(log, &log->expected, *found | (report->cut ? FOUND_CUT : 0)) == LOG_COPIED)
+        return ERR_STATE;
+    if (plog__load(&log->end) < plog__load(&log->start))
+        return continue_at_start(log, report, msg);
+    rc = trim_side_files(&o, msg);
+    if (rc == 0)
+        rc = finish_patch(log, msg);
+    if (rc == 0)
+        rc = store_findings(&o, msg);
     if (rc == 0)
         plog__check_invariant(log);
     return rc;

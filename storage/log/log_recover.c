@@ -3,9 +3,21 @@
 //
 // Reading begins at the last sync point: a producer snapshot at or below the recovery point, in a segment
 // whose indexes match `checksums`. Without one it begins at the start of the segment that holds the recovery
-// point. Damage below the recovery point becomes a hole, and the records behind it stay. Above it damage
-// that may be an unfinished write ends the log: what follows is set aside (log_salvage.h) and reported.
-// Indexes, the transaction index, leader epochs and producer state are continued with what was read.
+// point. Indexes, the transaction index, leader epochs and producer state are continued with what was read.
+//
+// Bad bytes have one of two causes. A write that a power cut has left unfinished must end the log, because
+// what follows may be the rest of that write, or batches that a truncation had removed. Damage to synced
+// bytes must not, because the records behind it were acknowledged and may be the last good copy. is_damage
+// decides:
+//
+//   the bad bytes                             become
+//   lie below the recovery point              a damaged range; the records behind it stay
+//   were a damaged range before               the same
+//   differ from a valid batch in one bit      the same, since a power cut loses whole sectors
+//   are anywhere else, as in a torn tail      the end of the log
+//
+// A damaged range needs a known offset at which the log goes on. Without one, the log ends there too. What
+// follows the end, with all later segments, is moved into cutoff files (log_salvage.h) and reported.
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
