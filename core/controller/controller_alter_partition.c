@@ -58,8 +58,9 @@ static bool eligible(const struct controller *c, const struct image_partition *p
                      broker_epoch epoch, bool stays)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    return b && (stays ? !b->fenced : image_broker_active(b)) && (epoch == -1 || epoch == b->epoch) &&
-           image_broker_dir_online(b, partition_directory_of(p, id));
+    struct uuid dir = partition_directory_of(p, id);
+    return b && (epoch == -1 || epoch == b->epoch) &&
+           (stays ? !b->fenced && image_broker_dir_online(b, dir) : image_broker_serves(b, dir));
 }
 
 // A successor with a greater handicap would only hand the partition back, unless we have named it. Leaders of

@@ -126,6 +126,9 @@ struct partition_change {
 };
 void partition_change__init(struct partition_change *b, struct controller *c, const struct image_topic *t,
                             partition_id index, const struct image_partition *p);
+// A partition as it is, only to ask which members of its ISR may lead without `removed`. Allocates nothing.
+struct partition_change partition_change__view(struct controller *c, const struct image_walk *w,
+                                               broker_id removed);
 void partition_change__set_isr(struct partition_change *b, const broker_id *ids, int32_t count);
 void partition_change__remove_from_isr(struct partition_change *b, broker_id id);
 // Takes the broker out of ISR and leadership, and with `unclean` out of the ELR too.

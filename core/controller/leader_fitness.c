@@ -5,7 +5,7 @@
 #include "core/base/hash.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/demotion/demotions.h"
-#include "core/controller/loss/lost_logs.h"
+#include "core/controller/election.h"
 #include "core/controller/silent_brokers.h"
 #include "core/metadata/min_isr.h"
 #include "core/protocol/kraft_tags.h"
@@ -65,10 +65,8 @@ enum handicap leader_fitness_handicap(const struct partition_change *change, bro
 
 static bool may_succeed(struct controller *c, const struct image_walk *w, const struct image_broker *b)
 {
-    return image_broker_active(b) && partition_in_isr(w->partition, b->id) &&
-           image_broker_dir_online(b, partition_directory_of(w->partition, b->id)) &&
-           log_mark_of(c->image, w->topic, w->index, b->id) == LOG_MARK_NONE &&
-           silent_brokers_is_responsive(c, b);
+    const struct partition_change view = partition_change__view(c, w, LEADER_NONE);
+    return election_may_lead(&view, b->id) && silent_brokers_is_responsive(c, b);
 }
 
 // A leader with a fault is replaced at once, and a demoted one takes part (core/replica/hand_over.h). A slow

@@ -1,28 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// From what a partition is to what it shall be: leader election, ELR, completed reassignments, and the record
-// that says so.
+// From what a partition is to what it shall be: its ISR and ELR around an election, a completed reassignment,
+// and the record that says so. election.c decides who leads.
 //
-// Order of a leader election: the current leader while it is valid; else the first in replica order that is
-// in the ISR (in the ELR where the ISR is empty), acceptable and has the least handicap (leader_fitness.h);
-// else the last known leader where ELR is on; else, unclean only, the first acceptable one, which then is the
-// whole ISR and has to recover. Without ELR the last member never leaves the ISR, and no whole replica does
-// while the partition has no leader. A replica that lost its log (lost_logs.h) comes last, and only
-// in an unclean election. Where no replica is known to hold every record, a comparison of the logs
-// (best_log.h) may overrule or delay all this, and the election is stored as a loss (losses.h). After a power
-// cut, that comparison may also put a longer log in the place of an eligible one.
-//
-// A preferred election, and the end of a move that removes the leader, only name a successor (successor.h).
-// The leader's proposal then brings the change.
-#include <limits.h>
-
+// Without the ELR, the last member never leaves the ISR, and no whole replica leaves it while the partition
+// has no leader. A preferred election, and the end of a move that removes the leader, only name a successor
+// (successor.h). The leader's proposal then brings the change.
 #include "core/base/broker_list.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/best_log.h"
 #include "core/controller/loss/controller_adoptions.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/election.h"
 #include "core/controller/elr.h"
-#include "core/controller/leader_fitness.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/predecessor.h"
 #include "core/metadata/min_isr.h"
@@ -66,6 +56,19 @@ void partition_change__init(struct partition_change *b, struct controller *c, co
     b->last_elr = list_copy(b, partition_last_elr(p), b->last_elr_count = p->last_elr_count);
     b->removing = list_copy(b, partition_removing(p), b->removing_count = p->removing_count);
     b->adding = list_copy(b, partition_adding(p), b->adding_count = p->adding_count);
+}
+
+struct partition_change partition_change__view(struct controller *c, const struct image_walk *w,
+                                               broker_id removed)
+{
+    return (struct partition_change){.c = c,
+                                     .topic = w->topic,
+                                     .p = w->partition,
+                                     .index = w->index,
+                                     .removed = removed,
+                                     .added = LEADER_NONE,
+                                     .isr = (broker_id *)(uintptr_t)partition_isr(w->partition),
+                                     .isr_count = w->partition->isr_count};
 }
 
 void partition_change__set_isr(struct partition_change *b, const broker_id *ids, int32_t count)
@@ -130,9 +133,8 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
     const struct image_broker *broker = image_broker(b->c->image, id);
     if (!broker || id == b->removed)
         return false;
-    if (id != b->added && !image_broker_active(broker))
-        return false;
-    return image_broker_dir_online(broker, target_directory(b, id));
+    struct uuid dir = target_directory(b, id);
+    return id == b->added ? image_broker_dir_online(broker, dir) : image_broker_serves(broker, dir);
 }
 
 // ---- ELR
@@ -201,107 +203,10 @@ static void remember_leader(struct partition_change *b, broker_id leader)
         b->last_elr[b->last_elr_count++] = b->isr[0]; // a move has just removed the leader
 }
 
-// ---- election
-// ------------------------------------------------------------------------------------------------
-// Whether the replica lost its log while another one may still hold records.
-static bool would_erase(const struct partition_change *b, broker_id id)
-{
-    return lost_log(b->c->image, b->topic, b->index, id) &&
-           lost_logs_count(b->c->image, b->topic, b->index) < b->p->replicas_count;
-}
-
-static bool may_lead(const struct partition_change *b, broker_id id)
-{
-    return partition_change__acceptable(b, id) && !would_erase(b, id);
-}
-
-static bool valid_leader(const struct partition_change *b, broker_id id)
-{
-    bool eligible =
-        contains(b->isr, b->isr_count, id) || (b->isr_count == 0 && contains(b->elr, b->elr_count, id));
-    return eligible && partition_change__acceptable(b, id) &&
-           log_mark_of(b->c->image, b->topic, b->index, id) == LOG_MARK_NONE;
-}
-
-static broker_id fittest_valid(const struct partition_change *b)
-{
-    broker_id fittest = LEADER_NONE;
-    int least = INT_MAX;
-    for (int32_t i = 0; i < b->replicas_count && least > HANDICAP_NONE; i++) {
-        int handicap =
-            valid_leader(b, b->replicas[i]) ? (int)leader_fitness_handicap(b, b->replicas[i]) : least;
-        if (handicap < least) {
-            least = handicap;
-            fittest = b->replicas[i];
-        }
-    }
-    return fittest;
-}
-
-// The last leader of a partition whose ISR and ELR are both empty, or the last ISR member despite its mark.
-static broker_id last_known_leader(const struct partition_change *b)
-{
-    if (b->isr_count == 1 && contains(b->replicas, b->replicas_count, b->isr[0]))
-        return may_lead(b, b->isr[0]) ? b->isr[0] : LEADER_NONE;
-    if (!controller__elr_enabled(b->c->image) || b->isr_count > 0 || b->elr_count > 0 ||
-        b->last_elr_count != 1 || !contains(b->replicas, b->replicas_count, b->last_elr[0]))
-        return LEADER_NONE;
-    return may_lead(b, b->last_elr[0]) ? b->last_elr[0] : LEADER_NONE;
-}
-
-// Who leads, without a look at the logs, if no replica is known to hold every record.
-static broker_id last_resort(const struct partition_change *b)
-{
-    broker_id leader = last_known_leader(b);
-    if (leader != LEADER_NONE || b->election != ELECTION_UNCLEAN)
-        return leader;
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (may_lead(b, b->replicas[i]))
-            return b->replicas[i];
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (partition_change__acceptable(b, b->replicas[i]))
-            return b->replicas[i];
-    return LEADER_NONE;
-}
-
+// ---- around an election ----
 bool partition_change__asks_leader(const struct partition_change *b)
 {
     return release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL);
-}
-
-static broker_id elect_preferred(struct partition_change *b)
-{
-    if (!valid_leader(b, b->p->leader) || !partition_change__asks_leader(b))
-        return b->replicas[0];
-    b->successor = b->replicas[0];
-    return b->p->leader;
-}
-
-// The leader among the replicas that hold every committed record. False: none of them can lead.
-static bool elect_whole(struct partition_change *b, broker_id *out)
-{
-    if (b->deposes)
-        *out = LEADER_NONE;
-    else if (contains(b->isr, b->isr_count, b->takes_over))
-        *out = b->takes_over;
-    else if (b->election == ELECTION_PREFERRED && b->p->leader != LEADER_NONE &&
-             fittest_valid(b) == b->replicas[0])
-        *out = elect_preferred(b);
-    else if (valid_leader(b, b->p->leader))
-        *out = b->p->leader;
-    else if ((b->candidate = fittest_valid(b)) != LEADER_NONE)
-        *out = best_log_confirm(b);
-    else
-        return false;
-    return true;
-}
-
-// An only replica has no rival, so its losses are noted when it registers or reports them.
-static bool may_lose_records(const struct partition_change *b, broker_id leader, struct record_loss *loss)
-{
-    bool was_whole = (partition_in_isr(b->p, leader) || broker_list_has(PARTITION_LIST(b->p, elr), leader)) &&
-                     log_mark_of(b->c->image, b->topic, b->index, leader) == LOG_MARK_NONE;
-    return b->p->replicas_count > 1 && !was_whole && best_log_may_lose(b, leader, loss);
 }
 
 // A snapshot of a disk may have passed for the whole log of a replica, and would win the next election. So
@@ -338,34 +243,53 @@ static void unmark_those_that_leave_elr(const struct partition_change *b, struct
     }
 }
 
-// Returns the leader for the record, and appends the loss that it may cause.
-static broker_id try_election(struct partition_change *b, struct record_list *records)
+// Nothing says that the other members of the ISR have the new leader's log, so they join it again by
+// fetching.
+static void make_only_isr_member(struct partition_change *b, broker_id leader)
 {
-    broker_id leader;
-    bool is_whole = elect_whole(b, &leader);
-    if (!is_whole)
-        leader = best_log_elect(b, last_resort(b));
-    if (leader == b->p->leader)
-        return LEADER_NO_CHANGE;
-    if (leader == LEADER_NONE)
-        return LEADER_NONE;
-    struct record_loss loss;
-    if (is_whole ? best_log_leaves_doubt(b, leader, &loss) : may_lose_records(b, leader, &loss))
-        controller__note_loss(b->c, loss, records);
-    controller__elect_adopted(b, leader, records);
-    bool in_isr = contains(b->isr, b->isr_count, leader), in_elr = contains(b->elr, b->elr_count, leader);
-    if (in_isr && !in_elr)
-        return leader;
-    bool replaces_isr = !in_isr && b->isr_count > 0;
-    if (!is_whole || !in_elr)
-        b->recovery = RECOVERY_RECOVERING;
     b->isr[0] = leader;
     b->isr_count = 1;
-    // After an unclean election, what the others have may no longer be what the new leader has.
-    b->elr_count = is_whole ? list_without(b->elr, b->elr_count, leader) : 0;
-    if (is_whole && replaces_isr)
+}
+
+// The members that a whole leader displaces from the ISR have lost nothing, and stay eligible.
+static void replace_isr_by_whole(struct partition_change *b, broker_id leader)
+{
+    bool displaces = b->isr_count > 0 && !contains(b->isr, b->isr_count, leader);
+    make_only_isr_member(b, leader);
+    b->elr_count = list_without(b->elr, b->elr_count, leader);
+    if (displaces)
         populate_elr(b);
-    return leader;
+}
+
+// Returns the leader for the record, and appends the loss that it may cause.
+static broker_id hold_election(struct partition_change *b, struct record_list *records)
+{
+    const struct election_result elected = election_decide(b);
+    if (elected.outcome == ELECTED_SAME)
+        return LEADER_NO_CHANGE;
+    if (elected.outcome == ELECTED_NOBODY)
+        return LEADER_NONE;
+    struct record_loss loss;
+    if (election_may_lose(b, elected, &loss))
+        controller__note_loss(b->c, loss, records);
+    controller__elect_adopted(b, elected.leader, records);
+    switch (elected.outcome) {
+    case ELECTED_FROM_ELR:
+        replace_isr_by_whole(b, elected.leader);
+        break;
+    case ELECTED_LONGER_LOG:
+        b->recovery = RECOVERY_RECOVERING;
+        replace_isr_by_whole(b, elected.leader);
+        break;
+    case ELECTED_LAST_RESORT: // what the others have may no longer be what the new leader has
+        b->recovery = RECOVERY_RECOVERING;
+        make_only_isr_member(b, elected.leader);
+        b->elr_count = 0;
+        break;
+    default: // the leader is in the ISR
+        break;
+    }
+    return elected.leader;
 }
 
 // ---- without the ELR ------------------------------------------------------------------------------------
@@ -411,11 +335,11 @@ static bool needs_a_removed_replica(const struct partition_change *b, int32_t st
 static bool awaits_hand_over(struct partition_change *b, const struct partition_change *completed)
 {
     broker_id leader = b->takes_over != LEADER_NONE ? b->takes_over : b->p->leader;
-    if (b->deposes || !contains(b->removing, b->removing_count, leader) || !valid_leader(b, leader) ||
+    if (b->deposes || !contains(b->removing, b->removing_count, leader) || !election_may_lead(b, leader) ||
         !partition_change__asks_leader(b))
         return false;
-    if (!valid_leader(completed, b->successor))
-        b->successor = fittest_valid(completed);
+    if (!election_may_lead(completed, b->successor))
+        b->successor = election_best_candidate(completed);
     return b->successor != LEADER_NONE;
 }
 
@@ -543,7 +467,7 @@ static bool write_successor(struct partition_change *b, struct kp_partition_chan
 {
     broker_id leader = elected == LEADER_NO_CHANGE ? b->p->leader : elected;
     bool stays = leader == b->p->leader;
-    if (b->successor == leader || !valid_leader(b, b->successor) ||
+    if (b->successor == leader || !election_may_lead(b, b->successor) ||
         !(stays || contains(b->removing, b->removing_count, leader)))
         b->successor = LEADER_NONE;
     if (b->successor == (stays ? partition_successor(b->p) : LEADER_NONE))
@@ -615,7 +539,7 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     uint32_t before = records->count;
     complete_reassignment(b);
     populate_elr(b);
-    broker_id leader = try_election(b, records);
+    broker_id leader = hold_election(b, records);
     settle_lists(b, leader, records);
     unmark_those_that_leave_elr(b, records);
     struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/loss/lost_logs.h"
+#include "core/controller/election.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 #include "core/protocol/kraft_tags.h"
@@ -112,8 +112,7 @@ static bool has_successor(const struct partition_change *change, struct broker_l
     for (int32_t i = 0; i < change->isr_count; i++) {
         broker_id id = change->isr[i];
         if (bsearch(&id, responsive.ids, (size_t)responsive.count, sizeof id, compare_ids) &&
-            partition_change__acceptable(change, id) &&
-            log_mark_of(change->c->image, change->topic, change->index, id) == LOG_MARK_NONE)
+            election_may_lead(change, id))
             return true;
     }
     return false;
@@ -122,14 +121,7 @@ static bool has_successor(const struct partition_change *change, struct broker_l
 static bool is_needed(struct controller *c, broker_id id, struct broker_list responsive)
 {
     for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_ISR, id, &w);) {
-        const struct partition_change view = {.c = c,
-                                              .topic = w.topic,
-                                              .p = w.partition,
-                                              .index = w.index,
-                                              .removed = id,
-                                              .added = LEADER_NONE,
-                                              .isr = (broker_id *)(uintptr_t)partition_isr(w.partition),
-                                              .isr_count = w.partition->isr_count};
+        const struct partition_change view = partition_change__view(c, &w, id);
         if (!has_successor(&view, responsive))
             return true;
     }

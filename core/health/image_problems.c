@@ -33,7 +33,7 @@ static bool is_out_for_maintenance(const struct image *image, const struct image
 {
     const struct image_broker *b = image_broker(image, id);
     return p->isr_count > 1 && demotion_of(image, id).state == DEMOTION_MAINTENANCE &&
-           image_broker_active(b) && image_broker_dir_online(b, partition_directory_of(p, id)) &&
+           image_broker_serves(b, partition_directory_of(p, id)) &&
            release_cluster_can(image, CAPABILITY_HAND_OVER, NULL);
 }
 

@@ -82,6 +82,11 @@ bool image_broker_active(
 // Whether directory `dir` of the broker is usable: listed as online, or one of the reserved ids other than
 // "lost". A broker that registered without directories has every directory.
 bool image_broker_dir_online(const struct image_broker *b, struct uuid dir);
+// Whether a replica in that directory can lead or join an ISR, as far as its broker goes. `b` may be NULL.
+static inline bool image_broker_serves(const struct image_broker *b, struct uuid dir)
+{
+    return image_broker_active(b) && image_broker_dir_online(b, dir);
+}
 
 const struct image_controller *image_controller(const struct image *img, node_id id); // NULL: not registered
 const struct image_controller *image_controller_next(const struct image *img,

@@ -150,8 +150,7 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
         for (int32_t i = 0; i < p->state.others_count; i++) {
             broker_id id = p->state.others[i].id;
             const struct image_broker *b = image_broker(image, id);
-            bool eligible = image_broker_active(b) &&
-                            image_broker_dir_online(b, partition_directory_of(assigned, id)) &&
+            bool eligible = image_broker_serves(b, partition_directory_of(assigned, id)) &&
                             !partition_abandons(assigned, id);
             partition_state_set_broker(&p->state, id, eligible, b != NULL ? b->epoch : -1);
             p->state.others[i].demotion =
