@@ -217,6 +217,9 @@ bool controller_balance_leaders(struct controller *c, struct record_list *record
 // Elects leaders uncleanly where topics allow it and nothing else is left; a periodic call. True: more is
 // left than fitted.
 bool controller_elect_unclean(struct controller *c, struct record_list *records);
+// Deletes the losses, marks, given-up ranges and restores that have lapsed or whose topic is gone, until the
+// list has CONTROLLER_ELECTIONS_MAX records. True: more may be left.
+bool controller_sweep_losses(struct controller *c, struct record_list *records);
 
 // ---- configs (controller_configs.c)
 // ---------------------------------------------------------------------------

@@ -345,6 +345,5 @@ bool controller_elect_unclean(struct controller *c, struct record_list *records)
         partition_change__init(&b, c, w.topic, w.index, w.partition);
         (void)partition_change__finish(&b, records);
     }
-    controller__sweep_losses(c, records, CONTROLLER_ELECTIONS_MAX);
-    return records->count >= CONTROLLER_ELECTIONS_MAX;
+    return false;
 }

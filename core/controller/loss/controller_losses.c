@@ -50,9 +50,10 @@ static bool has_lapsed(struct private_section s, struct image_config_entry e, vo
            (s.kind == PRIVATE_RESTORE && restore_has_lapsed(c->image, s, e));
 }
 
-void controller__sweep_losses(struct controller *c, struct record_list *records, uint32_t records_max)
+bool controller_sweep_losses(struct controller *c, struct record_list *records)
 {
-    private_state_sweep(c->image, records, records_max, has_lapsed, c);
+    private_state_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX, has_lapsed, c);
+    return records->count >= CONTROLLER_ELECTIONS_MAX;
 }
 
 // The losses that a request asks for.

@@ -23,8 +23,5 @@ struct record_loss controller__loss(const struct image_topic *t, partition_id in
                                     broker_id broker);
 // Appends the record of a loss that happens now.
 void controller__note_loss(struct controller *c, struct record_loss loss, struct record_list *records);
-// Appends records that delete the losses, marks, given-up ranges and restores that have lapsed or whose topic
-// is gone, until the list has `records_max`.
-void controller__sweep_losses(struct controller *c, struct record_list *records, uint32_t records_max);
 
 #endif

@@ -16,7 +16,6 @@
 
 struct pilot_op {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
     const char *line;        // that it has added to the history
 };
 
@@ -91,22 +90,6 @@ struct autopilot_host *autopilot_host_of(struct controller_node *cn)
 
 // ---- operations ----
 
-static void fail(struct controller_op *op, enum kafka_error error) {}
-
-static struct pilot_op *op_create(struct controller_node *cn, const struct controller_op_type *type)
-{
-    struct pilot_op *p = mem_alloc(sizeof *p);
-    *p = (struct pilot_op){.op = {.type = type, .node = cn, .arena = &p->arena}};
-    arena_init(&p->arena);
-    return p;
-}
-
-static void op_free(struct controller_op *op)
-{
-    arena_fini(op->arena);
-    mem_free(op);
-}
-
 static void apply(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     const struct autopilot_decision *d = op->node->autopilot->last;
@@ -129,7 +112,7 @@ static void applied(struct controller_op *op)
         h->next_decision = h->watch.clock_ms + AUTOPILOT_STALE * h->settings.interval_ms;
     }
     h->applying = false;
-    op_free(op);
+    controller_op_free(op);
 }
 
 static void return_leaders(struct controller_op *op, struct controller *c, struct record_list *records)
@@ -150,7 +133,7 @@ static void decide_work(struct node_job *job)
 
 static void decide_done(struct node_job *job)
 {
-    static const struct controller_op_type type = {"autopilot", apply, fail, applied, false};
+    static const struct controller_op_type type = {.name = "autopilot", .decide = apply, .reply = applied};
     struct autopilot_host *h = LIST_ENTRY(job, struct autopilot_host, job);
     struct controller_node *cn = h->node;
     if (cn->stopping || cn->state != CONTROLLER_SERVING || autopilot_host_of(cn)->term != h->running_term) {
@@ -165,7 +148,7 @@ static void decide_done(struct node_job *job)
         h->next_decision = h->watch.clock_ms + EARLY_RETRY_MS;
     publish(h);
     h->applying = true;
-    controller_node_submit(cn, &op_create(cn, &type)->op);
+    controller_node_submit(cn, controller_op_new(cn, &type, sizeof(struct pilot_op)));
 }
 
 static void start_decision(struct autopilot_host *h)
@@ -193,7 +176,8 @@ static bool has_displaced_leaders(const struct autopilot_host *h)
 
 void autopilot_host_tick(struct controller_node *cn)
 {
-    static const struct controller_op_type leaders = {"return leaders", return_leaders, fail, op_free, false};
+    static const struct controller_op_type leaders = {
+        .name = "return leaders", .decide = return_leaders, .reply = controller_op_free};
     struct autopilot_host *h = autopilot_host_of(cn);
     if (cn->state != CONTROLLER_SERVING) {
         forget(h);
@@ -205,7 +189,7 @@ void autopilot_host_tick(struct controller_node *cn)
     if (!h->running && !h->applying && (outdated || h->watch.clock_ms >= h->next_decision))
         start_decision(h);
     if (h->settings.returns_leaders && has_displaced_leaders(h) && list_is_empty(&cn->batches))
-        controller_node_submit(cn, &op_create(cn, &leaders)->op);
+        controller_node_submit(cn, controller_op_new(cn, &leaders, sizeof(struct pilot_op)));
     voter_replacement_step(h);
 }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Has the pace reports observed once a second, and queues and logs what core/controller/demotion/ decides.
-#include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/config/server_config.h"
@@ -13,7 +12,6 @@
 
 struct demotion_op {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
     struct image *before;    // one reference; NULL until it is decided
 };
 
@@ -24,8 +22,6 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     d->before = image_ref(c->image);
     demotions_decide(c, records);
 }
-
-static void fail(struct controller_op *op, enum kafka_error error) {}
 
 static void log_change(struct log_sink *log, const struct image_broker *b, struct demotion before,
                        struct demotion after)
@@ -66,8 +62,7 @@ static void reply(struct controller_op *op)
         log_change(cn->opts.log, b, demotion_of(d->before, b->id), demotion_of(after, b->id));
     cn->demoting = false;
     image_unref(d->before);
-    arena_fini(&d->arena);
-    mem_free(d);
+    controller_op_free(op);
 }
 
 static enum demotion_mode mode_of(const struct controller_node *cn)
@@ -103,7 +98,8 @@ static void publish_backlogs(const struct controller *c, struct controller_stats
 
 void controller_node_review_pace(struct controller_node *cn)
 {
-    static const struct controller_op_type type = {"demote brokers", decide, fail, reply, true};
+    static const struct controller_op_type type = {
+        .name = "demote brokers", .decide = decide, .reply = reply, .unconfirmed = true};
     if (node_now(cn->opts.loop) < cn->sessions.pace.due)
         return;
     cn->sessions.pace.due = node_now(cn->opts.loop) + OBSERVE_US;
@@ -121,9 +117,6 @@ void controller_node_review_pace(struct controller_node *cn)
     arena_fini(&arena);
     if (!has_work || cn->demoting)
         return;
-    struct demotion_op *d = mem_alloc(sizeof *d);
-    *d = (struct demotion_op){.op = {.type = &type, .arena = &d->arena}};
-    arena_init(&d->arena);
     cn->demoting = true;
-    controller_node_submit(cn, &d->op);
+    controller_node_submit(cn, controller_op_new(cn, &type, sizeof(struct demotion_op)));
 }

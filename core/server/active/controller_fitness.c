@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reviews the leaders for as long as a broker reports a full disk or a broken link, and queues their
 // hand-overs. core/controller/leader_fitness.h has the rule.
-#include "core/base/mem.h"
 #include "core/controller/leader_fitness.h"
 #include "core/server/active/controller_node_priv.h"
 
@@ -9,7 +8,6 @@
 
 struct hand_over_op {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
     broker_id broker;        // whose leaders move
     bool disk_full;          // else a link is the reason
     uint32_t moved;          // partitions
@@ -22,8 +20,6 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     h->moved = records->count;
 }
 
-static void fail(struct controller_op *op, enum kafka_error error) {}
-
 static void reply(struct controller_op *op)
 {
     struct hand_over_op *h = (struct hand_over_op *)op;
@@ -32,19 +28,16 @@ static void reply(struct controller_op *op)
                  "broker=%d reason=%s partitions=%u", h->broker, h->disk_full ? "disk_full" : "broken_link",
                  h->moved);
     op->node->fitness_ops--;
-    arena_fini(&h->arena);
-    mem_free(h);
+    controller_op_free(op);
 }
 
 static void submit(struct controller_node *cn, const struct image_broker *b)
 {
-    static const struct controller_op_type type = {"hand over leaders", decide, fail, reply, false};
-    struct hand_over_op *h = mem_alloc(sizeof *h);
-    *h = (struct hand_over_op){
-        .op = {.type = &type, .arena = &h->arena},
-        .broker = b->id,
-        .disk_full = controller_session_of(&cn->sessions, b->id, b->epoch)->full_dirs_count > 0};
-    arena_init(&h->arena);
+    static const struct controller_op_type type = {
+        .name = "hand over leaders", .decide = decide, .reply = reply};
+    struct hand_over_op *h = (struct hand_over_op *)controller_op_new(cn, &type, sizeof *h);
+    h->broker = b->id;
+    h->disk_full = controller_session_of(&cn->sessions, b->id, b->epoch)->full_dirs_count > 0;
     cn->fitness_ops++;
     controller_node_submit(cn, &h->op);
 }

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Queues the steps of the move plan, of growing internal topics and of the switches of mirrors.
-#include "core/base/mem.h"
 #include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/moves/controller_moves.h"
 #include "core/server/active/controller_node_priv.h"
 
 struct step {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
     bool of_plan;            // a plan was active when it was decided
     uint32_t records;        // that it wrote
     log_offset offset;       // of the image that it saw
@@ -29,8 +27,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     step->offset = image_offset(c->image);
 }
 
-static void fail(struct controller_op *op, enum kafka_error error) {} // the next tick tries again
-
+// After a failure, the next tick tries again.
 static void reply(struct controller_op *op)
 {
     struct step *step = (struct step *)op;
@@ -39,8 +36,7 @@ static void reply(struct controller_op *op)
         log_info(cn->opts.log, "controller", "the move plan has ended", "offset=%lld",
                  (long long)image_offset(cn->committed));
     bool again = op->committed && image_offset(cn->committed) > step->offset;
-    arena_fini(&step->arena);
-    mem_free(step);
+    controller_op_free(op);
     cn->mover_queued = false;
     if (again)
         controller_node_move_replicas(cn);
@@ -48,15 +44,11 @@ static void reply(struct controller_op *op)
 
 void controller_node_move_replicas(struct controller_node *cn)
 {
-    static const struct controller_op_type type = {
-        .name = "move replicas", .decide = decide, .fail = fail, .reply = reply};
+    static const struct controller_op_type type = {.name = "move replicas", .decide = decide, .reply = reply};
     if (cn->state != CONTROLLER_SERVING || cn->stopping || cn->mover_queued ||
         !(controller_plan_active(cn->committed) || controller_topics_growing(cn->committed) ||
           controller_mirrors_are_due(cn->committed, node_wall(cn->opts.node))))
         return;
-    struct step *step = mem_zalloc(sizeof *step);
-    arena_init(&step->arena);
-    step->op = (struct controller_op){.type = &type, .arena = &step->arena};
     cn->mover_queued = true;
-    controller_node_submit(cn, &step->op);
+    controller_node_submit(cn, controller_op_new(cn, &type, sizeof(struct step)));
 }

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// The active controller: its queue, its batches in flight, its timers. See controller_node.h for the path of
+// The active controller: its queue and its batches in flight. See controller_node.h for the path of
 // an operation.
 //
 // States of leadership: FOLLOWING -> on_leadership(active) -> ACTIVATING (first records of the term proposed)
 // -> SERVING; back to FOLLOWING at any time by on_leadership(not active).
 //
 // Invariant: `latest` is the committed image when `batches` is empty, else the image behind the last batch.
-#include "core/controller/controller_defaults.h"
 #include "core/controller/timeline/timeline.h"
 #include "core/server/active/change_timeline.h"
 #include "core/server/active/controller_node_priv.h"
@@ -15,12 +14,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
-#include "core/config/server_config.h"
-#include "core/controller/security/controller_tokens.h"
-#include "core/controller/undo/controller_history.h"
 #include "core/controller/partition_invariant.h"
 #include "core/metadata/replay.h"
-#include "core/server/active/retired_controllers.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/quota_meter.h"
 
@@ -55,7 +50,8 @@ static void op_fail(struct controller_op *op, enum kafka_error error)
     op->committed = false;
     if (error == KE_NOT_CONTROLLER && op->rq && op->rq->embedded_cb)
         request_embedded_refuse(op->rq);
-    op->type->fail(op, error);
+    if (op->type->fail)
+        op->type->fail(op, error);
     op->type->reply(op);
 }
 
@@ -100,89 +96,55 @@ void controller_node_handle(struct request *rq, const struct controller_op_type 
 }
 
 // ---- internal operations --------------------------------------------------------------------------------
-struct internal_op {
+struct controller_op *controller_op_new(struct controller_node *cn, const struct controller_op_type *type,
+                                        size_t size)
+{
+    MUST(size >= sizeof(struct controller_op));
+    struct controller_op *op = mem_zalloc(size);
+    op->type = type;
+    op->node = cn;
+    op->arena = mem_alloc(sizeof *op->arena);
+    arena_init(op->arena);
+    return op;
+}
+
+void controller_op_free(struct controller_op *op)
+{
+    arena_fini(op->arena);
+    mem_free(op->arena);
+    mem_free(op);
+}
+
+struct fence_op {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
-    broker_id broker;        // fence: whom
-    broker_epoch epoch;      // fence: which registration
-    bool more;               // balance, unclean, fence: call again
+    broker_id broker;        // whom
+    broker_epoch epoch;      // which registration
+    bool more;               // its partitions did not fit into one batch
 };
-
-static const struct controller_op_type op_fence;
-
-static void internal_fail(struct controller_op *op, enum kafka_error error) {}
-
-static void internal_reply(struct controller_op *op)
-{
-    struct internal_op *i = (struct internal_op *)op;
-    struct controller_node *cn = op->node;
-    bool committed = op->committed;
-    if (op->type == &controller_op_activate && committed)
-        controller_node_activated(cn);
-    if (op->type == &controller_op_activate && !committed)
-        cn->activate_again = cn->state == CONTROLLER_ACTIVATING;
-    if (op->type == &controller_op_balance && i->more && committed)
-        node_timer_start(cn->opts.loop, &cn->balance_timer, CONTROLLER_BALANCE_PAUSE_MS);
-    if (op->type == &controller_op_unclean && i->more && committed)
-        node_timer_start(cn->opts.loop, &cn->unclean_timer, 1);
-    if (op->type == &op_fence && i->more && committed)
-        controller_node_fence(cn, i->broker, i->epoch);
-    arena_fini(&i->arena);
-    mem_free(i);
-}
-
-static void sweep_tokens(struct controller_node *cn, struct controller *c, struct record_list *records)
-{
-    if (cn->tokens_swept != 0 && (int64_t)((c->now - cn->tokens_swept) / 1000) <
-                                     token_settings_of(&cn->opts.config->values).check_interval_ms)
-        return;
-    if (!controller_sweep_tokens(c, records))
-        cn->tokens_swept = c->now;
-}
-
-static void sweep_history(struct controller_node *cn, struct controller *c, struct record_list *records)
-{
-    if (c->now >= cn->history_due)
-        cn->history_due = c->now + (mono_us)controller_sweep_history(c, records) * 1000;
-}
-
-void controller_node_sweep_history_soon(struct controller_node *cn)
-{
-    cn->history_due = 0;
-}
-
-static void decide_expire(struct controller_op *op, struct controller *c, struct record_list *records)
-{
-    controller_expire_sessions(c, records);
-    if (records->count == 0)
-        controller_follow_min_isr(c, records);
-    if (records->count == 0)
-        controller_defaults_review(c, records);
-    if (records->count == 0)
-        sweep_tokens(op->node, c, records);
-    if (records->count == 0)
-        retired_controllers_forget(op->node, c, records);
-    if (records->count == 0)
-        sweep_history(op->node, c, records);
-    if (records->count == 0)
-        controller_node_watch_voters(op->node, c, records);
-}
 
 static void decide_fence(struct controller_op *op, struct controller *c, struct record_list *records)
 {
-    struct internal_op *i = (struct internal_op *)op;
-    controller_fence_gone_broker(c, i->broker, i->epoch, records);
-    i->more = records->count + 1 >= CONTROLLER_RECORDS_MAX;
+    struct fence_op *f = (struct fence_op *)op;
+    controller_fence_gone_broker(c, f->broker, f->epoch, records);
+    f->more = records->count + 1 >= CONTROLLER_RECORDS_MAX;
 }
 
-static void decide_balance(struct controller_op *op, struct controller *c, struct record_list *records)
+static void reply_fence(struct controller_op *op)
 {
-    ((struct internal_op *)op)->more = controller_balance_leaders(c, records);
+    const struct fence_op *f = (struct fence_op *)op;
+    if (f->more && op->committed)
+        controller_node_fence(op->node, f->broker, f->epoch);
+    controller_op_free(op);
 }
 
-static void decide_unclean(struct controller_op *op, struct controller *c, struct record_list *records)
+void controller_node_fence(struct controller_node *cn, broker_id id, broker_epoch epoch)
 {
-    ((struct internal_op *)op)->more = controller_elect_unclean(c, records);
+    static const struct controller_op_type type = {
+        .name = "fence a gone broker", .decide = decide_fence, .reply = reply_fence};
+    struct fence_op *f = (struct fence_op *)controller_op_new(cn, &type, sizeof *f);
+    f->broker = id;
+    f->epoch = epoch;
+    controller_node_submit(cn, &f->op);
 }
 
 static void decide_activate(struct controller_op *op, struct controller *c, struct record_list *records)
@@ -200,46 +162,24 @@ static void decide_activate(struct controller_op *op, struct controller *c, stru
     controller_activate(c, boot, count, records);
 }
 
-const struct controller_op_type controller_op_balance = {"balance leaders", decide_balance, internal_fail,
-                                                         internal_reply, false};
-const struct controller_op_type controller_op_unclean = {"unclean elections", decide_unclean, internal_fail,
-                                                         internal_reply, false};
-const struct controller_op_type controller_op_expire = {"expire sessions", decide_expire, internal_fail,
-                                                        internal_reply, false};
-static const struct controller_op_type op_fence = {"fence a gone broker", decide_fence, internal_fail,
-                                                   internal_reply, false};
-const struct controller_op_type controller_op_activate = {"activate", decide_activate, internal_fail,
-                                                          internal_reply, false};
-
-static struct internal_op *internal_create(struct controller_node *cn, const struct controller_op_type *type)
+static void reply_activate(struct controller_op *op)
 {
-    struct internal_op *i = mem_zalloc(sizeof *i);
-    arena_init(&i->arena);
-    i->op.type = type;
-    i->op.arena = &i->arena;
-    i->op.node = cn;
-    return i;
+    struct controller_node *cn = op->node;
+    if (op->committed)
+        controller_node_activated(cn);
+    else
+        cn->activate_again = cn->state == CONTROLLER_ACTIVATING;
+    controller_op_free(op);
 }
 
-void controller_node_run(struct controller_node *cn, const struct controller_op_type *type)
-{
-    struct internal_op *i = internal_create(cn, type);
-    controller_node_submit(cn, &i->op);
-}
+const struct controller_op_type controller_op_activate = {
+    .name = "activate", .decide = decide_activate, .reply = reply_activate};
 
 void controller_node_activate(struct controller_node *cn)
 {
-    struct internal_op *i = internal_create(cn, &controller_op_activate);
+    struct controller_op *op = controller_op_new(cn, &controller_op_activate, sizeof *op);
     cn->activate_again = false;
-    list_add_head(&cn->queue, &i->op.link);
-}
-
-void controller_node_fence(struct controller_node *cn, broker_id id, broker_epoch epoch)
-{
-    struct internal_op *i = internal_create(cn, &op_fence);
-    i->broker = id;
-    i->epoch = epoch;
-    controller_node_submit(cn, &i->op);
+    list_add_head(&cn->queue, &op->link);
 }
 
 // ---- batches --------------------------------------------------------------------------------------------

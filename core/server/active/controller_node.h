@@ -36,9 +36,9 @@ struct controller_op_type {
     const char *name; // for log lines
     // Decides: fills op->out and adds records. May be called again when the batch could not be proposed.
     void (*decide)(struct controller_op *op, struct controller *c, struct record_list *records);
-    void (*fail)(struct controller_op *op,
-                 enum kafka_error error);    // fills op->out with the error: nothing was done, but with
-                                             // NOT_CONTROLLER what was proposed may still be committed
+    // Fills op->out with the error. Nothing was done, but with NOT_CONTROLLER what was proposed may still be
+    // committed. NULL for an internal operation, which has no answer.
+    void (*fail)(struct controller_op *op, enum kafka_error error);
     void (*reply)(struct controller_op *op); // answers with op->out; the operation is gone afterwards
     bool unconfirmed; // without records it is answered without asking whether this node still leads
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The controller half's life: start, leadership, committed images, timers, observers of the log, and the end.
+// The controller half's life: start, leadership, committed images, observers of the log, and the end.
 #include "core/metadata/demotion.h"
 #include "core/server/active/controller_node_priv.h"
 
@@ -13,65 +13,6 @@
 
 #define OF(ptr, field)                                                                                       \
     ((struct controller_node *)(void *)((char *)(ptr)-offsetof(struct controller_node, field)))
-
-// ---- timers ---------------------------------------------------------------------------------------------
-static void discount_own_pause(struct controller_node *cn)
-{
-    mono_us now = node_now(cn->opts.loop), usual = (mono_us)CONTROLLER_PAUSE_MS * 1000;
-    if (now - cn->ticked > usual)
-        controller_sessions_extend(&cn->sessions, now - cn->ticked - usual, now);
-    cn->ticked = now;
-}
-
-// A broker is not to blame for heartbeats that cannot arrive because this controller's port is closed.
-static void excuse_shut_out_brokers(struct controller_node *cn)
-{
-    for (const struct image_broker *b = NULL; (b = image_broker_next(cn->committed, b)) != NULL;)
-        if (reach_is_shut_out(cn->opts.reach, b->id))
-            controller_session_touch(&cn->sessions, b->id, b->epoch, node_now(cn->opts.loop));
-}
-
-static void tick_cb(struct node_timer *t)
-{
-    struct controller_node *cn = OF(t, tick);
-    discount_own_pause(cn);
-    if (cn->state == CONTROLLER_SERVING) {
-        excuse_shut_out_brokers(cn);
-        controller_node_run(cn, &controller_op_expire);
-    }
-    controller_node_move_replicas(cn);
-    controller_node_review_pace(cn);
-    autopilot_host_tick(cn);
-    if (cn->state == CONTROLLER_ACTIVATING && cn->activate_again)
-        controller_node_activate(cn);
-    node_timer_start(cn->opts.loop, &cn->tick, CONTROLLER_TICK_MS);
-}
-
-static void noop_cb(struct node_timer *t)
-{
-    struct controller_node *cn = OF(t, noop_timer);
-    mono_us idle = node_now(cn->opts.loop) - cn->last_proposal;
-    if (cn->state == CONTROLLER_SERVING && list_is_empty(&cn->batches) &&
-        idle >= (mono_us)cn->opts.idle_noop_ms * 1000)
-        (void)quorum_propose_noop(cn->quorum); // refused: the next one will do
-    node_timer_start(cn->opts.loop, &cn->noop_timer, cn->opts.idle_noop_ms);
-}
-
-static void balance_cb(struct node_timer *t)
-{
-    struct controller_node *cn = OF(t, balance_timer);
-    if (cn->state == CONTROLLER_SERVING)
-        controller_node_run(cn, &controller_op_balance);
-    node_timer_start(cn->opts.loop, &cn->balance_timer, cn->opts.balance_interval_ms);
-}
-
-static void unclean_cb(struct node_timer *t)
-{
-    struct controller_node *cn = OF(t, unclean_timer);
-    if (cn->state == CONTROLLER_SERVING)
-        controller_node_run(cn, &controller_op_unclean);
-    node_timer_start(cn->opts.loop, &cn->unclean_timer, cn->opts.unclean_interval_ms);
-}
 
 static void turn_end_cb(struct node_hook *h)
 {
@@ -426,17 +367,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
     cn->opts.quorum = NULL; // the caller's, not needed any more
     cn->turn_end.run = turn_end_cb;
     node_loop_add_turn_end(opts->loop, &cn->turn_end);
-    cn->tick.fire = tick_cb;
-    node_timer_start(opts->loop, &cn->tick, CONTROLLER_TICK_MS);
-    cn->noop_timer.fire = noop_cb;
-    cn->balance_timer.fire = balance_cb;
-    cn->unclean_timer.fire = unclean_cb;
-    if (opts->idle_noop_ms)
-        node_timer_start(opts->loop, &cn->noop_timer, opts->idle_noop_ms);
-    if (opts->balance_interval_ms)
-        node_timer_start(opts->loop, &cn->balance_timer, opts->balance_interval_ms);
-    if (opts->unclean_interval_ms)
-        node_timer_start(opts->loop, &cn->unclean_timer, opts->unclean_interval_ms);
+    controller_jobs_start(cn);
     controller_node_start_watching(cn);
     controller_roll_call_start(cn);
     *out = cn;
@@ -448,10 +379,7 @@ void controller_node_shutdown(struct controller_node *cn)
     MUST(!cn->stopping);
     cn->stopping = true;
     controller_node_stop_watching(cn);
-    node_timer_stop(cn->opts.loop, &cn->tick);
-    node_timer_stop(cn->opts.loop, &cn->noop_timer);
-    node_timer_stop(cn->opts.loop, &cn->balance_timer);
-    node_timer_stop(cn->opts.loop, &cn->unclean_timer);
+    controller_jobs_stop(cn);
     node_timer_stop(cn->opts.loop, &cn->fitness_timer);
     node_timer_stop(cn->opts.loop, &cn->silence_timer);
     node_timer_stop(cn->opts.loop, &cn->reach_timer);

@@ -14,7 +14,7 @@
 #define CONTROLLER_TURN_RECORDS 4000 // no further operation is decided in a turn, so that Raft is served
 #define CONTROLLER_TICK_MS 250       // sessions are looked at this often: a fraction of the shortest timeout
 #define CONTROLLER_PAUSE_MS 1000     // a longer gap between ticks is a pause of the controller itself
-#define CONTROLLER_BALANCE_PAUSE_MS 250 // between the batches of a balance run, for clients to follow
+#define CONTROLLER_JOBS 17           // rows of the table in controller_jobs.c
 #define CONTROLLER_OBSERVER_FORGET_MS                                                                        \
     300000                             // an observer that has not fetched for so long is no longer listed
 #define CONTROLLER_TWIN_CALLS 3        // they come once a second
@@ -41,6 +41,11 @@ struct controller_batch {
     mono_us created;              // for the metrics
 };
 
+struct job_timer {
+    struct node_timer timer;
+    struct controller_node *node;
+};
+
 struct voter_watch {
     mono_us due;     // the next look
     uint32_t silent; // at the last one; a bit for each member of the quorum
@@ -65,32 +70,30 @@ struct controller_node {
     size_t outstanding_bytes;            // of them
     mono_us last_proposal;               // for the idle no-op
     struct node_hook turn_end;           // works the queue off
-    struct node_timer tick;              // sessions
-    struct node_timer noop_timer;        // idle no-op
-    struct node_timer balance_timer;     // preferred leaders
-    struct node_timer unclean_timer;     // unclean elections
-    mono_us tokens_swept;                // when expired delegation tokens were last removed; 0: never
-    mono_us history_due;                 // when the history is swept next
-    bool mover_queued;                   // a step of the move plan is queued or in flight
-    uint32_t mover_cursor;               // where the next one continues
-    struct autopilot_host *autopilot;    // moves that nobody has asked for
-    struct list watches;                 // heartbeat connections
-    struct broker_presence *presence;    // connections to the brokers; NULL once stopping
-    struct node_timer gone_timer;        // looks at refused brokers again
-    struct roll_call roll_call;          // who answers
-    uint32_t quick_election_ms;          // for a quiet leader to answer it
-    struct list held_calls;              // their RollCall requests
-    struct node_timer fitness_timer;     // reviews the leaders while a broker reports a handicap
-    unsigned fitness_ops;                // hand-overs that are queued or in flight
-    bool demoting;                       // an operation for demotions is queued or in flight
-    struct node_timer silence_timer;     // polls the roll call while a broker is suspected
-    unsigned silence_ops;                // fencings of silent brokers that are queued or in flight
-    mono_us silence_next;                // no further ones before
-    struct node_timer reach_timer;       // reviews who can connect
-    mono_us ticked;                      // when `tick` last fired
-    struct list waiters;                 // parked fetches
-    struct controller_stats *stats;      // NULL: nothing is counted
-    log_offset high_watermark;           // as last told to them
+    struct node_timer tick;              // runs most of the periodic jobs
+    struct job_timer job_timers[CONTROLLER_JOBS]; // of those with a period of their own
+    mono_us tokens_swept;             // when expired delegation tokens were last removed; 0: never
+    mono_us history_due;              // when the history is swept next
+    bool mover_queued;                // a step of the move plan is queued or in flight
+    uint32_t mover_cursor;            // where the next one continues
+    struct autopilot_host *autopilot; // moves that nobody has asked for
+    struct list watches;              // heartbeat connections
+    struct broker_presence *presence; // connections to the brokers; NULL once stopping
+    struct node_timer gone_timer;     // looks at refused brokers again
+    struct roll_call roll_call;       // who answers
+    uint32_t quick_election_ms;       // for a quiet leader to answer it
+    struct list held_calls;           // their RollCall requests
+    struct node_timer fitness_timer;  // reviews the leaders while a broker reports a handicap
+    unsigned fitness_ops;             // hand-overs that are queued or in flight
+    bool demoting;                    // an operation for demotions is queued or in flight
+    struct node_timer silence_timer;  // polls the roll call while a broker is suspected
+    unsigned silence_ops;             // fencings of silent brokers that are queued or in flight
+    mono_us silence_next;             // no further ones before
+    struct node_timer reach_timer;    // reviews who can connect
+    mono_us ticked;                   // when `tick` last fired
+    struct list waiters;              // parked fetches
+    struct controller_stats *stats;   // NULL: nothing is counted
+    log_offset high_watermark;        // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use
     struct standby_reports standby_reports;
@@ -104,14 +107,15 @@ struct controller_node {
     bool stopping;       // shutdown has begun
 };
 
-extern const struct controller_op_type controller_op_balance;
-extern const struct controller_op_type controller_op_unclean;
-extern const struct controller_op_type controller_op_expire;
 extern const struct controller_op_type controller_op_activate;
 
 void controller_node_process(struct controller_node *cn); // works the queue off; at the end of a turn
-void controller_node_run(struct controller_node *cn,
-                         const struct controller_op_type *type); // queues an internal operation
+// An operation that no request has asked for: `size` zeroed bytes that begin with it. Its `reply` frees it.
+struct controller_op *controller_op_new(struct controller_node *cn, const struct controller_op_type *type,
+                                        size_t size);
+void controller_op_free(struct controller_op *op);
+void controller_jobs_start(struct controller_node *cn);
+void controller_jobs_stop(struct controller_node *cn);
 void controller_node_activate(
     struct controller_node *cn); // queues the first operation of a term, before all others
 void controller_node_fence(struct controller_node *cn, broker_id id,

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds a roll call of the brokers for as long as one of them names another as silent, and queues the fencing
 // of those that it confirms. core/controller/silent_brokers.h has the rules.
-#include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/controller/silent_brokers.h"
 #include "core/server/active/controller_node_priv.h"
@@ -9,7 +8,6 @@
 
 struct silence_op {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
     broker_id broker;        // the silent one
     broker_epoch epoch;      // its registration
     broker_id witness;       // who else misses it
@@ -27,8 +25,6 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     s->left = stays ? records->count : 0;
 }
 
-static void fail(struct controller_op *op, enum kafka_error error) {}
-
 static void reply(struct controller_op *op)
 {
     struct silence_op *s = (struct silence_op *)op;
@@ -42,21 +38,19 @@ static void reply(struct controller_op *op)
     if (op->committed && s->fills_batch && cn->state == CONTROLLER_SERVING && !cn->stopping)
         (void)submit_batch(cn, cut_short ? s->broker - 1 : s->broker);
     cn->silence_ops--;
-    arena_fini(&s->arena);
-    mem_free(s);
+    controller_op_free(op);
 }
 
 static void submit(struct controller_node *cn, const struct image_broker *b, broker_id witness,
                    bool fills_batch)
 {
-    static const struct controller_op_type type = {"fence a silent broker", decide, fail, reply, false};
-    struct silence_op *s = mem_alloc(sizeof *s);
-    *s = (struct silence_op){.op = {.type = &type, .arena = &s->arena},
-                             .broker = b->id,
-                             .epoch = b->epoch,
-                             .witness = witness,
-                             .fills_batch = fills_batch};
-    arena_init(&s->arena);
+    static const struct controller_op_type type = {
+        .name = "fence a silent broker", .decide = decide, .reply = reply};
+    struct silence_op *s = (struct silence_op *)controller_op_new(cn, &type, sizeof *s);
+    s->broker = b->id;
+    s->epoch = b->epoch;
+    s->witness = witness;
+    s->fills_batch = fills_batch;
     cn->silence_ops++;
     controller_node_submit(cn, &s->op);
 }

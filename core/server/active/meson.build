@@ -5,6 +5,7 @@ server_sources += files(
   'change_timeline.c',
   'controller_demotion.c',
   'controller_fitness.c',
+  'controller_jobs.c',
   'controller_mover.c',
   'controller_node.c',
   'controller_node_life.c',

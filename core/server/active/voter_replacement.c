@@ -22,7 +22,6 @@
 
 struct note_op {
     struct controller_op op; // first member
-    struct arena arena;      // op.arena
     node_id id;              // of the voter
     int32_t voters;          // the intended number; 0: the note is dropped
 };
@@ -37,21 +36,19 @@ static void write_note(struct controller_op *op, struct controller *c, struct re
             records);
 }
 
-static void fail(struct controller_op *op, enum kafka_error error) {}
-
 static void noted(struct controller_op *op)
 {
     op->node->autopilot->voter.busy = false;
-    arena_fini(op->arena);
-    mem_free(op);
+    controller_op_free(op);
 }
 
 static void set_note(struct autopilot_host *h, node_id id, int32_t voters)
 {
-    static const struct controller_op_type type = {"replace a voter", write_note, fail, noted, false};
-    struct note_op *n = mem_alloc(sizeof *n);
-    *n = (struct note_op){.op = {.type = &type, .arena = &n->arena}, .id = id, .voters = voters};
-    arena_init(&n->arena);
+    static const struct controller_op_type type = {
+        .name = "replace a voter", .decide = write_note, .reply = noted};
+    struct note_op *n = (struct note_op *)controller_op_new(h->node, &type, sizeof *n);
+    n->id = id;
+    n->voters = voters;
     h->voter.busy = true;
     controller_node_submit(h->node, &n->op);
 }

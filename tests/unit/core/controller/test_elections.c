@@ -92,9 +92,12 @@ static void all_die_leader_last(struct cluster *k)
         cluster_gone(k, id);
 }
 
+// The two jobs that share a timer.
 static uint32_t elect_unclean(struct cluster *k)
 {
-    (void)controller_elect_unclean(cluster_op(k), &k->records);
+    struct controller *c = cluster_op(k);
+    if (!controller_elect_unclean(c, &k->records))
+        (void)controller_sweep_losses(c, &k->records);
     cluster_commit(k);
     return k->records.count;
 }

@@ -83,7 +83,7 @@ static void ranges_go_with_their_topic(void **state)
     (void)cluster_op(k);
     record_list_add(&k->records, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id = id;
     cluster_commit(k);
-    (void)controller_elect_unclean(cluster_op(k), &k->records);
+    (void)controller_sweep_losses(cluster_op(k), &k->records);
     cluster_commit(k);
     assert_int_equal(count_stored(id), 0);
 }

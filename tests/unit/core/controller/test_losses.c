@@ -247,7 +247,7 @@ static void a_loss_goes_with_its_topic(void **state)
     cluster_create_on(k, "t", (int32_t[]){1}, 1);
     assert_string_equal(listed(), "");
     assert_int_equal(private_section_entries(k->img, section)->entries_count, 1);
-    (void)controller_elect_unclean(cluster_op(k), &k->records);
+    (void)controller_sweep_losses(cluster_op(k), &k->records);
     cluster_commit(k);
     assert_int_equal(private_section_entries(k->img, section)->entries_count, 0);
 }

@@ -323,7 +323,7 @@ static void intact_batches_that_were_cut_leave_a_doubt_for_a_day(void **state)
     for (int hours = 23; hours >= 0; hours -= 23) {
         assert_int_equal(losses(), 1);
         k->c.wall += hours > 0 ? hours * 3600000LL : 3600000LL;
-        (void)controller_elect_unclean(cluster_op(k), &k->records);
+        (void)controller_sweep_losses(cluster_op(k), &k->records);
         cluster_commit(k);
     }
     assert_int_equal(losses(), 0);

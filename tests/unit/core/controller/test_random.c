@@ -170,10 +170,13 @@ static void step(struct cluster *k)
         (void)controller_balance_leaders(cluster_op(k), &k->records);
         cluster_commit(k);
         break;
-    case 9:
-        (void)controller_elect_unclean(cluster_op(k), &k->records);
+    case 9: {
+        struct controller *c = cluster_op(k);
+        if (!controller_elect_unclean(c, &k->records))
+            (void)controller_sweep_losses(c, &k->records);
         cluster_commit(k);
         break;
+    }
     case 10:
         if (pick(k, 20) == 0)
             unregister(k, id);
