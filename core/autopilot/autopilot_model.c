@@ -88,7 +88,7 @@ static void find_closure(const struct model *m, struct model_broker *b)
         b->closed = "has no log directory of a known size";
     } else if (openness == OPENNESS_DEMOTED) {
         b->closed = "is demoted";
-        b->closed_briefly = demotion_of(m->d->image, b->watch->id).state <= DEMOTION_PROBATION;
+        b->closed_briefly = !demotion_is_open_ended(demotion_of(m->d->image, b->watch->id).state);
         b->last_resort = true;
     }
 }

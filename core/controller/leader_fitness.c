@@ -12,6 +12,12 @@
 
 #define COMMITTERS_MIN 2 // a leader that no follower reaches stalls until it is the whole ISR
 
+static const enum handicap of_demotion[DEMOTION_STATES] = {[DEMOTION_REJOINED] = HANDICAP_FIRST_STEP,
+                                                           [DEMOTION_PROBATION] = HANDICAP_PROBATION,
+                                                           [DEMOTION_MAINTENANCE] = HANDICAP_MAINTENANCE,
+                                                           [DEMOTION_SLOW] = HANDICAP_SLOW,
+                                                           [DEMOTION_HUNG] = HANDICAP_CANNOT_COMMIT};
+
 void leader_fitness_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)
 {
     session->full_dirs_count = kp_tag_get_full_dirs(tags, session->full_dirs, SESSION_FULL_DIRS_MAX);
@@ -40,7 +46,7 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
         return HANDICAP_CANNOT_COMMIT;
     const struct controller_session *session = session_of(c, self);
     enum demotion_state demotion = demotion_of_replica(c->image, p, id);
-    if (demotion == DEMOTION_HUNG || is_on_full_disk(session, self, p))
+    if (of_demotion[demotion] == HANDICAP_CANNOT_COMMIT || is_on_full_disk(session, self, p))
         return HANDICAP_CANNOT_COMMIT;
     int32_t peers = 0, inbound = 0, outbound = 0;
     for (int32_t i = 0; i < p->replicas_count; i++) {
@@ -55,7 +61,7 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
     if (inbound < peers && (1 + inbound < COMMITTERS_MIN ||
                             1 + inbound < min_isr_effective_of(c->image, p, controller__min_isr(c, t))))
         return HANDICAP_CANNOT_COMMIT;
-    return peers > 0 && outbound == 0 ? HANDICAP_CANNOT_DIAL : (enum handicap)demotion;
+    return peers > 0 && outbound == 0 ? HANDICAP_CANNOT_DIAL : of_demotion[demotion];
 }
 
 enum handicap leader_fitness_handicap(const struct partition_change *change, broker_id id)
@@ -77,8 +83,7 @@ static bool is_replaced_at_once(struct controller *c, broker_id leader, enum han
     if (handicap >= HANDICAP_CANNOT_DIAL)
         return true;
     return demotion_may_hand_over(&session_of(c, image_broker(c->image, leader))->pace) &&
-           (handicap == (enum handicap)DEMOTION_SLOW ||
-            !release_cluster_can(c->image, CAPABILITY_HAND_OVER, NULL));
+           (handicap == HANDICAP_SLOW || !release_cluster_can(c->image, CAPABILITY_HAND_OVER, NULL));
 }
 
 static broker_id find_successor(struct controller *c, const struct image_walk *w)

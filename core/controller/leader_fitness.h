@@ -14,11 +14,14 @@
 
 struct partition_change;
 
+// From the least to the greatest.
 enum handicap {
     HANDICAP_NONE,
-    // Each enum demotion_state below DEMOTION_HUNG is a handicap of its own.
-    HANDICAP_CANNOT_DIAL =
-        DEMOTION_HUNG,      // it reaches no other replica: it can commit, but not coordinate transactions
+    HANDICAP_FIRST_STEP, // of a demotion
+    HANDICAP_PROBATION,
+    HANDICAP_MAINTENANCE,
+    HANDICAP_SLOW,
+    HANDICAP_CANNOT_DIAL,   // it reaches no other replica: it can commit, but not coordinate transactions
     HANDICAP_CANNOT_COMMIT, // its disk is full or hangs, or too few of the other replicas reach it
 };
 

@@ -33,8 +33,7 @@ bool restart_replica_may_rejoin(const struct image *img, const struct image_part
         return false;
     const struct image_broker *b = image_broker(img, id);
     enum demotion_state state = demotion_of_replica(img, p, id);
-    return state >= DEMOTION_PROBATION && state < DEMOTION_HUNG &&
-           image_broker_serves(b, partition_directory_of(p, id));
+    return demotion_can_stand_in(state) && image_broker_serves(b, partition_directory_of(p, id));
 }
 
 bool restart_replica_is_spare(const struct image *img, const struct image_partition *p, broker_id id)

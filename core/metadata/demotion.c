@@ -82,7 +82,7 @@ enum demotion_state demotion_of_replica(const struct image *img, const struct im
 {
     struct demotion d = demotion_of(img, id);
     bool covers = uuid_is_zero(d.cause.dir) || uuid_equal(d.cause.dir, partition_directory_of(p, id));
-    return d.state >= DEMOTION_REJOINED && covers ? d.state : DEMOTION_NONE;
+    return demotion_moves_leaders(d.state) && covers ? d.state : DEMOTION_NONE;
 }
 
 enum demotion_state demotion_of_follower(enum demotion_state state, const struct image_partition *p,
@@ -90,7 +90,7 @@ enum demotion_state demotion_of_follower(enum demotion_state state, const struct
 {
     bool awaited = (broker_list_has(PARTITION_LIST(p, adding), id) || p->adding_count < p->removing_count) &&
                    !broker_list_has(PARTITION_LIST(p, removing), id);
-    return awaited && state > DEMOTION_REJOINED && state < DEMOTION_HUNG ? DEMOTION_REJOINED : state;
+    return awaited && demotion_can_stand_in(state) ? DEMOTION_REJOINED : state;
 }
 
 // A controller of an earlier release would neither keep the mark up to date nor make a stop wait.
@@ -113,7 +113,12 @@ void demotion_choose_leavers(struct isr_follower *followers, int32_t count, enum
         followers[i].leaves = false;
         elsewhere += followers[i].other_rack;
     }
-    for (enum demotion_state state = DEMOTION_HUNG; state >= DEMOTION_PROBATION && state >= leader; state--) {
+    static const enum demotion_state worst_first[] = {DEMOTION_HUNG, DEMOTION_SLOW, DEMOTION_MAINTENANCE,
+                                                      DEMOTION_PROBATION};
+    for (size_t i = 0; i < sizeof worst_first / sizeof *worst_first; i++) {
+        enum demotion_state state = worst_first[i];
+        if (demotion_is_worse(leader, state))
+            return;
         for (struct isr_follower *f = followers; f < followers + count && spare > 0; f++) {
             if (f->state != state || (f->other_rack && elsewhere == 1))
                 continue;

@@ -2,7 +2,7 @@
 // The stored mark of a demoted broker or log directory, and the rules that controller and leaders share.
 //
 // A demotion has two steps. In the first (REJOINED) a broker only gives up its leaderships. In the second
-// (PROBATION and above) it also leaves the ISRs.
+// (the states of demotion_leaves_isrs) it also leaves the ISRs.
 //
 //   NONE or RETURNED --commits wait for it for a small share of the time--> REJOINED
 //   any state        --for a large share, or it hangs--> SLOW or HUNG
@@ -16,17 +16,53 @@
 #include "core/metadata/record_list.h"
 #include "core/metadata/slow_wait.h"
 
-// Where a partition needs one of two demoted replicas, it takes the one whose state comes first.
+// Ask the functions below instead of comparing states. Only demotion_is_worse relies on their order.
 enum demotion_state {
     DEMOTION_NONE,
-    DEMOTION_RETURNED,  // it serves like any other, and a relapse would count
-    DEMOTION_REJOINED,  // from here on, it leads nothing that another can lead
-    DEMOTION_PROBATION, // from here on, it also stays out of the ISRs that can do without it
-    DEMOTION_MAINTENANCE,
+    DEMOTION_RETURNED,    // it serves like any other, and a relapse would count
+    DEMOTION_REJOINED,    // the first step; also the last stage of the way back from the second
+    DEMOTION_PROBATION,   // it keeps up again, but stays out of the ISRs for a while
+    DEMOTION_MAINTENANCE, // an operator has asked for it
     DEMOTION_SLOW,
     DEMOTION_HUNG,
     DEMOTION_STATES
 };
+
+// Whether it is slow or hung now, in the second step.
+static inline bool demotion_has_fault(enum demotion_state s)
+{
+    return s == DEMOTION_SLOW || s == DEMOTION_HUNG;
+}
+
+// Whether only a repair or an operator can end the state. Every other demotion runs out with time.
+static inline bool demotion_is_open_ended(enum demotion_state s)
+{
+    return demotion_has_fault(s) || s == DEMOTION_MAINTENANCE;
+}
+
+// Whether it stays out of the ISRs that can do without it.
+static inline bool demotion_leaves_isrs(enum demotion_state s)
+{
+    return demotion_is_open_ended(s) || s == DEMOTION_PROBATION;
+}
+
+// Whether it leads nothing that another replica can lead. That is what "demoted" means.
+static inline bool demotion_moves_leaders(enum demotion_state s)
+{
+    return demotion_leaves_isrs(s) || s == DEMOTION_REJOINED;
+}
+
+// Whether it stays out of the ISRs, but could serve in one that needs it.
+static inline bool demotion_can_stand_in(enum demotion_state s)
+{
+    return demotion_leaves_isrs(s) && s != DEMOTION_HUNG;
+}
+
+// Where a partition needs one of two replicas, it does without the worse one.
+static inline bool demotion_is_worse(enum demotion_state a, enum demotion_state b)
+{
+    return a > b;
+}
 
 enum slow_resource {
     SLOW_NETWORK,
@@ -67,7 +103,7 @@ enum demotion_state demotion_of_follower(enum demotion_state state, const struct
                                          broker_id id);
 static inline bool broker_is_demoted(const struct image *img, broker_id id)
 {
-    return demotion_of(img, id).state >= DEMOTION_REJOINED;
+    return demotion_moves_leaders(demotion_of(img, id).state);
 }
 
 // Whether the broker's present process is outside ISRs only because of its mark. Every node can tell that

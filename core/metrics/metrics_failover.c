@@ -32,12 +32,12 @@ static void write_demotions(struct exposition *e)
     exposition_family(e, "kraft_broker_demoted", "1 for each demoted broker, from the active controller.");
     for (const struct image_broker *b = NULL; (b = image_broker_next(m->image, b));) {
         struct demotion d = demotion_of(m->image, b->id);
-        if (d.state < DEMOTION_REJOINED)
+        if (!demotion_moves_leaders(d.state))
             continue;
         struct slice labels =
             LABEL(e, "reason",
                   d.state == DEMOTION_MAINTENANCE ? "maintenance" : slow_resource_name(d.cause.resource));
-        labels = exposition_number_label(e, labels, "step", d.state >= DEMOTION_PROBATION ? 2 : 1);
+        labels = exposition_number_label(e, labels, "step", demotion_leaves_isrs(d.state) ? 2 : 1);
         exposition_sample(e, exposition_number_label(e, labels, "broker", b->id), 1);
     }
     exposition_family(e, "kraft_demoted_behind_bytes", "Bytes that a demoted broker has yet to copy.");

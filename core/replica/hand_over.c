@@ -58,13 +58,14 @@ static bool is_behind(const struct partition_state *s, const struct replica_prog
            !has_reached(s, o, is_trusted_with_inherited(s, o) ? acknowledged_end(s) : needed_end(s));
 }
 
-static broker_id least_demoted_successor(const struct partition_state *s, uint8_t below)
+// Only one that is better than `than` counts. With DEMOTION_STATES, any does.
+static broker_id least_demoted_successor(const struct partition_state *s, enum demotion_state than)
 {
     broker_id best = -1;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
-        if (o->demotion < below && may_succeed(s, o)) {
+        if (demotion_is_worse(than, o->demotion) && may_succeed(s, o)) {
             best = o->id;
-            below = o->demotion;
+            than = o->demotion;
         }
     }
     return best;
@@ -89,7 +90,7 @@ bool hand_over_is_due_to_demotion(const struct partition_state *s)
 {
     for (const struct replica_progress *o = s->others;
          s->demotion != DEMOTION_NONE && o < s->others + s->others_count; o++)
-        if (o->demotion < s->demotion && partition_state_in_isr(s, o->id))
+        if (demotion_is_worse(s->demotion, o->demotion) && partition_state_in_isr(s, o->id))
             return true;
     return false;
 }

@@ -108,7 +108,7 @@ static bool may_leave(const struct partition_state *s, broker_id id)
 {
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
         if (o->id == id)
-            return o->demotion >= DEMOTION_PROBATION && isr_spares_demoted(s, id);
+            return demotion_leaves_isrs(o->demotion) && isr_spares_demoted(s, id);
     return false;
 }
 

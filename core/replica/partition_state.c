@@ -134,7 +134,7 @@ static bool is_kept_out(const struct partition_state *s, const struct replica_pr
     if (o->standing.silent || o->disk_full) {
         return true;
     }
-    return o->demotion >= DEMOTION_PROBATION ? isr_spares_demoted(s, o->id)
+    return demotion_leaves_isrs(o->demotion) ? isr_spares_demoted(s, o->id)
                                              : o->standing.barred && isr_has_enough_members(s);
 }
 
@@ -154,7 +154,7 @@ bool partition_state_waits_for(const struct partition_state *s, broker_id id, ti
 bool partition_state_is_demoted(const struct partition_state *s, broker_id id)
 {
     const struct replica_progress *o = find_other(s, id);
-    return o != NULL && o->demotion >= DEMOTION_PROBATION;
+    return o != NULL && demotion_leaves_isrs(o->demotion);
 }
 
 bool partition_state_refetches(const struct partition_state *s, broker_id id)
@@ -408,7 +408,7 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end, tim
         if (o->log_end == s->log_end && in_sync) {
             o->caught_up_ms = now;
         }
-        if (o->log_end < log_end && (in_sync || o->demotion >= DEMOTION_PROBATION || waits_for(s, o, now))) {
+        if (o->log_end < log_end && (in_sync || demotion_leaves_isrs(o->demotion) || waits_for(s, o, now))) {
             copy_timer_start(&o->timer, log_end, now);
         }
     }
@@ -661,7 +661,7 @@ log_offset partition_state_low_watermark(const struct partition_state *s)
 {
     log_offset low = s->log_start;
     for (int32_t i = 0; i < s->others_count; i++) {
-        bool counts = (s->others[i].eligible && s->others[i].demotion < DEMOTION_SLOW) ||
+        bool counts = (s->others[i].eligible && !demotion_has_fault(s->others[i].demotion)) ||
                       partition_state_in_maximal_isr(s, s->others[i].id);
         if (counts && s->others[i].log_start < low) {
             low = s->others[i].log_start;

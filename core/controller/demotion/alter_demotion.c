@@ -11,7 +11,7 @@ static broker_id next_leader(const struct image *img, const struct image_partiti
     for (int32_t i = 0; p->leader == id && i < p->replicas_count; i++) {
         broker_id other = partition_replicas(p)[i];
         if (other != id && partition_in_isr(p, other) &&
-            demotion_of_replica(img, p, other) < DEMOTION_MAINTENANCE)
+            demotion_is_worse(DEMOTION_MAINTENANCE, demotion_of_replica(img, p, other)))
             return other;
     }
     return p->leader;
@@ -63,7 +63,7 @@ void controller_alter_demotion(struct controller *c, const struct kp_alter_demot
         return;
     enum demotion_state before = demotion_of(c->image, in->broker_id).state;
     struct demotion after = {.state = in->demoted ? DEMOTION_MAINTENANCE : DEMOTION_NONE};
-    out->changed = in->demoted ? before != DEMOTION_MAINTENANCE : before >= DEMOTION_REJOINED;
+    out->changed = in->demoted ? before != DEMOTION_MAINTENANCE : demotion_moves_leaders(before);
     if (before != after.state && !in->validate_only)
         demotion_write(records, in->broker_id, &after);
     for (struct image_walk w = {0};

@@ -190,7 +190,7 @@ static void count_second(struct pace_track *t, const struct pace_finding *found,
 
 static bool covers(const struct demotion *d, struct uuid dir)
 {
-    return d->state >= DEMOTION_REJOINED && (uuid_is_zero(d->cause.dir) || uuid_equal(d->cause.dir, dir));
+    return demotion_moves_leaders(d->state) && (uuid_is_zero(d->cause.dir) || uuid_equal(d->cause.dir, dir));
 }
 
 // These count at once. Commits wait for a hung disk all the time, but a silent follower soon leaves the ISRs
@@ -227,15 +227,15 @@ static void count_outages(struct controller *c, const struct paced_broker *b, co
 static void enter_state(struct pace *pace, const struct demotion *mark)
 {
     struct pace_track *t = &pace->tracks[PACE_DEMOTED];
-    if (mark->state >= DEMOTION_REJOINED && pace->state < DEMOTION_REJOINED) {
+    if (demotion_moves_leaders(mark->state) && !demotion_moves_leaders(pace->state)) {
         *t = pace->tracks[PACE_SERVING];
         pace->tracks[PACE_SERVING] = (struct pace_track){0};
-    } else if (mark->state < DEMOTION_SLOW) {
+    } else if (!demotion_has_fault(mark->state)) {
         *t = (struct pace_track){0};
     }
     t->cause = mark->cause;
     t->light_s = 0;
-    if (mark->state < DEMOTION_PROBATION)
+    if (!demotion_leaves_isrs(mark->state))
         pace->setbacks = 0;
     else if (pace->state == DEMOTION_PROBATION && pace->setbacks < SETBACKS_MAX)
         pace->setbacks++;
@@ -249,7 +249,7 @@ static void enter_state(struct pace *pace, const struct demotion *mark)
 // taken out of the ISRs for its slowness gets no such excuse while it is out.
 static struct pace_finding without_catch_up(const struct pace *pace, struct pace_finding found)
 {
-    bool is_out = pace->state >= DEMOTION_PROBATION && pace->state != DEMOTION_MAINTENANCE;
+    bool is_out = demotion_leaves_isrs(pace->state) && pace->state != DEMOTION_MAINTENANCE;
     if (found.sign == SIGN_SLOW && found.cause.resource != SLOW_PROCESSOR && pace->backlog.loads_it &&
         !is_out)
         return (struct pace_finding){.sign = SIGN_NONE};
@@ -263,7 +263,7 @@ static void observe_broker(struct controller *c, const struct paced_broker *b)
     if (mark.state != pace->state)
         enter_state(pace, &mark);
     int64_t leaders = image_set_count(c->image, IMAGE_SET_LEADER, b->broker->id);
-    if (leaders < pace->leaders && mark.state >= DEMOTION_REJOINED)
+    if (leaders < pace->leaders && demotion_moves_leaders(mark.state))
         pace->handed_over = c->now;
     pace->leaders = leaders;
     bool fresh = pace_is_fresh(pace, c->now);
@@ -309,7 +309,7 @@ static bool has_inherited(struct controller *c, const struct paced_broker *b,
 {
     mono_us moved = other->pace->handed_over, began = b->pace->tracks[PACE_SERVING].began;
     if (moved == 0 || began + INHERITED_US < moved || began > moved + INHERITED_US ||
-        other->pace->state < DEMOTION_REJOINED || other->pace->state == DEMOTION_MAINTENANCE ||
+        !demotion_moves_leaders(other->pace->state) || other->pace->state == DEMOTION_MAINTENANCE ||
         pace_track_is_slow(&other->pace->tracks[PACE_DEMOTED]))
         return false;
     for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_LEADER, b->broker->id, &w);)
@@ -413,7 +413,7 @@ int32_t demotion_stage_s(const struct demotion *d, const struct image_broker *b)
 static enum demotion_state step_for(const struct pace *pace, enum pace_part part, enum demotion_mode mode)
 {
     int32_t limit =
-        part == PACE_DEMOTED && pace->state >= DEMOTION_PROBATION ? CONSIDERABLE_PERCENT : LARGE_PERCENT;
+        part == PACE_DEMOTED && demotion_leaves_isrs(pace->state) ? CONSIDERABLE_PERCENT : LARGE_PERCENT;
     if (mode != DEMOTION_MODE_DEMOTE || pace_track_percent(&pace->tracks[part]) < limit)
         return DEMOTION_REJOINED;
     return pace->report.hang != PACE_HANG_NONE ? DEMOTION_HUNG : DEMOTION_SLOW;
@@ -425,43 +425,51 @@ static struct demotion demoted(const struct image_broker *b, const struct pace *
     struct slowness cause = pace->tracks[part].cause;
     if (part == PACE_DEMOTED)
         cause.dir = d.cause.dir;
-    else if (d.state >= DEMOTION_REJOINED) // one directory was not enough
+    else if (demotion_moves_leaders(d.state)) // one directory was not enough
         cause.dir = UUID_ZERO;
     bool relapse = d.state == DEMOTION_RETURNED || (d.state == DEMOTION_REJOINED && pace->was_on_probation);
     return (struct demotion){
         .state = step, .cause = cause, .relapses = d.relapses + relapse, .epoch = b->epoch};
 }
 
+// Of the way back.
+static enum demotion_state next_stage(enum demotion_state state)
+{
+    if (state == DEMOTION_PROBATION)
+        return DEMOTION_REJOINED;
+    return state == DEMOTION_REJOINED ? DEMOTION_RETURNED : DEMOTION_NONE;
+}
+
 static struct demotion next_mark(const struct image_broker *b, const struct pace *pace, struct demotion d,
                                  enum demotion_mode mode)
 {
     const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
-    if (mode == DEMOTION_MODE_LEADERS && d.state > DEMOTION_REJOINED)
+    if (mode == DEMOTION_MODE_LEADERS && demotion_leaves_isrs(d.state))
         d.state = DEMOTION_REJOINED;
     if (d.state != pace->state) // no second has been observed since the last change
         return d;
     // A mark has one state, so a small share on the other disks does not widen the second step of one.
     enum demotion_state step = step_for(pace, PACE_SERVING, mode);
     if (pace->verdict == PACE_OUTLIER && pace->tracks[PACE_SERVING].calm_s == 0 &&
-        (step >= DEMOTION_SLOW || d.state <= DEMOTION_REJOINED))
+        (demotion_has_fault(step) || !demotion_leaves_isrs(d.state)))
         return demoted(b, pace, PACE_SERVING, d, step);
     step = step_for(pace, PACE_DEMOTED, mode);
-    if (d.state >= DEMOTION_REJOINED && t->score >= RELAPSE_SCORE && t->calm_s == 0 && step >= DEMOTION_SLOW)
+    if (demotion_moves_leaders(d.state) && t->score >= RELAPSE_SCORE && t->calm_s == 0 &&
+        demotion_has_fault(step))
         return demoted(b, pace, PACE_DEMOTED, d, step);
-    if (d.state >= DEMOTION_SLOW && t->light_s >= CALM_S << pace->setbacks)
+    if (demotion_has_fault(d.state) && t->light_s >= CALM_S << pace->setbacks)
         d.state = DEMOTION_PROBATION;
-    else if (d.state > DEMOTION_NONE && d.state <= DEMOTION_PROBATION &&
+    else if (d.state != DEMOTION_NONE && !demotion_is_open_ended(d.state) &&
              pace->state_s >= demotion_stage_s(&d, b))
-        d.state--;
+        d.state = next_stage(d.state);
     return d;
 }
 
 static bool has_caught_up(const struct controller *c, const struct image_broker *b, enum demotion_state state)
 {
     const struct pace *pace = pace_seen(c->sessions, b);
-    return state >= DEMOTION_PROBATION && state != DEMOTION_HUNG && image_broker_active(b) &&
-           pace_is_fresh(pace, c->now) && pace->report.hang == PACE_HANG_NONE &&
-           backlog_is_caught_up(&pace->backlog);
+    return demotion_can_stand_in(state) && image_broker_active(b) && pace_is_fresh(pace, c->now) &&
+           pace->report.hang == PACE_HANG_NONE && backlog_is_caught_up(&pace->backlog);
 }
 
 static void write_marks(struct controller *c, struct record_list *records)

@@ -166,13 +166,13 @@ static void demotion_changed(struct step *s, broker_id id)
         return;
     if (is.state == DEMOTION_MAINTENANCE)
         deed = "was demoted for maintenance";
-    else if (is.state >= DEMOTION_SLOW)
+    else if (demotion_has_fault(is.state))
         deed = TEXT(s, "was demoted as %s (%s)", demotion_state_name(is.state),
                     slow_resource_name(is.cause.resource));
-    else if (is.state == DEMOTION_REJOINED && was.state < DEMOTION_REJOINED)
+    else if (is.state == DEMOTION_REJOINED && !demotion_moves_leaders(was.state))
         deed =
             TEXT(s, "was demoted as slow (%s), and stays in the ISRs", slow_resource_name(is.cause.resource));
-    else if (is.state < DEMOTION_REJOINED && was.state >= DEMOTION_REJOINED)
+    else if (!demotion_moves_leaders(is.state) && demotion_moves_leaders(was.state))
         deed = "is no longer demoted";
     if (deed)
         (void)timeline_add_of_node(s->draft, TIMELINE_DEMOTION, "broker", id, deed);

@@ -36,20 +36,20 @@ static void log_change(struct log_sink *log, const struct image_broker *b, struc
         return;
     if (!uuid_is_zero(after.cause.dir))
         uuid_format(after.cause.dir, dir);
-    bool begins = after.state >= DEMOTION_REJOINED &&
-                  (before.state < DEMOTION_REJOINED || after.relapses > before.relapses || widens);
+    bool begins = demotion_moves_leaders(after.state) &&
+                  (!demotion_moves_leaders(before.state) || after.relapses > before.relapses || widens);
     const char *worse = before.state == DEMOTION_REJOINED ? "a demoted broker leaves the ISRs"
                                                           : "a demoted broker is slow again";
-    if (begins || after.state >= DEMOTION_SLOW)
+    if (begins || demotion_has_fault(after.state))
         log_warn(log, "controller", begins ? "broker demoted" : worse,
                  "broker=%d step=%d reason=%s resource=%s log_dir=%s took_ms=%d usual_ms=%d relapses=%d",
-                 b->id, after.state >= DEMOTION_SLOW ? 2 : 1, after.state == DEMOTION_HUNG ? "hung" : "slow",
-                 slow_resource_name(after.cause.resource), dir, after.cause.took_ms, after.cause.usual_ms,
-                 after.relapses);
-    else if (after.state >= DEMOTION_REJOINED)
+                 b->id, demotion_has_fault(after.state) ? 2 : 1,
+                 after.state == DEMOTION_HUNG ? "hung" : "slow", slow_resource_name(after.cause.resource),
+                 dir, after.cause.took_ms, after.cause.usual_ms, after.relapses);
+    else if (demotion_moves_leaders(after.state))
         log_info(log, "controller", stages[after.state], "broker=%d next_stage_in_s=%d", b->id,
                  demotion_stage_s(&after, b));
-    else if (before.state >= DEMOTION_REJOINED)
+    else if (demotion_moves_leaders(before.state))
         log_info(log, "controller", stages[DEMOTION_RETURNED], "broker=%d", b->id);
 }
 

@@ -94,7 +94,7 @@ static bool is_demoted_for_its_network(void *data, node_id id)
 {
     struct controller_node *cn = data;
     struct demotion d = demotion_of(cn->committed, id);
-    return d.state >= DEMOTION_REJOINED && d.state != DEMOTION_MAINTENANCE &&
+    return demotion_moves_leaders(d.state) && d.state != DEMOTION_MAINTENANCE &&
            (d.cause.resource == SLOW_NETWORK || d.cause.resource == SLOW_OUTBOUND);
 }
 

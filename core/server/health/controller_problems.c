@@ -34,7 +34,7 @@ static bool is_slow_itself(struct controller_node *cn)
         controller_node_is_serving(cn) ? image_broker(cn->latest, cn->opts.controller->id) : NULL;
     const struct pace *pace = b ? pace_seen(&cn->sessions, b) : NULL;
     return pace && (pace_track_is_slow(&pace->tracks[PACE_SERVING]) ||
-                    pace_track_is_slow(&pace->tracks[PACE_DEMOTED]) || pace->state >= DEMOTION_SLOW);
+                    pace_track_is_slow(&pace->tracks[PACE_DEMOTED]) || demotion_has_fault(pace->state));
 }
 
 // Returns the voters.

@@ -74,7 +74,7 @@ static const char *exposure(struct arena *arena, const struct demotion *d, const
 // Whether it is in the second step, or in the first and outside an ISR all the same.
 static bool is_exposed(const struct demotion *d, const struct pace *pace)
 {
-    return d->state >= DEMOTION_PROBATION || (d->state == DEMOTION_REJOINED && pace->backlog.bytes > 0);
+    return demotion_leaves_isrs(d->state) || (d->state == DEMOTION_REJOINED && pace->backlog.bytes > 0);
 }
 
 // What the mark does to the broker now. NULL: nothing.
@@ -85,9 +85,9 @@ static const char *effect_of(struct arena *arena, const struct controller *c, co
     const char *cause = describe(arena, &d->cause), *disk = uuid_is_zero(d->cause.dir) ? "" : "that disk ";
     if (d->state == DEMOTION_MAINTENANCE)
         return NULL;
-    if (d->state >= DEMOTION_SLOW || (is_exposed(d, pace) && pace->backlog.bytes > 0))
+    if (demotion_has_fault(d->state) || (is_exposed(d, pace) && pace->backlog.bytes > 0))
         return arena_printf(arena, "%s %s, and %sis demoted. It %s",
-                            d->state >= DEMOTION_SLOW ? "has" : "had", cause, disk,
+                            demotion_has_fault(d->state) ? "has" : "had", cause, disk,
                             exposure(arena, d, &pace->backlog));
     if (d->state == DEMOTION_REJOINED && pace_track_is_slow(t))
         return arena_printf(arena, "has %s, and %sis demoted from leading, but stays in the ISRs", cause,
@@ -135,18 +135,18 @@ static bool examine(struct problems *list, struct controller *c, const struct im
     if (t->score > 0 && t->cause.resource == d.cause.resource)
         d.cause.took_ms = t->cause.took_ms;
     const char *effect = effect_of(list->arena, c, b, &d, pace);
-    if (d.state < DEMOTION_SLOW && pace->verdict != PACE_WELL)
+    if (!demotion_has_fault(d.state) && pace->verdict != PACE_WELL)
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d has %s, and %s", b->id,
                      describe(list->arena, &pace->tracks[PACE_SERVING].cause), why_spared(c, pace->verdict));
     else if (effect)
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id), "broker %d %s", b->id, effect);
-    else if (d.state < DEMOTION_REJOINED &&
+    else if (!demotion_moves_leaders(d.state) &&
              pace->backlog.grows) // no write waits for it, so it gets no verdict
         problems_add(list, PROBLEM_SLOW_BROKER, OF_NODE(b->id),
                      "broker %d is %s behind, and its network, its disk or a throttle lets it copy less than "
                      "is written",
                      b->id, size_text(list->arena, pace->backlog.bytes));
-    return d.state >= DEMOTION_SLOW || pace->verdict != PACE_WELL || pace_track_is_slow(t);
+    return demotion_has_fault(d.state) || pace->verdict != PACE_WELL || pace_track_is_slow(t);
 }
 
 void problems_of_pace(struct problems *list, struct controller *c)

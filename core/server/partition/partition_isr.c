@@ -157,7 +157,7 @@ void partition_set_brokers(struct partition *p, const struct image *image, time_
                 (uint8_t)demotion_of_follower(demotion_of_replica(image, assigned, id), assigned, id);
             p->state.others[i].other_rack = brokers_differ_in_rack(self, b);
             // Until such a follower fetches from a new leader, the meter reports its backlog as unknown.
-            if (leads_others(p) && p->state.others[i].demotion >= DEMOTION_PROBATION)
+            if (leads_others(p) && demotion_leaves_isrs(p->state.others[i].demotion))
                 partition_usage_time_copies_locked(p);
         }
         reconsider(p, now, wl);

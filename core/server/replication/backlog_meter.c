@@ -75,7 +75,7 @@ bool backlog_meter_read_locked(struct backlog_meter *m, struct partition *p, mon
     for (struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
         struct follower_backlog *f = follower_of(m, o->id);
         int64_t copied = o->count.copied;
-        bool is_demoted = o->demotion >= DEMOTION_PROBATION;
+        bool is_demoted = demotion_leaves_isrs(o->demotion);
         o->count = (struct copy_count){
             .sent = o->count.sent, .lacked = lacked_bytes(p, o, written), .end = o->log_end};
         if (partition_state_in_maximal_isr(s, o->id)) {

@@ -135,7 +135,7 @@ static bool read_timers(struct reading *r, struct partition_state *s, time_ms no
     bool runs = false, waited = false;
     for (struct replica_progress *o = s->others; o < s->others + s->others_count; o++) {
         bool holds_commits = partition_state_waits_for(s, o->id, now);
-        bool is_timed = holds_commits || o->demotion >= DEMOTION_PROBATION;
+        bool is_timed = holds_commits || demotion_leaves_isrs(o->demotion);
         if (!o->eligible || o->disk_full || !is_timed || o->timer.end > s->log_end)
             o->timer = (struct copy_timer){0};
         int32_t wait_ms = copy_timer_read(&o->timer, now);
