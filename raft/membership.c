@@ -407,7 +407,7 @@ void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data)
 
 // ---- leadership
 // ------------------------------------------------------------------------------------------------
-// Of the connected voters with the lowest handicap, the most advanced; 0: none.
+// Of the connected voters with the lowest penalty, the most advanced; 0: none.
 static raft_id most_advanced(struct quorum *q)
 {
     raft_id id = 0;
@@ -421,9 +421,9 @@ static raft_id most_advanced(struct quorum *q)
         if (s->role != RAFT_VOTER || !p || !transport_connected(p) ||
             raft_match_index(&q->raft, s->id, &match) != 0)
             continue;
-        uint32_t handicap = quorum__handicap(q, p);
-        if (handicap < lowest || (handicap == lowest && match > best)) {
-            lowest = handicap;
+        uint32_t penalty = quorum__penalty(q, p);
+        if (penalty < lowest || (penalty == lowest && match > best)) {
+            lowest = penalty;
             id = s->id;
             best = match;
         }

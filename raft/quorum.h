@@ -27,9 +27,9 @@ struct log_sink; // core/base/logline.h
 #define QUORUM_HOST_BYTES 256    // longest host name, with its NUL
 #define QUORUM_LISTENER_BYTES 64 // longest listener name, with its NUL
 #define QUORUM_ENDPOINTS_MAX 4   // endpoints kept per voter
-#define QUORUM_HANDICAP_DEMOTED 7u      // outweighs the broken links to one node
-#define QUORUM_HANDICAP_DISK (1u << 20) // outweighs any number of broken links
-#define QUORUM_SERVERS_MAX 32           // servers of a configuration
+#define QUORUM_PENALTY_DEMOTED 7u      // outweighs the broken links to one node
+#define QUORUM_PENALTY_DISK (1u << 20) // outweighs any number of broken links
+#define QUORUM_SERVERS_MAX 32          // servers of a configuration
 
 // Records of one proposal: Kafka's limit of a controller operation, and room to finish the last partition.
 #define QUORUM_BATCH_RECORDS_MAX 10010
@@ -72,8 +72,8 @@ struct quorum_hooks {
     // `silence_ms`.
     bool (*is_missing)(void *data, node_id leader);
     // What keeps a voter, this one included, from doing the leader's job: 0 for nothing, more for worse, and
-    // QUORUM_HANDICAP_DISK added if its disk hangs. See hand_over.c. May come inside a quorum_ call.
-    uint32_t (*handicap)(void *data, node_id voter);
+    // QUORUM_PENALTY_DISK added if its disk hangs. See hand_over.c. May come inside a quorum_ call.
+    uint32_t (*penalty)(void *data, node_id voter);
     // No leader sends the log to this node any more (it may have been removed from the voters), or one does
     // again.
     void (*on_cut_off)(void *data, bool cut_off);
@@ -274,8 +274,9 @@ void quorum_update_voter(struct quorum *q, const struct quorum_voter *voter, quo
 void quorum_upgrade(struct quorum *q, quorum_change_cb cb, void *data);
 // ERR_STATE: a voter does not answer this leader, so its directory id is not known for certain.
 int quorum_check_upgrade(struct quorum *q, struct errmsg *msg);
-// Hands leadership to `to` (-1: the fittest, most advanced voter). Errors: ERR_NOTLEADER, ERR_NOTFOUND (no
-// such voter, or nobody else), ERR_BUSY. What came of it shows in on_leadership.
+// Hands leadership to `to` (-1: the most advanced voter of those with the lowest penalty). Errors:
+// ERR_NOTLEADER, ERR_NOTFOUND (no such voter, or nobody else), ERR_BUSY. What came of it shows in
+// on_leadership.
 int quorum_transfer_leadership(struct quorum *q, node_id to);
 
 // ---- connections

@@ -158,14 +158,14 @@ struct leader_watch {
 // hand_over.c
 struct hand_over {
     mono_us tried_at;    // the last one
-    uint32_t tries;      // since this member last had no handicap
+    uint32_t tries;      // since this member last had no penalty
     mono_us led_at;      // the last tick as the leader
     mono_us followed_at; // and in another role
     mono_us needed_at;   // when a candidate last had a shorter log than this member
 };
 
-// presence.c
-struct file_presence {
+// store_lease.c
+struct deleted_files {
     mono_us look_at;   // the next time
     bool saw_snapshot; // the newest one had a file at some look
     bool had_state;    // quorum-state was loaded or written; a new member has none until its term changes
@@ -236,7 +236,7 @@ struct quorum {
     bool snapshot_wanted;          // the threshold is set to 1
     mono_us snapshot_not_before;   // pause after one that failed
     log_offset damaged; // log or snapshots below this offset have damage on the disk; 0: none is known
-    struct file_presence presence;
+    struct deleted_files deleted_files;
     struct clone_check clone_check;
     struct snapshot_take take;
     struct snapshot_look look;
@@ -399,8 +399,8 @@ void quorum__small_from_positions(const struct quorum *q, struct raft_message *m
 bool quorum__append_from_positions(const struct quorum *q, struct wire_append *w);
 bool quorum__offer_from_positions(const struct quorum *q, struct wire_install *offer); // may be repeated
 
-// ---- presence.c ----
-void quorum__presence_tick(struct quorum *q);
+// ---- store_lease.c ----
+void quorum__deleted_files_tick(struct quorum *q);
 
 // ---- take_over.c ----
 void quorum__announce_commit(struct quorum *q);
@@ -413,7 +413,7 @@ uint64_t quorum__own_rank(struct quorum *q, raft_id leader); // among the voters
 
 // ---- hand_over.c ----
 void quorum__hand_over_tick(struct quorum *q);
-uint32_t quorum__handicap(const struct quorum *q, const struct peer *p);
+uint32_t quorum__penalty(const struct quorum *q, const struct peer *p);
 bool quorum__holds_back(struct quorum *q); // it leaves the election to a better voter
 
 // ---- leader_watch.c ----

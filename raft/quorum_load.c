@@ -393,7 +393,7 @@ static int load_log(struct quorum *q, struct errmsg *msg)
 // ---------------------------------------------------------------------------------------------
 static int store_state(struct quorum *q, struct errmsg *msg)
 {
-    q->presence.had_state = true;
+    q->deleted_files.had_state = true;
     return quorum_state_write(q->opts.fs, q->dir, q->dynamic, q->cluster_id, quorum__voters(q), &q->state,
                               msg);
 }
@@ -443,7 +443,7 @@ static leader_epoch last_epoch(const struct quorum *q)
 static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
 {
     leader_epoch last = last_epoch(q);
-    q->presence.had_state |= had_file;
+    q->deleted_files.had_state |= had_file;
     const struct voter_set *set = quorum__voters(q);
     bool alone = set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
                  voter_set_find(set, q->self)->role == RAFT_VOTER;

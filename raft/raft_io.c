@@ -74,7 +74,7 @@ int quorum__write_state(struct quorum *q, const struct quorum_state *s, struct e
 {
     // A voter that has missed the upgrade can vote for one that was added after it.
     bool dynamic = q->dynamic || !uuid_is_zero(s->voted_directory);
-    q->presence.had_state = true;
+    q->deleted_files.had_state = true;
     q->leadership_prepared = false;
     return quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, msg);
 }
@@ -597,7 +597,7 @@ static void tick_fire(struct node_timer *t)
     returning_report(q);
     remind_transferee(q);
     quorum__hand_over_tick(q);
-    quorum__presence_tick(q);
+    quorum__deleted_files_tick(q);
     quorum__snapshot_poll(q);
     voter_search_report(q);
     clone_check_tick(q);

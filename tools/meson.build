@@ -20,7 +20,7 @@ kraft_dump = executable('kraft-dump',
   install: true)
 
 kclient_lib = static_library('kclient',
-  files('client/ask.c', 'client/cluster.c', 'client/conn.c', 'client/copy_file.c', 'client/errands.c',
+  files('client/ask.c', 'client/cluster.c', 'client/conn.c', 'client/copy_file.c', 'client/calls.c',
         'client/list_offsets.c', 'client/login.c', 'client/security.c'),
   include_directories: root_inc,
   implicit_include_directories: false,

@@ -68,7 +68,7 @@ static bool offer_renewal(struct model *m, struct model_partition *p, struct bro
 
 // The target of an operator's move or reassignment, if it has a lost broker. Such a move would never end, or
 // would delay healing for as long as its copy takes.
-static struct broker_list doomed_target(const struct model *m, const struct model_partition *p)
+static struct broker_list stuck_target(const struct model *m, const struct model_partition *p)
 {
     struct broker_list none = {0};
     if (p->skip == SKIP_COPYING)
@@ -101,11 +101,11 @@ static bool is_stuck_on_full_disk(const struct model *m, const struct model_part
 static void examine(struct model *m, struct model_partition *p, struct skipped *skipped)
 {
     struct planner_partition *plan = model_plan_of(m, p);
-    struct broker_list doomed = doomed_target(m, p);
-    if (doomed.count > 0) {
-        plan->replicas = plan->target = doomed;
-        plan->leaving = lost_among(m, p, doomed);
-        plan->avoided = broker_list_minus(m->context.arena, PARTITION_LIST(p->state, replicas), doomed);
+    struct broker_list stuck = stuck_target(m, p);
+    if (stuck.count > 0) {
+        plan->replicas = plan->target = stuck;
+        plan->leaving = lost_among(m, p, stuck);
+        plan->avoided = broker_list_minus(m->context.arena, PARTITION_LIST(p->state, replicas), stuck);
         return;
     }
     if (is_stuck_on_full_disk(m, p))
@@ -129,7 +129,7 @@ static void examine(struct model *m, struct model_partition *p, struct skipped *
 static void take_result(struct model *m, struct model_partition *p, struct skipped *skipped)
 {
     const struct planner_partition *plan = model_plan_of(m, p);
-    bool retargets = doomed_target(m, p).count > 0;
+    bool retargets = stuck_target(m, p).count > 0;
     if (plan->obstacle == PLANNER_FEASIBLE) {
         struct plan_move *move = autopilot__offer(m, p, AUTOPILOT_REPLACE, plan->target);
         move->from = plan->replicas;

@@ -66,7 +66,7 @@ static enum verdict judge(const struct controller *c, int64_t stale_ms, const st
     // An epoch that the partition has not reached means that the metadata was put back.
     if (s->leader_epoch > p->epoch || may_fill_a_gap(img, s))
         return STRAY_STAYS;
-    if (s->leader_epoch >= p->unclean_epoch && s->leader_epoch >= p->vouched_after)
+    if (s->leader_epoch >= p->unclean_epoch && s->leader_epoch >= p->clean_after)
         return STRAY_GOES;
     return awaits_replay(img, s) ? STRAY_STAYS : STRAY_GOES_IF_HELD;
 }

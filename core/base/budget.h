@@ -29,7 +29,7 @@ struct budget_share {
     char padding[40];         // keeps the shares' counters in different cache lines
     _Atomic int64_t
         created[BUDGET_CREATORS];      // bytes of the ids that each user has created; see shard_may_grow
-    _Atomic int64_t surplus;           // part of `used`: see core/shard/families.h
+    _Atomic int64_t surplus;           // part of `used`: see core/shard/name_patterns.h
     _Atomic int64_t forgotten;         // count of leftovers
     _Atomic int64_t forgotten_idle_ms; // for how long the last one had been unused
     struct {

@@ -12,7 +12,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mutex.h"
 
-#define HELD_MAX 4096 // a group commit holds a lock for each of its logs
+#define HELD_MAX 4096 // a group sync holds a lock for each of its logs
 #define RANK_BYTE (sizeof(pthread_mutex_t) - 1)
 #define LOCK_RANK_TEXT(name, guards) #name " (" guards ")",
 

@@ -39,14 +39,14 @@
     X(LOCK_TIER, "the tier's tasks") \
     X(LOCK_SCHEDULER, "a scheduler") \
     X(LOCK_THROTTLE, "a throttle") \
-    X(LOCK_PACE_METER, "the partitions whose copies are timed") \
+    X(LOCK_LATENCY_METER, "the partitions whose copies are timed") \
     X(LOCK_FAILURE_DETECTOR, "the failure detector") \
-    X(LOCK_ROLL_CALL, "the roll call client") \
+    X(LOCK_LIVENESS_CHECK, "the roll call client") \
     X(LOCK_REACH, "the reachability of other nodes") \
     X(LOCK_SUSPECTS, "the suspected leaders") \
     X(LOCK_VOTER_DIRECTORY, "the voters' addresses") \
     X(LOCK_SHARED_DELTAS, "the coordinators' image delta") \
-    X(LOCK_FAMILIES, "a coordinator's families of names") \
+    X(LOCK_PATTERN_TABLE, "a coordinator's families of names") \
     X(LOCK_IMAGE_MAIL, "the controller's image for the broker") \
     X(LOCK_IMAGE, "the published image") \
     X(LOCK_STALL_GUARD, "a stall guard") \

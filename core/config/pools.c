@@ -42,7 +42,7 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_TIER] = {"tier", 0, "`remote.log.manager.copier.thread.pool.size`",
                    "Uploads and deletes remote segments."},
     [POOL_TIER_SCAN] = {"tier-scan", 1, "", "Measures the upload backlog, even while the store hangs."},
-    [POOL_TIER_PRESENCE] =
+    [POOL_TIER_LEASE] =
         {"tier-presence", 1, "",
          "Shows the broker to [clones of the cluster](tiering.md#presence) and watches for them."},
     [POOL_GROUP] = {"group", 1, "", "Matches regex subscriptions."},

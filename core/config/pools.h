@@ -34,7 +34,7 @@ enum pool_kind {
     POOL_REMOTE_READ,
     POOL_TIER,
     POOL_TIER_SCAN,
-    POOL_TIER_PRESENCE,
+    POOL_TIER_LEASE,
     POOL_GROUP,
     POOL_SHARE,
     POOL_TXN,

@@ -14,8 +14,9 @@
 #include "core/config/store_config.h"
 #include "core/config/variables.h"
 
-#define SILENCE_MS_MIN 50   // below it, ordinary scheduling delays look like failures
-#define PAUSE_GRACE_MS 1650 // after an unanswered probe and a roll call, that makes just over two seconds
+#define SILENCE_MS_MIN 50 // below it, ordinary scheduling delays look like failures
+#define PAUSE_GRACE_MS                                                                                       \
+    1650 // after an unanswered probe and a liveness check, that makes just over two seconds
 
 struct slice config__text(const struct server_config *c, const char *name)
 {

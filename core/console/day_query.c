@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Holds the calls for a day of plots, and joins the brokers' tracks for them.
+// Holds the calls for a day of time series, and joins the brokers' tracks for them.
 #include "core/console/day_query.h"
 
 #include "core/base/mem.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// /api/v1/day: a day of the plots of the cluster, or of one broker, topic or group.
+// /api/v1/day: a day of the time series of the cluster, or of one broker, topic or group.
 //
 // A call waits for the next round of the survey, which asks every broker for just those tracks.
 #ifndef KRAFT_CONSOLE_DAY_QUERY_H

@@ -55,9 +55,9 @@ static void fold_racks(struct problems *list, const struct view *v)
     struct strbuf all = {0};
     for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
         struct racked_broker one = {b->id, b->rack,
-                                    view_is_unreachable(v, b) ? PRESENCE_UNREACHABLE : PRESENCE_UP};
+                                    view_is_unreachable(v, b) ? RACK_STATE_UNREACHABLE : RACK_STATE_UP};
         if (b->fenced)
-            one.presence = PRESENCE_DOWN;
+            one.state = RACK_STATE_DOWN;
         strbuf_add(&all, &one, sizeof one);
     }
     problems_fold_racks(list, (struct racked_broker *)(void *)all.data,

@@ -9,8 +9,8 @@
 #include "core/protocol/activity.h"
 
 #define SLOT_US (4900 * 1000ull)     // a little less than the pause between quiet rounds
-#define PLOT_SLOT_MS 5000            // between the slots of a plot that is sent
-#define PLOT_GAP_US (12 * SECOND_US) // a longer time without a round was not recorded
+#define SENT_SLOT_MS 5000            // between the slots of a series that is sent
+#define SENT_GAP_US (12 * SECOND_US) // a longer time without a round was not recorded
 #define TREND_POINTS 31
 
 const struct series_shape series_kinds[SERIES_KINDS] = {
@@ -290,27 +290,28 @@ void history_fini(struct history *h)
 
 // ---- from the brokers to a console
 
-typedef struct kp_describe_broker_stats_response_plot plot;
+typedef struct kp_describe_broker_stats_response_plot sent_series;
 
-// For each slot of a plot, the recorded slot that was the newest then; -1 if there is none.
+// For each slot of a series that is sent, the recorded slot that was the newest then; -1 if there is none.
 static void choose_slots(const struct history *h, mono_us now, int64_t chosen[HISTORY_SLOTS])
 {
     uint64_t end = h->count;
     for (unsigned back = 0; back < HISTORY_SLOTS; back++) {
-        mono_us age = (mono_us)back * PLOT_SLOT_MS * 1000;
+        mono_us age = (mono_us)back * SENT_SLOT_MS * 1000;
         while (end > first_slot(h) && h->slots[(end - 1) % HISTORY_SLOTS].recorded + age > now)
             end--;
         bool found =
-            end > first_slot(h) && h->slots[(end - 1) % HISTORY_SLOTS].recorded + age + PLOT_GAP_US > now;
+            end > first_slot(h) && h->slots[(end - 1) % HISTORY_SLOTS].recorded + age + SENT_GAP_US > now;
         chosen[HISTORY_SLOTS - 1 - back] = found ? (int64_t)end - 1 : -1;
     }
 }
 
-static plot export_series(const struct history *h, enum series_kind kind, const struct hmap_slot *entry,
-                          const int64_t *chosen, struct arena *arena)
+static sent_series export_series(const struct history *h, enum series_kind kind,
+                                 const struct hmap_slot *entry, const int64_t *chosen, struct arena *arena)
 {
     const struct series *s = entry->value;
-    plot out = {.kind = (int8_t)kind, .key = entry->key.uuid, .is_part = s->is_part || kind == OF_TOPIC};
+    sent_series out = {
+        .kind = (int8_t)kind, .key = entry->key.uuid, .is_part = s->is_part || kind == OF_TOPIC};
     out.values = arena_alloc(arena, (size_t)HISTORY_SLOTS * series_kinds[kind].figures * sizeof *out.values);
     for (unsigned slot = 0; slot < HISTORY_SLOTS; slot++)
         for (unsigned i = 0; i < series_kinds[kind].figures; i++) {
@@ -342,7 +343,7 @@ void history_export(const struct history *h, mono_us now, int32_t limit, struct 
     }
 }
 
-// `slot` counts as in a plot.
+// `slot` counts as in a series that is sent.
 static bool has_recorded(const struct report *from, uint64_t slot)
 {
     return from->stats.plot_slots_count == HISTORY_SLOTS && from->stats.plot_slots[slot] != 0;
@@ -363,7 +364,7 @@ static void join_slots(struct history *h, const struct round *r)
         }
         if (!any)
             continue;
-        h->slots[h->count].time = r->time - (time_ms)(HISTORY_SLOTS - slot) * PLOT_SLOT_MS + PLOT_SLOT_MS / 2;
+        h->slots[h->count].time = r->time - (time_ms)(HISTORY_SLOTS - slot) * SENT_SLOT_MS + SENT_SLOT_MS / 2;
         h->slots[h->count++].partial = cut & 1 << OF_TOPIC;
         for (enum series_kind kind = 0; kind < SERIES_KINDS; kind++)
             if (kind != OF_TOPIC && cut & 1 << kind)
@@ -371,7 +372,7 @@ static void join_slots(struct history *h, const struct round *r)
     }
 }
 
-static void join_plot(struct history *h, const plot *p)
+static void join_series(struct history *h, const sent_series *p)
 {
     enum series_kind kind = (uint8_t)p->kind;
     if (kind >= SERIES_KINDS || p->values_count != (int32_t)(HISTORY_SLOTS * series_kinds[kind].figures))
@@ -403,7 +404,7 @@ void history_join(struct history *h, const struct round *r, mono_us now)
     h->began = h->recorded = now - SLOT_US; // the round itself begins the next slot
     for (int32_t i = 0; h->count > 0 && i < r->reports_count; i++)
         for (int32_t k = 0; k < r->reports[i].stats.plots_count; k++)
-            join_plot(h, &r->reports[i].stats.plots[k]);
+            join_series(h, &r->reports[i].stats.plots[k]);
 }
 
 static double total_records(const struct history *h, uint64_t slot)

@@ -54,11 +54,11 @@ struct history {
 void history_init(struct history *h, broker_id of);
 void history_fini(struct history *h);
 void history_record(struct history *h, const struct round *previous, const struct round *latest, mono_us now);
-// Sets the plots of `out`, at most `limit` of each kind. Their slots count back from `now`, so clocks need
-// not agree.
+// Sets the time series of `out`, at most `limit` of each kind. Their slots count back from `now`, so clocks
+// need not agree.
 void history_export(const struct history *h, mono_us now, int32_t limit, struct arena *arena,
                     struct kp_describe_broker_stats_response *out);
-// Fills an empty history from the plots in the round's reports.
+// Fills an empty history from the time series in the round's reports.
 void history_join(struct history *h, const struct round *r, mono_us now);
 // The sum of the brokers' rates in a slot, and the highest of their latencies.
 void history_total(const struct history *h, uint64_t slot, struct traffic_point *out);

@@ -248,18 +248,19 @@ enum log_standing best_log_standing(const struct partition_change *b, broker_id 
 {
     const struct log_survey *survey = survey_of_flags(b, b->candidate);
     if (!survey || replica == leader || !can_answer(b, replica))
-        return LOG_NOT_IN_DOUBT;
+        return LOG_CONFIRMED;
     const struct log_tally t = {.b = b, .survey = survey, .last_leader = best_log__last_leader(b->p)};
     const struct log_answer *own = best_log__readable_answer(&t, leader),
                             *other = best_log__readable_answer(&t, replica);
     if (!own)
-        return LOG_NOT_IN_DOUBT;
+        return LOG_CONFIRMED;
     if (other && other->end < own->high_watermark)
         return LOG_LACKING;
-    return !other || best_log__compare(&t, own, other) > 0 ? LOG_UNCONFIRMED : LOG_NOT_IN_DOUBT;
+    return !other || best_log__compare(&t, own, other) > 0 ? LOG_UNCONFIRMED : LOG_CONFIRMED;
 }
 
-bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out)
+bool best_log_leaves_possible_loss(const struct partition_change *b, broker_id leader,
+                                   struct record_loss *out)
 {
     const struct log_survey *survey = survey_of_flags(b, b->candidate);
     const struct log_answer *own = survey ? log_survey_answer(survey, leader) : NULL;

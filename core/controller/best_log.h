@@ -21,14 +21,15 @@ bool best_log_check_flags(const struct partition_change *b, struct record_list *
 // continues its log. LEADER_NONE while the election waits.
 broker_id best_log_confirm(const struct partition_change *b);
 enum log_standing {
-    LOG_NOT_IN_DOUBT, // it reaches as far as the leader's, or the election has compared none
+    LOG_CONFIRMED,   // it reaches as far as the leader's, or the election has compared none
     LOG_UNCONFIRMED, // it is behind the leader's or was not seen; a high watermark can be too old to say more
     LOG_LACKING,     // it lacks records which the leader knows to be committed
 };
 // What that comparison has shown of another replica's log.
 enum log_standing best_log_standing(const struct partition_change *b, broker_id leader, broker_id replica);
 // Whether recovery has cut intact batches which that leader lacks. Nothing says that they were committed.
-bool best_log_leaves_doubt(const struct partition_change *b, broker_id leader, struct record_loss *out);
+bool best_log_leaves_possible_loss(const struct partition_change *b, broker_id leader,
+                                   struct record_loss *out);
 // Starts the survey of a leaderless partition. True: a running replica has yet to answer.
 bool best_log_ask(const struct partition_change *b);
 // What the election of a leaderless partition waits for, as a sentence; NULL if it compares no logs.

@@ -2,7 +2,7 @@
 // AlterPartition: a leader proposes a new ISR, as compare-and-swap on leader epoch and partition epoch.
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/leader_fitness.h"
+#include "core/controller/election_penalty.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/protocol/gen/alter_partition_request.h"
 #include "core/protocol/gen/alter_partition_response.h"
@@ -63,15 +63,15 @@ static bool eligible(const struct controller *c, const struct image_partition *p
            (stays ? !b->fenced && image_broker_dir_online(b, dir) : image_broker_serves(b, dir));
 }
 
-// A successor with a greater handicap would only hand the partition back, unless we have named it. Leaders of
-// release 0.2.0 also ask when their followers are silent; their heartbeats say the same, and leader_fitness.h
-// decides.
+// A successor with a greater penalty would only hand the partition back, unless we have named it. Leaders of
+// release 0.2.0 also ask when their followers are silent; their heartbeats say the same, and
+// election_penalty.h decides.
 static bool may_take_over(struct controller *c, const struct image_topic *t, const proposal *in, broker_id id)
 {
     struct partition_change b;
     partition_change__init(&b, c, t, in->partition_index, topic_partition(t, in->partition_index));
     return !kp_tag_get_proposal_flags(&in->unknown_tags).heard_within &&
-           (id == b.successor || leader_fitness_handicap(&b, id) <= leader_fitness_handicap(&b, b.p->leader));
+           (id == b.successor || election_penalty_of(&b, id) <= election_penalty_of(&b, b.p->leader));
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,
@@ -154,7 +154,7 @@ static void disqualify_others(struct partition_change *b)
 static bool repeats_intact_report(const struct partition_change *b)
 {
     return b->takes_over != LEADER_NONE && b->takes_over == b->successor &&
-           leader_fitness_handicap(b, b->takes_over) > leader_fitness_handicap(b, b->p->leader);
+           election_penalty_of(b, b->takes_over) > election_penalty_of(b, b->p->leader);
 }
 
 static void note_take_over(struct controller *c, broker_id id, const struct record_list *records)

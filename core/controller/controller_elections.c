@@ -6,7 +6,7 @@
 #include "core/controller/best_log.h"
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_priv.h"
-#include "core/controller/leader_fitness.h"
+#include "core/controller/election_penalty.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
@@ -111,7 +111,7 @@ static struct refusal elect_partition(struct controller *c, const struct image_t
                                   "The preferred replica %d is not in sync or not available.",
                                   partition_preferred(p));
     if (type == ELECT_PREFERRED && p->leader != LEADER_NONE &&
-        leader_fitness_handicap(&b, partition_preferred(p)) > leader_fitness_handicap(&b, p->leader))
+        election_penalty_of(&b, partition_preferred(p)) > election_penalty_of(&b, p->leader))
         return controller__refuse(
             c, KE_PREFERRED_LEADER_NOT_AVAILABLE,
             "The preferred replica %d is demoted, or has a full disk or a broken link to the others.",

@@ -16,7 +16,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/demotion/demotions.h"
 #include "core/controller/former_dirs.h"
-#include "core/controller/leader_fitness.h"
+#include "core/controller/election_penalty.h"
 #include "core/controller/silent_brokers.h"
 #include "core/controller/restart_risk.h"
 #include "core/metadata/min_isr.h"
@@ -264,7 +264,7 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     session->gone = false;
     session->contacted = true;
     silent_brokers_note_heartbeat(session, &in->unknown_tags);
-    leader_fitness_note_heartbeat(session, &in->unknown_tags);
+    election_penalty_note_heartbeat(session, &in->unknown_tags);
     kp_tag_add_demotion(&out->unknown_tags, demotions_note_heartbeat(c, session, &in->unknown_tags),
                         c->arena);
     session->metadata_offset = in->current_metadata_offset;

@@ -144,7 +144,7 @@ struct kp_partition_change_record *partition_change__add_record(struct controlle
                                                                 const struct image_topic *t,
                                                                 partition_id index,
                                                                 struct record_list *records);
-// Sets the leader of such a change, and vouches for it (unclean_epoch.h).
+// Sets the leader of such a change, and marks the election as clean (unclean_epoch.h).
 void partition_change__set_leader(struct controller *c, struct kp_partition_change_record *r,
                                   broker_id leader);
 // Elects, completes a reassignment that is done, and appends the record if anything changes. True: a record

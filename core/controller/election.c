@@ -6,7 +6,7 @@
 
 #include "core/base/broker_list.h"
 #include "core/controller/best_log.h"
-#include "core/controller/leader_fitness.h"
+#include "core/controller/election_penalty.h"
 #include "core/controller/loss/lost_logs.h"
 
 // ---- among the whole replicas ----
@@ -25,11 +25,11 @@ broker_id election_best_candidate(const struct partition_change *b)
 {
     broker_id best = LEADER_NONE;
     int least = INT_MAX;
-    for (int32_t i = 0; i < b->replicas_count && least > HANDICAP_NONE; i++) {
-        int handicap =
-            election_may_lead(b, b->replicas[i]) ? (int)leader_fitness_handicap(b, b->replicas[i]) : least;
-        if (handicap < least) {
-            least = handicap;
+    for (int32_t i = 0; i < b->replicas_count && least > PENALTY_NONE; i++) {
+        int penalty =
+            election_may_lead(b, b->replicas[i]) ? (int)election_penalty_of(b, b->replicas[i]) : least;
+        if (penalty < least) {
+            least = penalty;
             best = b->replicas[i];
         }
     }
@@ -125,7 +125,7 @@ static enum election_outcome outcome_of(const struct partition_change *b, broker
 //  4. Only an unclean election takes any other replica.
 //
 // Kraft adds three things. Within step 2, a replica that is demoted or cannot commit comes last
-// (leader_fitness.h). The other two concern a power cut that hits all replicas, after which any of them may
+// (election_penalty.h). The other two concern a power cut that hits all replicas, after which any of them may
 // have lost writes that it had not synced:
 //
 //  - A broker that returns without proof of its writes is no longer whole (predecessor.h). Once none is left,
@@ -148,7 +148,7 @@ bool election_may_lose(const struct partition_change *b, struct election_result 
 {
     broker_id leader = elected.leader;
     if (elected.outcome != ELECTED_MARKED_IN_ISR && elected.outcome != ELECTED_LAST_RESORT)
-        return best_log_leaves_doubt(b, leader, out);
+        return best_log_leaves_possible_loss(b, leader, out);
     // An only replica has no rival, so its losses are noted when it registers or reports them.
     bool was_whole = (partition_in_isr(b->p, leader) || broker_list_has(PARTITION_LIST(b->p, elr), leader)) &&
                      is_unmarked(b, leader);

@@ -36,7 +36,7 @@ bool election_may_lose(const struct partition_change *b, struct election_result 
 
 // The rule for every clean change of leader: the replica is whole, and its broker and directory are online.
 bool election_may_lead(const struct partition_change *b, broker_id id);
-// Of those that may lead, the first in replica order with the least handicap; LEADER_NONE none.
+// Of those that may lead, the first in replica order with the lowest election penalty; LEADER_NONE none.
 broker_id election_best_candidate(const struct partition_change *b);
 
 #endif

@@ -211,7 +211,7 @@ bool partition_change__asks_leader(const struct partition_change *b)
 
 // A snapshot of a disk may have passed for the whole log of a replica, and would win the next election. So
 // only the logs that match the leader's stay in sync. Without the ELR, the partition would then depend on its
-// leader alone, and mere doubt is not enough.
+// leader alone, and a loss that is only possible does not justify that.
 static void apply_comparison(struct partition_change *b, broker_id leader, struct record_list *records)
 {
     const struct image *img = b->c->image;
@@ -476,7 +476,7 @@ static bool write_successor(struct partition_change *b, struct kp_partition_chan
     return true;
 }
 
-// Nobody checks a single replica for losses, so it is in doubt when it gets its first follower.
+// Nobody checks a single replica for losses, so it may lack records when it gets its first follower.
 static bool may_lack_records(const struct partition_change *b, broker_id leader)
 {
     if (b->p->replicas_count == 1)
@@ -514,7 +514,7 @@ void partition_change__set_leader(struct controller *c, struct kp_partition_chan
         return;
     const struct image_broker *b = image_broker(c->image, leader);
     if (!b || release_broker_can(b, CAPABILITY_AUTOPILOT))
-        kp_tag_add_flag(&r->unknown_tags, KP_TAG_VOUCHED, c->arena);
+        kp_tag_add_flag(&r->unknown_tags, KP_TAG_CLEAN_ELECTION, c->arena);
 }
 
 // Brings the ISR and the ELR in line with the outcome of the election.

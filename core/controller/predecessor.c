@@ -26,8 +26,8 @@ static bool is_old_copy(struct slice marks, struct uuid dir, broker_epoch previo
 }
 
 // Whether the directory is online, but not known to hold all that registration `previous` wrote. A replica
-// whose directory is not known is in doubt if all of them are.
-static bool is_in_doubt(struct slice marks, struct uuid dir, broker_epoch previous)
+// whose directory is not known may lack records if that holds for all directories.
+static bool may_lack_records(struct slice marks, struct uuid dir, broker_epoch previous)
 {
     struct uuid marked;
     broker_epoch epoch;
@@ -47,8 +47,8 @@ bool broker_was_never_unfenced(const struct image_broker *b)
     return b->fenced && (b->fence_reason == FENCE_NONE || b->fence_reason == FENCE_RESTARTED);
 }
 
-// The oldest registration that can vouch for a directory. One that was never unfenced has acknowledged
-// nothing, but what the one before it had not flushed may have gone with it.
+// The oldest registration whose clean mark proves a directory complete. One that was never unfenced has
+// acknowledged nothing, but what the one before it had not flushed may have gone with it.
 static broker_epoch last_writer_of(const struct image_broker *old)
 {
     return old && !broker_was_never_unfenced(old) ? old->epoch : 0;
@@ -196,13 +196,13 @@ static void mark_logs(const struct crash *x, struct record_list *records)
 }
 
 // An only replica has no rival, so no election finds what it may have lost. If its broker was seen to stop in
-// order, a durability flag without the clean mark may be that of a snapshot, and leaves a doubt.
+// order, a durability flag without the clean mark may be that of a snapshot, and leaves a possible loss.
 static void note_only_replicas(const struct crash *x, struct record_list *records)
 {
     bool has_stopped = x->old && x->old->fence_reason == FENCE_SHUTDOWN;
     for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_REPLICA, x->broker, &w, records);) {
         struct uuid dir = partition_directory_of(w.partition, x->broker);
-        if (w.partition->replicas_count > 1 || !is_in_doubt(x->marks, dir, last_writer_of(x->old)) ||
+        if (w.partition->replicas_count > 1 || !may_lack_records(x->marks, dir, last_writer_of(x->old)) ||
             (has_valid_flag(x, &w) && !has_stopped))
             continue;
         struct record_loss loss = controller__loss(

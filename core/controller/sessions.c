@@ -9,10 +9,10 @@ void controller_sessions_init(struct controller_sessions *s, mono_us now)
 {
     hmap_init(&s->by_id, HMAP_U64);
     hmap_init(&s->removals, HMAP_U64);
-    s->pace = (struct cluster_pace){0};
+    s->latency = (struct cluster_latency){0};
     hmap_init(&s->loads, HMAP_U64);
     log_surveys_init(&s->surveys);
-    s->fitness_digest = 0;
+    s->penalties_digest = 0;
     s->started = now;
 }
 
@@ -27,9 +27,9 @@ void controller_sessions_reset(struct controller_sessions *s, mono_us now)
         broker_load_unref(slot->value);
     hmap_clear(&s->loads);
     hmap_clear(&s->removals);
-    s->pace.late_s = 0;
+    s->latency.late_s = 0;
     log_surveys_clear(&s->surveys);
-    s->fitness_digest = 0;
+    s->penalties_digest = 0;
     s->repair = true; // the previous controller may have left elections undone
     s->started = now;
 }

@@ -9,10 +9,10 @@
 #include "core/base/hmap.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
-#include "core/controller/demotion/pace.h"
+#include "core/controller/demotion/latency.h"
 #include "core/controller/forced_removal.h"
 #include "core/controller/log_survey.h"
-#include "core/controller/roll_call.h"
+#include "core/controller/liveness_check.h"
 
 #define SESSION_MISSED_MAX 1024  // silent brokers that one heartbeat can name
 #define SESSION_FULL_DIRS_MAX 64 // log.dirs has no more
@@ -37,20 +37,20 @@ struct controller_session {
     log_offset took_over_offset;      // of the last hand-over to it
     mono_us took_over;                // when that was decided; 0 never
     struct last_removal last_removal; // from an ISR, by this controller
-    struct pace pace;
+    struct broker_latency latency;
 
-    enum attendance attendance;                   // at the last roll call
-    bool may_be_paused;                           // it is missing, but see roll_call_may_be_paused
+    enum node_liveness liveness;                  // at the last liveness check
+    bool may_be_paused;                           // it is missing, but see liveness_check_may_be_paused
     broker_id missed[SESSION_MISSED_MAX];         // brokers that its last heartbeat named as silent, sorted
     uint32_t missed_count;                        // of them
     struct uuid full_dirs[SESSION_FULL_DIRS_MAX]; // in its last heartbeat
     uint32_t full_dirs_count;                     // of them
-    mono_us unfit_since; // since when one of its partitions has had a fitter replica; 0 none has
+    mono_us outranked_since;                      // since when `has_successor` has held; 0 it does not
 
-    // Of the last leader_fitness_survey.
+    // Of the last election_penalty_survey.
     uint32_t broken_links; // that begin or end at it
     bool blamed;           // for one of them, so its partitions were visited
-    bool has_successor;    // a partition that it leads has a fitter replica
+    bool has_successor;    // a partition that it leads has a replica with a lower penalty
 };
 struct controller_sessions {
     struct hmap by_id;    // broker id -> struct controller_session
@@ -58,9 +58,9 @@ struct controller_sessions {
     bool repair;          // elections may be left over: the next tick looks for them
     struct hmap removals; // see forced_removals_note
     struct hmap loads;    // broker id -> struct broker_load, with one reference
-    struct cluster_pace pace;
+    struct cluster_latency latency;
     struct log_surveys surveys; // of leaderless partitions
-    uint64_t fitness_digest;    // of what the last leader_fitness_survey read
+    uint64_t penalties_digest;  // of what the last election_penalty_survey read
 };
 
 void controller_sessions_init(struct controller_sessions *s, mono_us now);

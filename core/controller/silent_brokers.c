@@ -35,8 +35,8 @@ void silent_brokers_note_heartbeat(struct controller_session *session, const str
 {
     session->missed_count = kp_tag_get_silent_brokers(tags, session->missed, SESSION_MISSED_MAX);
     qsort(session->missed, session->missed_count, sizeof *session->missed, compare_ids);
-    if (session->attendance == ATTENDANCE_MISSING)
-        session->attendance = ATTENDANCE_ASKED;
+    if (session->liveness == NODE_LIVENESS_MISSING)
+        session->liveness = NODE_LIVENESS_ASKED;
 }
 
 static const struct controller_session *session_of(struct controller *c, const struct image_broker *b)
@@ -73,10 +73,10 @@ bool silent_brokers_suspected(struct controller *c)
 
 broker_id silent_broker_witness(struct controller *c, const struct image_broker *b)
 {
-    if (b->fenced || session_of(c, b)->attendance != ATTENDANCE_MISSING)
+    if (b->fenced || session_of(c, b)->liveness != NODE_LIVENESS_MISSING)
         return -1;
     for (const struct image_broker *w = NULL; (w = image_broker_next(c->image, w)) != NULL;)
-        if (w->id != c->opts->id && names(c, w, b->id) && session_of(c, w)->attendance == ATTENDANCE_PRESENT)
+        if (w->id != c->opts->id && names(c, w, b->id) && session_of(c, w)->liveness == NODE_LIVENESS_ALIVE)
             return w->id;
     return -1;
 }
@@ -85,9 +85,9 @@ bool silent_brokers_is_responsive(struct controller *c, const struct image_broke
 {
     if (b->fenced)
         return false;
-    enum attendance attendance = session_of(c, b)->attendance;
-    return attendance == ATTENDANCE_PRESENT ||
-           (attendance == ATTENDANCE_UNKNOWN && !silent_brokers_is_named(c, b->id));
+    enum node_liveness liveness = session_of(c, b)->liveness;
+    return liveness == NODE_LIVENESS_ALIVE ||
+           (liveness == NODE_LIVENESS_UNKNOWN && !silent_brokers_is_named(c, b->id));
 }
 
 struct census {
@@ -159,8 +159,8 @@ void controller_fence_silent_broker(struct controller *c, broker_id id, broker_e
         remove_last_follower(c, id, census.responsive, records);
         return;
     }
-    // The verdict is stored first if the rest takes several batches, whose pauses would restart the roll
-    // call.
+    // The verdict is stored first if the rest takes several batches, whose pauses would restart the liveness
+    // check.
     if (image_set_count(c->image, IMAGE_SET_ISR, id) + 1 >= CONTROLLER_RECORDS_MAX &&
         release_cluster_can(c->image, CAPABILITY_LARGE_CLUSTERS, NULL) &&
         !is_needed(c, id, census.responsive)) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Fences a silent broker before its session expires.
 //
-// A broker is silent if it is missing at this controller's roll call, and a broker that is present, on
+// A broker is silent if it is missing in this controller's liveness check, and a broker that is alive, on
 // another node than this controller, names it in its heartbeats. Three limits keep a wrong verdict cheap:
 //  - Nothing happens unless at least half of the brokers are responsive.
 //  - A broker that may only be paused keeps its leaders, and takes no ISR below its minimum. Its clients wait
@@ -9,7 +9,7 @@
 //    truncate them, which loses those with acks=0 and has the others sent again, out of order.
 //  - The broker leaves only the ISRs that have a responsive member which can lead. While it is in any other,
 //    it stays unfenced, and its session decides.
-// The caller keeps `attendance` and `may_be_paused` in the sessions current.
+// The caller keeps `liveness` and `may_be_paused` in the sessions current.
 #ifndef KRAFT_CONTROLLER_SILENT_BROKERS_H
 #define KRAFT_CONTROLLER_SILENT_BROKERS_H
 
@@ -21,9 +21,9 @@ void silent_brokers_note_heartbeat(struct controller_session *session, const str
 bool silent_brokers_misses(const struct controller_session *session, const struct image_broker *witness,
                            broker_id id);
 bool silent_brokers_is_named(struct controller *c, broker_id id); // by an unfenced broker
-// Whether `b` is unfenced and present. One that takes no part in the roll call counts unless it is named.
+// Whether `b` is unfenced and alive. One that takes no part in the liveness check counts unless it is named.
 bool silent_brokers_is_responsive(struct controller *c, const struct image_broker *b);
-// Whether an unfenced broker names another one as silent, which calls for a roll call.
+// Whether an unfenced broker names another one as silent, which calls for a liveness check.
 bool silent_brokers_suspected(struct controller *c);
 // The broker that confirms that `b` is silent; -1 if it is not.
 broker_id silent_broker_witness(struct controller *c, const struct image_broker *b);

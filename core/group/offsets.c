@@ -302,8 +302,9 @@ void offsets_end_transaction(struct shard *s, int64_t producer_id, bool commit)
 
 typedef bool offset_filter(const struct group *g, struct slice topic, const struct committed_offset *o);
 
-// Deletes what `doomed` selects (NULL: everything), except in the topics of `spared`. Returns how many.
-static int32_t delete_where(struct group *g, struct hmap *topics, offset_filter *doomed,
+// Deletes what `should_delete` selects (NULL: everything), except in the topics of `spared`. Returns how
+// many.
+static int32_t delete_where(struct group *g, struct hmap *topics, offset_filter *should_delete,
                             const struct hmap *spared)
 {
     int32_t deleted = 0;
@@ -314,7 +315,7 @@ static int32_t delete_where(struct group *g, struct hmap *topics, offset_filter 
             continue;
         struct slice name = arena_dup_slice(&g->shard->scratch, t->name);
         for (int32_t i = t->count - 1; i >= 0; i--) { // backwards: `t` is freed with its last offset
-            if (!doomed || doomed(g, name, &t->items[i])) {
+            if (!should_delete || should_delete(g, name, &t->items[i])) {
                 offsets_write(g, name, t->items[i].partition, NULL);
                 deleted++;
             }
@@ -323,12 +324,12 @@ static int32_t delete_where(struct group *g, struct hmap *topics, offset_filter 
     return deleted;
 }
 
-static void delete_with_pending(struct group *g, offset_filter *doomed)
+static void delete_with_pending(struct group *g, offset_filter *should_delete)
 {
-    delete_where(g, &g->offsets, doomed, NULL);
+    delete_where(g, &g->offsets, should_delete, NULL);
     LIST_FOR_EACH(it, &g->pending)
     {
-        delete_where(g, &pending_at(it)->topics, doomed, NULL);
+        delete_where(g, &pending_at(it)->topics, should_delete, NULL);
     }
 }
 

@@ -103,7 +103,7 @@ static void examine_losses(struct problems *list, const struct image *image)
         struct problem_subject subject = {.node = -1,
                                           .topic = topic_name(image_topic(image, loss->topic_id)),
                                           .partition = loss->partition};
-        if (loss_is_doubt(loss->cause, loss->to)) {
+        if (loss_is_only_possible(loss->cause, loss->to)) {
             problems_add(list, PROBLEM_UNCLEAN_SHUTDOWN, subject, NULL);
         } else if (!last || !uuid_equal(last->topic_id, loss->topic_id) ||
                    last->partition != loss->partition) {

@@ -36,20 +36,20 @@ static int by_rack(const void *left, const void *right)
 static bool has_one_up(const struct racked_broker *brokers, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (brokers[i].presence == PRESENCE_UP)
+        if (brokers[i].state == RACK_STATE_UP)
             return true;
     return false;
 }
 
 // It goes before the other findings of its severity, which mostly follow from it.
 static void add_rack(struct problems *list, const struct racked_broker *brokers, size_t count,
-                     enum rack_presence presence)
+                     enum rack_state state)
 {
     struct lost_rack rack = {.name = brokers->rack,
                              .brokers = broker_list_create(list->arena, (int32_t)count)};
     const char *ids = "";
     for (const struct racked_broker *b = brokers; b < brokers + count; b++) {
-        if (b->presence != presence)
+        if (b->state != state)
             continue;
         if (rack.brokers.count < PROBLEM_DETAILS_MAX)
             ids = arena_printf(list->arena, "%s%s%d", ids, *ids ? ", " : "", b->id);
@@ -64,11 +64,11 @@ static void add_rack(struct problems *list, const struct racked_broker *brokers,
         link = &(*link)->next;
     rack.finding = (struct finding){
         .next = *link,
-        .type = presence == PRESENCE_DOWN ? &rack_down : &rack_unreachable,
+        .type = state == RACK_STATE_DOWN ? &rack_down : &rack_unreachable,
         .subject = OF_NODE(rack.brokers.ids[0]),
         .count = rack.brokers.count,
         .detail = arena_printf(list->arena, "rack " SLICE_FMT " is %s: broker%s %s", SLICE_ARG(rack.name),
-                               presence == PRESENCE_DOWN ? "lost" : "out of reach",
+                               state == RACK_STATE_DOWN ? "lost" : "out of reach",
                                rack.brokers.count == 1 ? "" : "s", ids)};
     *link = arena_dup(list->arena, &rack, sizeof rack);
 }
@@ -89,8 +89,8 @@ static void drop_singles(struct problems *list, struct broker_list lost, const s
             link = &f->next;
     }
     for (const struct racked_broker *b = brokers; b < brokers + count; b++)
-        if (b->presence != PRESENCE_UP && !broker_list_has(lost, b->id))
-            problems_merge(list, &(struct finding){.type = b->presence == PRESENCE_DOWN ? down : unreachable,
+        if (b->state != RACK_STATE_UP && !broker_list_has(lost, b->id))
+            problems_merge(list, &(struct finding){.type = b->state == RACK_STATE_DOWN ? down : unreachable,
                                                    .subject = OF_NODE(b->id),
                                                    .count = 1,
                                                    .detail = ""});
@@ -108,8 +108,8 @@ void problems_fold_racks(struct problems *list, struct racked_broker *brokers, s
             size++;
         if (size == 1 || rack->rack.len == 0 || has_one_up(rack, size))
             continue;
-        add_rack(list, rack, size, PRESENCE_DOWN);
-        add_rack(list, rack, size, PRESENCE_UNREACHABLE);
+        add_rack(list, rack, size, RACK_STATE_DOWN);
+        add_rack(list, rack, size, RACK_STATE_UNREACHABLE);
         for (size_t i = 0; i < size; i++)
             lost.ids[lost.count++] = rack[i].id;
     }

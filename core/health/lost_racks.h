@@ -9,7 +9,7 @@
 struct racked_broker {
     broker_id id;
     struct slice rack; // empty: none
-    enum rack_presence { PRESENCE_UP, PRESENCE_DOWN, PRESENCE_UNREACHABLE } presence;
+    enum rack_state { RACK_STATE_UP, RACK_STATE_DOWN, RACK_STATE_UNREACHABLE } state;
 };
 
 struct lost_rack {

@@ -6,7 +6,7 @@
 //
 //   NONE or RETURNED --commits wait for it for a small share of the time--> REJOINED
 //   any state        --for a large share, or it hangs--> SLOW or HUNG
-//   SLOW or HUNG     --keeps pace--> PROBATION --> REJOINED --> RETURNED --> NONE
+//   SLOW or HUNG     --keeps up--> PROBATION --> REJOINED --> RETURNED --> NONE
 //
 // Only an operator begins and ends MAINTENANCE. core/controller/demotion/demotions.h decides.
 #ifndef KRAFT_METADATA_DEMOTION_H
@@ -124,7 +124,7 @@ void demotion_choose_leavers(struct isr_follower *followers, int32_t count, enum
                              int32_t min_isr);
 
 // ---- in a PaceReport ----
-enum pace_hang { PACE_HANG_NONE, PACE_HANG_DIR, PACE_HANG_NODE };
-#define PACE_REPLICAS_MAX 64 // rows of each kind
+enum latency_hang { LATENCY_HANG_NONE, LATENCY_HANG_DIR, LATENCY_HANG_NODE };
+#define LATENCY_REPLICAS_MAX 64 // rows of each kind
 
 #endif

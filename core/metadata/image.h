@@ -119,7 +119,7 @@ struct image_partition {
     // The last leader epoch whose leader may have lacked committed records; -1: none is known.
     leader_epoch unclean_epoch;
     // That says nothing of elections up to this epoch, which another release may have held.
-    leader_epoch vouched_after;
+    leader_epoch clean_after;
     uint16_t replicas_count; // > 0
     uint16_t isr_count;      // may be 0 (with ELR)
     uint16_t removing_count; // replicas that a reassignment takes away

@@ -147,7 +147,7 @@ int partition__build(const struct partition_draft *d, struct image_partition **o
         .epoch = d->epoch,
         .partition_epoch = d->partition_epoch,
         .unclean_epoch = d->unclean_epoch,
-        .vouched_after = d->vouched_after,
+        .clean_after = d->clean_after,
         .replicas_count = count_of(d->replicas_count),
         .isr_count = count_of(d->isr_count),
         .removing_count = count_of(d->removing_count),

@@ -124,7 +124,7 @@ struct partition_draft {
     leader_epoch epoch;         // as in image_partition
     int32_t partition_epoch;    // "
     leader_epoch unclean_epoch; // "
-    leader_epoch vouched_after; // "
+    leader_epoch clean_after;   // "
     int8_t recovery;            // "
     enum partition_dirs dirs;   // where `directories` is NULL
 };

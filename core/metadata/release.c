@@ -50,7 +50,7 @@ static const struct {
     [CAPABILITY_PLAN_THROTTLE] = {RELEASE_0_7, false, "take a throttle from a plan", NULL, NULL},
     [CAPABILITY_HISTORY] = {RELEASE_0_5, false, "keep a history for an undo", NULL, NULL},
     [CAPABILITY_HAND_OVER] = {RELEASE_0_7, false, "hand over to a named successor", NULL, NULL},
-    [CAPABILITY_LINKED_SEEDS] = {RELEASE_0_6, false, "undo a removal without a copy", NULL, NULL},
+    [CAPABILITY_LINKED_REBUILDS] = {RELEASE_0_6, false, "undo a removal without a copy", NULL, NULL},
     [CAPABILITY_STORED_DEFAULTS] = {RELEASE_0_6, false, "follow the cluster's defaults", NULL, NULL},
     [CAPABILITY_TIMELINE] = {RELEASE_0_6, false, "record changes", NULL, NULL},
 };

@@ -69,13 +69,12 @@ enum capability {
     CAPABILITY_FORKLESS_RESTORES, // a restored topic ceases to be a copy; stock nodes lack it too
     CAPABILITY_RESTORES, // a replica sets aside a log that a copy has replaced; stock nodes lack it too
     CAPABILITY_AUTOPILOT_NOTES, // stored absences, healing in any plan or broker; stock nodes lack it too
-    CAPABILITY_LARGE_CLUSTERS,  // a broker names all that it misses, keeps its own plots; stock nodes lack it
+    CAPABILITY_LARGE_CLUSTERS,  // a broker names all that it misses, keeps time series; stock nodes lack it
     CAPABILITY_DEMOTION,        // leaders time their followers, and obey demotions; stock nodes lack it too
     CAPABILITY_HAND_OVER,       // a leader gives way to a named successor; stock nodes lack it too
     CAPABILITY_PLAN_THROTTLE,   // a broker takes a plan's throttle from the plan; stock nodes lack it too
     CAPABILITY_HISTORY,         // what is deleted is kept for an undo; stock nodes lack it too
-    CAPABILITY_LINKED_SEEDS,    // seeds keep their epochs; keepers tell expiry and worth; stock nodes lack it
-                                // too
+    CAPABILITY_LINKED_REBUILDS, // rebuilds keep epochs; keepers tell expiry and worth; stock nodes lack it
     CAPABILITY_STORED_DEFAULTS, // a broker tells and obeys the defaults of topics; stock nodes lack it too
     CAPABILITY_TIMELINE,        // an active controller records what changes; stock nodes lack it too
     CAPABILITY_COUNT

@@ -116,7 +116,7 @@ int replay__partition(struct image *img, const struct kp_partition_record *r, in
         .epoch = r->leader_epoch,
         .partition_epoch = r->partition_epoch,
         .unclean_epoch = unclean_epoch_of(&r->unknown_tags, -1),
-        .vouched_after = vouched_after_of(&r->unknown_tags, r->leader_epoch),
+        .clean_after = clean_after_of(&r->unknown_tags, r->leader_epoch),
         .recovery = r->leader_recovery_state,
         .dirs = PARTITION_DIRS_MIGRATING,
     };
@@ -148,7 +148,7 @@ static void draft_of(const struct image_partition *p, struct partition_draft *d)
         .epoch = p->epoch,
         .partition_epoch = p->partition_epoch,
         .unclean_epoch = p->unclean_epoch,
-        .vouched_after = p->vouched_after,
+        .clean_after = p->clean_after,
         .recovery = p->recovery,
         .dirs = (enum partition_dirs)p->dirs,
     };
@@ -200,8 +200,8 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
             d.successor = LEADER_NONE;
         d.leader = r->leader;
         d.epoch++;
-        if (!kp_tag_has(&r->unknown_tags, KP_TAG_VOUCHED))
-            d.vouched_after = d.epoch;
+        if (!kp_tag_has(&r->unknown_tags, KP_TAG_CLEAN_ELECTION))
+            d.clean_after = d.epoch;
     }
     if (r->leader_recovery_state != -1)
         d.recovery = r->leader_recovery_state;

@@ -309,7 +309,7 @@ static bool next_topic(struct image_snapshot *s, struct arena *arena, struct met
             metadata_record_init(out, METADATA_PARTITION, s->mv->partition);
             if (partition_successor(p) != LEADER_NONE)
                 successor_add(&out->body.partition.unknown_tags, partition_successor(p), arena);
-            vouched_after_add(&out->body.partition.unknown_tags, p->vouched_after, p->epoch, arena);
+            clean_after_add(&out->body.partition.unknown_tags, p->clean_after, p->epoch, arena);
             image_partition_record(t, (partition_id)index, s->mv->partition, arena, &out->body.partition);
             s->inner = (int64_t)index + 2;
             return true;

@@ -28,24 +28,25 @@ static inline void unclean_epoch_add(struct kp_unknown_tags *tags, leader_epoch 
         kp_tag_add(tags, KP_TAG_UNCLEAN_EPOCH, slice_of(value, sizeof value), arena);
 }
 
-// KP_TAG_VOUCHED. In a PartitionChangeRecord it is a flag: the new leader has all committed records, unless
-// the record has an unclean epoch. In a PartitionRecord, where a value of another length counts as absent:
-//   0  int32  image_partition.vouched_after, big-endian; absent: the record's leader epoch
+// KP_TAG_CLEAN_ELECTION. In a PartitionChangeRecord it is a flag: the new leader has all committed records,
+// unless the record has an unclean epoch.
+// In a PartitionRecord, where a value of another length counts as absent:
+//   0  int32  image_partition.clean_after, big-endian; absent: the record's leader epoch
 
-static inline leader_epoch vouched_after_of(const struct kp_unknown_tags *tags, leader_epoch current)
+static inline leader_epoch clean_after_of(const struct kp_unknown_tags *tags, leader_epoch current)
 {
-    struct slice value = kp_tag_get(tags, KP_TAG_VOUCHED);
+    struct slice value = kp_tag_get(tags, KP_TAG_CLEAN_ELECTION);
     return value.len == sizeof(leader_epoch) ? (leader_epoch)bytes_load_be32(value.data) : current;
 }
 
 // Call it before unclean_epoch_add.
-static inline void vouched_after_add(struct kp_unknown_tags *tags, leader_epoch epoch, leader_epoch current,
-                                     struct arena *arena)
+static inline void clean_after_add(struct kp_unknown_tags *tags, leader_epoch epoch, leader_epoch current,
+                                   struct arena *arena)
 {
     uint8_t value[sizeof epoch];
     bytes_store_be32(value, (uint32_t)epoch);
     if (epoch != current)
-        kp_tag_add(tags, KP_TAG_VOUCHED, slice_of(value, sizeof value), arena);
+        kp_tag_add(tags, KP_TAG_CLEAN_ELECTION, slice_of(value, sizeof value), arena);
 }
 
 #endif

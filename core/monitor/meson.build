@@ -16,7 +16,7 @@ monitor_lib = static_library('monitor', metrics_sources, console_sources, consol
     'survey_lag.c',
     'survey_latency.c',
     'survey_peer.c',
-    'survey_plots.c',
+    'survey_time_series.c',
     'survey_shares.c',
   ),
   include_directories: root_inc,

@@ -153,7 +153,7 @@ static void ask_for_reports(struct monitor *m)
     monitor_refresh_image(m);
     struct round *r = s->running = round_create(m);
     r->detailed = is_watched(m);
-    r->with_plots = r->detailed && survey_wants_plots(m);
+    r->with_time_series = r->detailed && survey_wants_time_series(m);
     day_queries_ask(m, r);
     r->quorum.with_observers = r->detailed;
     r->time = node_wall(m->opts.node);
@@ -167,7 +167,7 @@ static void ask_for_reports(struct monitor *m)
                                  .details = r->detailed,
                                  .traffic = true,
                                  .mirrors = true,
-                                 .plots_limit = survey_plots_limit(r),
+                                 .plots_limit = survey_time_series_limit(r),
                                  .days = r->days,
                                  .days_count = r->days_count,
                                  .rows_limit = m->config->http.group_offsets_max};
@@ -255,8 +255,8 @@ static void finish_round(struct monitor *m)
     s->latest = s->running;
     s->running = NULL;
     round_measure_lag(s->latest);
-    if (s->latest->with_plots)
-        survey_join_plots(m);
+    if (s->latest->with_time_series)
+        survey_join_time_series(m);
     record_traffic(m);
     if (m->broker)
         history_record(&s->own, s->previous, s->latest, monitor_now(m));
@@ -322,7 +322,7 @@ void survey_init(struct monitor *m)
 
 void survey_start(struct monitor *m)
 {
-    survey_offer_plots(m);
+    survey_offer_time_series(m);
     node_timer_start(m->loop, &m->survey.timer, FIRST_ROUND_MS);
 }
 

@@ -6,8 +6,8 @@
 // what lies behind the offsets that groups have committed, and each voter if no controller answered.
 //
 // While a console is open, rounds are detailed and cover all replicas and groups; the first of them also
-// fetches each broker's plots. Otherwise only this broker reports, and a leader is asked only if its answer
-// may have changed.
+// fetches each broker's time series. Otherwise only this broker reports, and a leader is asked only if its
+// answer may have changed.
 #ifndef KRAFT_MONITOR_SURVEY_H
 #define KRAFT_MONITOR_SURVEY_H
 
@@ -142,7 +142,7 @@ struct round {
     struct arena arena;
     const struct image *image; // at its start; one reference
     bool detailed;
-    bool with_plots;                                   // it asks for the last ten minutes of all
+    bool with_time_series;                             // it asks for the last ten minutes of all
     struct kp_describe_broker_stats_request_day *days; // and for a day of these
     int32_t days_count;
     time_ms time; // of its start
@@ -177,11 +177,11 @@ struct survey {
     struct hmap peers;                            // broker id -> struct survey_peer
     struct traffic_point history[HISTORY_POINTS]; // a ring
     uint64_t history_count;                       // points ever added
-    struct history series;     // of all brokers, topics and groups; empty while no console is open
-    struct history own;        // of what this broker leads and coordinates
-    struct day day;            // the same for a day
-    struct plot_source source; // gives both to the consoles
-    struct list day_queries;   // calls that wait for a round
+    struct history series;            // of all brokers, topics and groups; empty while no console is open
+    struct history own;               // of what this broker leads and coordinates
+    struct day day;                   // the same for a day
+    struct time_series_source source; // gives both to the consoles
+    struct list day_queries;          // calls that wait for a round
     struct {
         mono_us opened, next_try;
         int32_t brokers; // whose past is in `series`
@@ -215,12 +215,12 @@ stats_request round_backlog_request(struct round *r, struct report *leader, cons
 void round_take_backlogs(const struct report *leader, const stats_response *response);
 void round_measure_lag(const struct round *r); // once the answers are in
 
-// survey_plots.c
-void survey_offer_plots(struct monitor *m);
-bool survey_wants_plots(const struct monitor *m); // in a detailed round that begins now
-int32_t survey_plots_limit(const struct round *r);
-// After a round with plots: fills `series` and `history`, and gives `previous` the brokers' baselines.
-void survey_join_plots(struct monitor *m);
+// survey_time_series.c
+void survey_offer_time_series(struct monitor *m);
+bool survey_wants_time_series(const struct monitor *m); // in a detailed round that begins now
+int32_t survey_time_series_limit(const struct round *r);
+// After a round with time series: fills `series` and `history`, and gives `previous` the brokers' baselines.
+void survey_join_time_series(struct monitor *m);
 
 // survey_shares.c: after round_list_offsets, fills `shares` and gives the share groups their offsets.
 void round_list_shares(struct round *r);

@@ -289,7 +289,7 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 #define KP_TAG_FENCE_REASON 10000
 // PartitionRecord and PartitionChangeRecord: core/metadata/unclean_epoch.h.
 #define KP_TAG_UNCLEAN_EPOCH 10000
-#define KP_TAG_VOUCHED 10001
+#define KP_TAG_CLEAN_ELECTION 10001
 // The same records: core/metadata/successor.h.
 #define KP_TAG_SUCCESSOR 10111
 

@@ -4,7 +4,7 @@
 
 #include "core/replica/partition_state.h"
 
-#define OVERDUE_PERIODS 2 // by then the failure detector doubts a follower that is cut off
+#define OVERDUE_PERIODS 2 // by then the failure detector suspects a follower that is cut off
 #define RESTS_PER_TERM 25 // 2 ms by default
 
 log_offset ack_lease_replicated(const struct partition_state *s)
@@ -56,7 +56,7 @@ bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, t
     if (s->lease.sample_end == 0 || now - s->lease.sampled < overdue_ms(times))
         return false;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
-        if (o->standing.doubtful && partition_state_in_maximal_isr(s, o->id))
+        if (o->standing.suspected && partition_state_in_maximal_isr(s, o->id))
             return false;
     s->lease.granted = now;
     return true;

@@ -6,11 +6,11 @@
 // unless the leader has a lease. That is for streams which the wait would slow down: it runs for a fifth of a
 // period from the last append that has reached all in-sync followers, and ends when they have caught up and
 // the appends take a rest. So that acks=1 does not depend on a follower for long:
-//  - It is granted without followers that have been behind for two periods, unless the failure detector has a
-//    doubt about one of them: they are slow.
-//  - A doubt ends after a broker session, when Kafka's timeouts would replace the leader too. The detector
-//    counts that time for each peer, so all partitions wait it out together. If it still misses the peer,
-//    that is absent, and nothing waits for it.
+//  - It is granted without followers that have been behind for two periods, unless the failure detector
+//    suspects one of them: they are slow.
+//  - A suspicion ends after a broker session, when Kafka's timeouts would replace the leader too. The
+//    detector counts that time for each peer, so all partitions wait it out together. If it still misses the
+//    peer, that is absent, and nothing waits for it.
 // A leader that is about to give way gets no lease (hand_over.h).
 //
 // Pure. The clock may jump in either direction; that ends the lease.

@@ -6,7 +6,7 @@
 #include "core/metadata/demotion.h"
 #include "core/replica/partition_state.h"
 
-#define STOP_PATIENCE_MS 50 // followers that keep pace catch up sooner than the controller could be asked
+#define STOP_PATIENCE_MS 50 // followers that keep up catch up sooner than the controller could be asked
 #define FETCH_PAUSE_MS 3000 // a follower that lacks records and pauses for longer is not copying
 
 // ---- who has the records ----

@@ -2,7 +2,7 @@
 // The phases of an isolated broker.
 #include "core/replica/isolation.h"
 
-#define DOUBT_PERIODS 3     // by then the other nodes have replaced the controller and moved the leaders
+#define SUSPICION_PERIODS 3 // by then the other nodes have replaced the controller and moved the leaders
 #define TURN_AWAY_PERIODS 8 // by default covers two of librdkafka's Metadata refreshes, one second apart
 #define PAUSE_PERIODS 2     // between two steps
 
@@ -13,10 +13,10 @@ static void enter(struct isolation *i, enum isolation_phase phase, mono_us now)
 }
 
 // Clients that are sent away earlier find no other leader, and a cut that heals in time need not cost them
-// their connections. A grace covers the change of controller, so only the roll call adds to it.
-static mono_us doubt_us(const struct isolation *i)
+// their connections. A grace covers the change of controller, so only the liveness check adds to it.
+static mono_us suspicion_us(const struct isolation *i)
 {
-    mono_us quick = DOUBT_PERIODS * i->period, with_grace = i->period + i->grace;
+    mono_us quick = SUSPICION_PERIODS * i->period, with_grace = i->period + i->grace;
     return quick > with_grace ? quick : with_grace;
 }
 
@@ -27,12 +27,12 @@ void isolation_step(struct isolation *i, bool replicas_silent, mono_us now)
     switch (i->phase) {
     case ISOLATION_CONNECTED:
         if (replicas_silent)
-            enter(i, ISOLATION_DOUBTING, now);
+            enter(i, ISOLATION_SUSPECTING, now);
         break;
-    case ISOLATION_DOUBTING:
+    case ISOLATION_SUSPECTING:
         if (!replicas_silent || paused)
-            enter(i, replicas_silent ? ISOLATION_DOUBTING : ISOLATION_CONNECTED, now);
-        else if (now >= i->since + doubt_us(i))
+            enter(i, replicas_silent ? ISOLATION_SUSPECTING : ISOLATION_CONNECTED, now);
+        else if (now >= i->since + suspicion_us(i))
             enter(i, ISOLATION_TURNING_AWAY, now);
         break;
     case ISOLATION_TURNING_AWAY:

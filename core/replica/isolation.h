@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides when a broker that is cut off from the cluster sends its clients away, and for how long.
 //
-//   CONNECTED    --all other replicas of its partitions are silent--> DOUBTING: it asks the controller
-//   DOUBTING     --no answer until the leaders have moved--> TURNING_AWAY: it closes and refuses connections
+//   CONNECTED    --all other replicas of its partitions are silent--> SUSPECTING: it asks the controller
+//   SUSPECTING   --no answer until the leaders have moved--> TURNING_AWAY: it closes and refuses connections
 //   TURNING_AWAY --eight periods--> ALONE: it may be the last survivor, and serves what it can
 //   any phase    --another node is heard--> CONNECTED
 //
@@ -12,7 +12,7 @@
 
 #include "core/base/types.h"
 
-enum isolation_phase { ISOLATION_CONNECTED, ISOLATION_DOUBTING, ISOLATION_TURNING_AWAY, ISOLATION_ALONE };
+enum isolation_phase { ISOLATION_CONNECTED, ISOLATION_SUSPECTING, ISOLATION_TURNING_AWAY, ISOLATION_ALONE };
 
 struct isolation {
     enum isolation_phase phase; // see above
@@ -28,7 +28,7 @@ void isolation_step(struct isolation *i, bool replicas_silent, mono_us now);
 void isolation_heard(struct isolation *i); // the active controller or a broker has answered
 static inline bool isolation_needs_timer(const struct isolation *i)
 {
-    return i->phase == ISOLATION_DOUBTING || i->phase == ISOLATION_TURNING_AWAY;
+    return i->phase == ISOLATION_SUSPECTING || i->phase == ISOLATION_TURNING_AWAY;
 }
 
 #endif

@@ -22,10 +22,10 @@ const char *isr_removal_reason_name(enum isr_removal_reason reason);
 
 // What the failure detector says about a follower's broker.
 struct follower_standing {
-    bool silent;   // it shows no sign of life
-    bool barred;   // it was removed for silence and must wait before it rejoins
-    bool doubtful; // the link to it may have failed, or this broker was just paused
-    bool absent;   // it is missed, and that doubt has been waited out (ack_lease.h)
+    bool silent;    // it shows no sign of life
+    bool barred;    // it was removed for silence and must wait before it rejoins
+    bool suspected; // the link to it may have failed, or this broker was just paused
+    bool absent;    // it is missed, and that suspicion has been waited out (ack_lease.h)
 };
 
 // Whether the ISR has enough responsive members without the followers that are silent or barred:

@@ -173,16 +173,16 @@ static bool is_unsuspected(const struct liveness *l)
     return l->state == PEER_ALIVE && l->connected && !l->overdue;
 }
 
-int64_t liveness_doubt_us(struct liveness *l, bool observer_unsure, mono_us now)
+int64_t liveness_suspicion_us(struct liveness *l, bool observer_unsure, mono_us now)
 {
     if (!observer_unsure && is_unsuspected(l)) {
-        l->in_doubt = false;
+        l->is_suspected = false;
         return -1;
     }
-    if (!l->in_doubt)
-        l->doubted = now - (mono_us)(l->asked ? l->unanswered : 0);
-    l->in_doubt = true;
-    return elapsed(l->doubted, now);
+    if (!l->is_suspected)
+        l->suspected_at = now - (mono_us)(l->asked ? l->unanswered : 0);
+    l->is_suspected = true;
+    return elapsed(l->suspected_at, now);
 }
 
 bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely)

@@ -36,18 +36,18 @@ struct liveness {
     mono_us listened;      // last liveness_listen since `asked`
     int64_t unanswered;    // listening time since `asked`
     int64_t quiet;         // the part of it since the last sign of life or pause
-    int64_t one_way_in;    // listening time left until PEER_ONE_WAY; 0: no such doubt
+    int64_t one_way_in;    // listening time left until PEER_ONE_WAY; 0: no such suspicion
     int64_t round_trip[2]; // the longest of this window and of the one before
     int64_t latest[LIVENESS_STEADY_TRIPS]; // round trips, the newest first
-    int64_t distance; // the last round trip that was steady, or a shorter one since; 0 none yet
-    int64_t nearest;  // the shortest round trip of all; 0 none yet
-    mono_us window;   // when this window began
-    mono_us doubted;  // since when, if `in_doubt`
-    bool in_doubt;    // see liveness_doubt_us
-    bool overdue;     // the reply that is owed is late
-    bool trusted;     // the probe connection has worked, so a missing reply means something
-    bool connected;   // there is a probe connection
-    bool refused;     // its address has refused a connection since the last sign of life
+    int64_t distance;     // the last round trip that was steady, or a shorter one since; 0 none yet
+    int64_t nearest;      // the shortest round trip of all; 0 none yet
+    mono_us window;       // when this window began
+    mono_us suspected_at; // since when, if `is_suspected`
+    bool is_suspected;    // see liveness_suspicion_us
+    bool overdue;         // the reply that is owed is late
+    bool trusted;         // the probe connection has worked, so a missing reply means something
+    bool connected;       // there is a probe connection
+    bool refused;         // its address has refused a connection since the last sign of life
 };
 
 static inline bool peer_is_missed(enum peer_state state)
@@ -67,10 +67,10 @@ void liveness_disconnected(struct liveness *l, mono_us now); // the probe connec
 void liveness_refused(struct liveness *l);                   // a dial to it was refused
 
 // For how long something has suggested that the link to the peer has failed; -1 if nothing does, or the peer
-// has no failure detector. `observer_unsure`: the verdicts may be out of date, which is a doubt too. A doubt
-// begins with the probe that stays unanswered, and a pause of the observer before the first call does not
-// count. Call it several times a period.
-int64_t liveness_doubt_us(struct liveness *l, bool observer_unsure, mono_us now);
+// has no failure detector. `observer_unsure`: the verdicts may be out of date, which counts as a suspicion
+// too. A suspicion begins with the probe that stays unanswered, and a pause of the observer before the first
+// call does not count. Call it several times a period.
+int64_t liveness_suspicion_us(struct liveness *l, bool observer_unsure, mono_us now);
 // Whether a probe should leave now. A peer that is `watched_closely` is probed after one quiet period.
 bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely);
 void liveness_probed(struct liveness *l, mono_us now);

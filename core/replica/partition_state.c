@@ -140,7 +140,7 @@ static bool is_kept_out(const struct partition_state *s, const struct replica_pr
 
 static bool waits_for(const struct partition_state *s, const struct replica_progress *o, time_ms now)
 {
-    bool keeps_up = o->eligible && o->kept_pace && now - o->caught_up_ms <= s->lag_ms_max &&
+    bool keeps_up = o->eligible && o->kept_up && now - o->caught_up_ms <= s->lag_ms_max &&
                     o->epoch == o->registered_epoch && !is_kept_out(s, o);
     return keeps_up || partition_state_in_maximal_isr(s, o->id);
 }
@@ -184,7 +184,7 @@ static bool advance_high_watermark(struct partition_state *s, time_ms now)
     // One that is kept out of the ISR can fall far behind within the lag time. If it still counted as keeping
     // up when its demotion ends, all writes would wait until it had copied that backlog.
     for (int32_t i = 0; i < s->others_count; i++) {
-        s->others[i].kept_pace &= s->others[i].log_end >= mark;
+        s->others[i].kept_up &= s->others[i].log_end >= mark;
     }
     raise_high_watermark(s, mark);
     return true;
@@ -351,9 +351,9 @@ bool partition_state_refuses_fetch(const struct partition_state *s, broker_id id
 }
 
 // Producers must not wait for a returning follower only because it was in sync shortly before it left.
-static void forget_pace(struct replica_progress *o)
+static void forget_that_it_kept_up(struct replica_progress *o)
 {
-    o->kept_pace = false;
+    o->kept_up = false;
     o->timer = (struct copy_timer){0};
     o->leader_end_at_fetch = -1;
 }
@@ -364,7 +364,7 @@ void partition_state_set_broker(struct partition_state *s, broker_id id, bool el
     struct replica_progress *o = find_other(s, id);
     if (o != NULL) {
         if (o->eligible && !eligible) {
-            forget_pace(o);
+            forget_that_it_kept_up(o);
         }
         o->eligible = eligible;
         o->registered_epoch = registered_epoch;
@@ -376,7 +376,7 @@ void partition_state_set_standing(struct partition_state *s, broker_id id, struc
     struct replica_progress *o = find_other(s, id);
     if (o != NULL) {
         if (standing.silent) {
-            forget_pace(o);
+            forget_that_it_kept_up(o);
         }
         o->standing = standing;
     }
@@ -461,14 +461,14 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
         return false;
     }
     if (epoch != o->epoch) {
-        forget_pace(o);
+        forget_that_it_kept_up(o);
     }
-    // Caught up is judged by what was there at the fetch before: a follower that keeps pace under load stays.
+    // Caught up is judged by what was there at the fetch before: a follower that keeps up under load stays.
     if (offset >= s->log_end) {
-        o->kept_pace = true;
+        o->kept_up = true;
         o->caught_up_ms = now;
     } else if (o->last_fetch_ms > 0 && offset >= o->leader_end_at_fetch && o->leader_end_at_fetch >= 0) {
-        o->kept_pace = true;
+        o->kept_up = true;
         o->caught_up_ms = o->caught_up_ms > o->last_fetch_ms ? o->caught_up_ms : o->last_fetch_ms;
     }
     copy_timer_reached(&o->timer, offset, s->log_end, now);
@@ -520,7 +520,7 @@ static void forget_followers(struct partition_state *s, time_ms now)
     for (int32_t i = 0; i < s->others_count; i++) {
         s->others[i].log_end = -1;
         s->others[i].caught_up_ms = 0;
-        forget_pace(&s->others[i]);
+        forget_that_it_kept_up(&s->others[i]);
     }
     start_lag_clocks(s, now);
 }

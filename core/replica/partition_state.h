@@ -38,7 +38,7 @@ struct copy_count {
 struct replica_progress {
     broker_id id;
     bool eligible;                  // unfenced and not in controlled shutdown, by the newest image
-    bool kept_pace;                 // it has caught up since it was last fenced, restarted or not waited for
+    bool kept_up;                   // it has caught up since it was last fenced, restarted or not waited for
     bool disk_full;                 // the follower could not write what follows `log_end`
     bool refetches;                 // it has not stored the records that it was last sent
     bool lacks_backlog;             // at its last fetch

@@ -12,7 +12,7 @@ server_sources = files(
   'server_isolation.c',
   'server_metadata.c',
   'server_observer.c',
-  'server_pace.c',
+  'server_latency.c',
   'server_peers.c',
   'server_sasl.c',
   'server_voters.c',

@@ -563,7 +563,7 @@ void server_free(struct server *s)
     controller_channel_free(s->heartbeats);
     controller_channel_free(s->forwards);
     controller_channel_free(s->isr_changes);
-    pace_meter_free(s->pace);
+    latency_meter_free(s->latency_meter);
     isr_proposals_free(s->proposals);
     mem_free(s->stop_review);
     server_failover_free(s);
@@ -594,7 +594,7 @@ void server_free(struct server *s)
     image_unref(s->tls_image);
     image_unref(s->mail);
     image_unref(s->newest);
-    roll_call_client_free(s->roll_call);
+    liveness_check_client_free(s->liveness_check);
     image_unref(s->peer_acls);
     mutex_fini(&s->mail_lock);
     suspects_fini(&s->suspects);

@@ -163,7 +163,7 @@ static void op_report_intact(struct broker *b, struct partition *p)
 static void op_time_copies(struct broker *b, struct partition *p)
 {
     struct server *s = b->ops_data;
-    pace_meter_add(s->pace, p);
+    latency_meter_add(s->latency_meter, p);
 }
 
 static bool op_restart(struct broker *b)
@@ -297,8 +297,8 @@ static void react_to_image(struct server *s, const struct image *image)
         warn_of_lower_min_isr(s, image);
         producer_ids_prefetch(s->producer_ids);
     }
-    if (s->presence)
-        broker_presence_update(s->presence, image);
+    if (s->connection_watch)
+        connection_watch_update(s->connection_watch, image);
     if (somebody_stops(image, s->config->id))
         broker_lifecycle_hurry(s->lifecycle);
 }
@@ -369,7 +369,7 @@ void server_broker_image(struct server *s, struct image *newest)
     struct image *image = (struct image *)(uintptr_t)image_visible(newest);
     if (!metadata_history_admits(s->history, image))
         return;
-    roll_call_client_update(s->roll_call, image);
+    liveness_check_client_update(s->liveness_check, image);
     login_reports_image(s->login_reports, image);
     if (s->lifecycle &&
         (s->published ? !holds_later_registration(s, image) : holds_own_registration(s, image))) {
@@ -551,9 +551,9 @@ static void close_lines(struct server *s)
     metadata_history_stop(s->history);
     server_failover_stop(s);
     if (!s->controller_loop)
-        roll_call_client_stop(s->roll_call);
-    broker_presence_free(s->presence);
-    s->presence = NULL;
+        liveness_check_client_stop(s->liveness_check);
+    connection_watch_free(s->connection_watch);
+    s->connection_watch = NULL;
     s->registration_in_doubt = broker_lifecycle_in_doubt(s->lifecycle);
     broker_lifecycle_free(s->lifecycle);
     s->lifecycle = NULL;
@@ -561,7 +561,7 @@ static void close_lines(struct server *s)
         controller_channel_close(s->metadata);
     replica_fetchers_stop(s->fetchers);
     mirror_service_stop(s->broker.mirrors);
-    pace_meter_stop(s->pace);
+    latency_meter_stop(s->latency_meter);
     isr_proposals_stop(s->proposals);
     log_reports_stop(s->log_reports);
     load_reports_stop(s->load_reports);
@@ -654,15 +654,15 @@ static void tag_synced_logs(void *data, struct kp_unknown_tags *tags, struct are
 
 static void watch_other_brokers(struct server *s)
 {
-    struct broker_presence_opts o = {.loop = s->broker_loop,
-                                     .security = &s->to_brokers,
-                                     .self = s->config->id,
-                                     .cluster_id = slice_str(s->cluster_id),
-                                     .skips = s->config->silence_ms > 0 ? failure_detector_watches : NULL,
-                                     .changed = suspects_note,
-                                     .data = &s->suspects};
+    struct connection_watch_opts o = {.loop = s->broker_loop,
+                                      .security = &s->to_brokers,
+                                      .self = s->config->id,
+                                      .cluster_id = slice_str(s->cluster_id),
+                                      .skips = s->config->silence_ms > 0 ? failure_detector_watches : NULL,
+                                      .changed = suspects_note,
+                                      .data = &s->suspects};
     if (s->config->failover_hold_ms > 0 || s->config->failover_linger_ms > 0)
-        s->presence = broker_presence_create(&o);
+        s->connection_watch = connection_watch_create(&o);
 }
 
 static int32_t if_set(const struct server_config *c, const char *key, int32_t value)
@@ -687,7 +687,8 @@ void server_broker_start(struct server *s)
     s->broker.tier = tier_create(&s->broker, s->incarnation, s->broker_loop, s->forwards);
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
-    s->broker.pace = s->pace = pace_meter_start(&s->broker, s->broker_loop, server_pace_measured, s);
+    s->broker.latency_meter = s->latency_meter =
+        latency_meter_start(&s->broker, s->broker_loop, server_latency_measured, s);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
     s->load_reports = load_reports_start(&s->broker, s->broker_loop, s->forwards);
     server_report_logins(s, s->broker_loop, s->forwards);
@@ -729,8 +730,8 @@ void server_broker_start(struct server *s)
                                       .served = server_failover_served,
                                       .id_taken = on_id_taken,
                                       .list_full_dirs = list_full_dirs,
-                                      .tag_pace = server_pace_tag,
-                                      .answered = server_pace_answered,
+                                      .tag_latency = server_latency_tag,
+                                      .answered = server_latency_answered,
                                       .review_leaders = server_review_leaders,
                                       .stopped = on_left,
                                       .data = s};

@@ -47,7 +47,7 @@ static void on_image(void *data, struct image *image)
     else
         tls_config_follow(s->opts.tls, s->config->id, image, &s->tls_image);
     if (!s->broker_loop) {
-        roll_call_client_update(s->roll_call, image);
+        liveness_check_client_update(s->liveness_check, image);
         login_reports_image(s->login_reports, image);
     }
     if (s->registration)
@@ -85,7 +85,7 @@ void server_controller_stop(struct server *s)
 {
     atomic_store(&s->controller_accepts, false);
     problem_watch_stop(&s->controller_watch);
-    roll_call_client_stop(s->roll_call);
+    liveness_check_client_stop(s->liveness_check);
     server_observer_stop(s);
     quorum_search_free(s->search);
     s->search = NULL;

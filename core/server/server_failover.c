@@ -6,11 +6,12 @@
 #define HOLD_AHEAD_MS 150 // of the grace's end, so that the hold covers a client's timeout of two seconds
 
 // Metadata responses avoid a broker that is about to be fenced, because it is silent or its process has died.
-static void note_presence(void *server, broker_id id, bool present)
+static void note_connection(void *server, broker_id id, bool present)
 {
     struct server *s = server;
-    struct presence p = {
-        .id = id, .state = present ? PRESENCE_REACHED : PRESENCE_BROKEN, .since = node_now(s->broker_loop)};
+    struct watched_broker p = {.id = id,
+                               .state = present ? CONNECTION_REACHED : CONNECTION_BROKEN,
+                               .since = node_now(s->broker_loop)};
     suspects_note(&s->suspects, &p);
 }
 
@@ -54,7 +55,7 @@ static void peers_changed(void *data, broker_id id, enum peer_state state)
         if (state == PEER_SILENT)
             note_silence(s, id);
         else if (state == PEER_ALIVE)
-            note_presence(s, id, true);
+            note_connection(s, id, true);
         server_isolation_note(s->isolation, state);
     }
 }
@@ -74,7 +75,7 @@ void server_failover_start(struct server *s)
                                                                .session_ms = s->config->broker_session_ms,
                                                                .security = &s->to_brokers,
                                                                .changed = peers_changed,
-                                                               .connected = note_presence,
+                                                               .connected = note_connection,
                                                                .bounds_moved = &s->broker.env.bounds_moved,
                                                                .data = s});
 }
@@ -103,7 +104,7 @@ struct follower_standing server_failover_standing(struct broker *b, broker_id id
     struct follower_standing standing = failure_detector_standing(b->detector, id);
     return b->config->quick_isr_ms > 0
                ? standing
-               : (struct follower_standing){.doubtful = standing.doubtful, .absent = standing.absent};
+               : (struct follower_standing){.suspected = standing.suspected, .absent = standing.absent};
 }
 
 void server_failover_stop(struct server *s)

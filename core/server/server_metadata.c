@@ -119,15 +119,15 @@ void server_metadata_init(struct server *s)
     s->leader_task.run = leader_task;
     s->cut_off_task.run = cut_off_task;
     if (s->config->silence_ms > 0)
-        s->roll_call =
-            roll_call_client_create(&(struct roll_call_client_opts){.node = s->node,
-                                                                    .id = s->config->id,
-                                                                    .incarnation = s->incarnation,
-                                                                    .cluster_id = s->cluster_id,
-                                                                    .places = s->places,
-                                                                    .places_count = s->places_count,
-                                                                    .security = &s->to_controllers,
-                                                                    .reach = s->reach,
-                                                                    .on_leader = server_note_leader,
-                                                                    .data = s});
+        s->liveness_check =
+            liveness_check_client_create(&(struct liveness_check_client_opts){.node = s->node,
+                                                                              .id = s->config->id,
+                                                                              .incarnation = s->incarnation,
+                                                                              .cluster_id = s->cluster_id,
+                                                                              .places = s->places,
+                                                                              .places_count = s->places_count,
+                                                                              .security = &s->to_controllers,
+                                                                              .reach = s->reach,
+                                                                              .on_leader = server_note_leader,
+                                                                              .data = s});
 }

@@ -42,7 +42,7 @@ static void take_image(struct server_observer *o, const struct image *image)
     if (s->broker_loop)
         return;
     tls_config_follow(s->opts.tls, s->config->id, controller_node_image(s->controller), &s->tls_image);
-    roll_call_client_update(s->roll_call, controller_node_image(s->controller));
+    liveness_check_client_update(s->liveness_check, controller_node_image(s->controller));
 }
 
 static void fetched_cb(void *data, struct image *image, log_offset offset)

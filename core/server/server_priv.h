@@ -34,9 +34,9 @@
 #include "core/server/replication/isr_proposals.h"
 #include "core/server/controller_client/metadata_follower.h"
 #include "core/server/controller_client/producer_ids.h"
-#include "core/server/liveness/roll_call_client.h"
+#include "core/server/liveness/liveness_check_client.h"
 #include "core/server/controller_client/voter_directory.h"
-#include "core/server/replication/pace_meter.h"
+#include "core/server/replication/latency_meter.h"
 #include "core/server/replication/replica_fetchers.h"
 #include "core/server/health/problem_watch.h"
 #include "core/server/liveness/reach.h"
@@ -106,8 +106,8 @@ struct server {
     struct controller_channel *isr_changes;                      // never waits behind admin requests
     struct log_reports *log_reports;                             // losses, and logs for elections
     struct load_reports *load_reports;                           // for the autopilot
-    struct pace_meter *pace;                                     // of the partitions it leads
-    bool was_slow;                                               // by the last pace report
+    struct latency_meter *latency_meter;                         // of the partitions it leads
+    bool was_slow;                                               // by the last latency report
     struct isr_proposals *proposals;                             // of the partitions it leads
     struct node_job stop_job;                                    // reviews its leaders while it stops
     struct stop_review *stop_review;                             // owned; NULL before the first
@@ -124,14 +124,14 @@ struct server {
     bool registration_in_doubt;         // the broker stopped without the answer to it
     struct uuid *lifecycle_dirs;        // ids of the directories that were online at the start
     struct uuid incarnation;            // of this process's broker; zero without the role
-    struct broker_presence *presence;   // connections to the other brokers; NULL when turned off
-    struct suspects suspects;           // what they have shown
-    struct server_isolation *isolation; // NULL without a failure detector
-    atomic_bool turns_away;             // it is isolated, and refuses connections for a while
-    int64_t min_isr_seen;               // dynamic min.insync.replicas in the last image; 0 none
-    bool leaving;                       // the controlled shutdown has begun
-    struct uuid offline_dirs[64];       // that failed before the lifecycle began
-    uint32_t offline_dirs_count;        // of them
+    struct connection_watch *connection_watch; // connections to the other brokers; NULL when turned off
+    struct suspects suspects;                  // what they have shown
+    struct server_isolation *isolation;        // NULL without a failure detector
+    atomic_bool turns_away;                    // it is isolated, and refuses connections for a while
+    int64_t min_isr_seen;                      // dynamic min.insync.replicas in the last image; 0 none
+    bool leaving;                              // the controlled shutdown has begun
+    struct uuid offline_dirs[64];              // that failed before the lifecycle began
+    uint32_t offline_dirs_count;               // of them
 
     // images on their way from the controller loop
     struct mutex mail_lock;     // guards `mail`
@@ -143,13 +143,13 @@ struct server {
     atomic_bool leader_posted;    // it is under way
     _Atomic uint64_t leader;      // the newest one: epoch in the high half, node id in the low one
 
-    struct reach *reach;                // which nodes cannot connect to which
-    struct roll_call_client *roll_call; // NULL when quick failover is off
-    struct image *newest;               // broker loop of a combined node: from either source
-    atomic_bool cut_off;                // no leader sends the log to the quorum member
-    atomic_bool under_kafka;            // the heartbeats go to a controller of Apache Kafka
-    struct node_task cut_off_task;      // tells the broker loop
-    atomic_bool cut_off_posted;         // it is under way
+    struct reach *reach;                          // which nodes cannot connect to which
+    struct liveness_check_client *liveness_check; // NULL when quick failover is off
+    struct image *newest;                         // broker loop of a combined node: from either source
+    atomic_bool cut_off;                          // no leader sends the log to the quorum member
+    atomic_bool under_kafka;                      // the heartbeats go to a controller of Apache Kafka
+    struct node_task cut_off_task;                // tells the broker loop
+    atomic_bool cut_off_posted;                   // it is under way
 
     // controller half
     struct controller_opts controller_opts;           // decider's
@@ -198,10 +198,10 @@ void server_quotas_fini(struct server_quotas *q);
 // server_hand_over.c; on the broker loop
 void server_review_leaders(void *server, int64_t waited_ms); // broker_lifecycle_opts.review_leaders
 
-// server_pace.c; on the broker loop
-void server_pace_measured(void *server);
-void server_pace_tag(void *server, struct kp_unknown_tags *tags, struct arena *arena); // for heartbeats
-void server_pace_answered(void *server, const struct kp_unknown_tags *tags);           // likewise
+// server_latency.c; on the broker loop
+void server_latency_measured(void *server);
+void server_latency_tag(void *server, struct kp_unknown_tags *tags, struct arena *arena); // for heartbeats
+void server_latency_answered(void *server, const struct kp_unknown_tags *tags);           // likewise
 
 // server_failover.c; on the broker loop, except for the last two
 void server_failover_start(struct server *s);

@@ -28,7 +28,7 @@
 #define VERDICT_MS 1500 // for the controller to commit a demotion
 
 // A task for another loop, of which at most one is on its way.
-struct errand {
+struct watchdog_task {
     struct node_task task;     // its `run` clears `posted`
     struct watchdog *watchdog; // whose
     struct node_loop *loop;    // NULL: the node does not have that role
@@ -36,10 +36,10 @@ struct errand {
 };
 
 struct watched_loop {
-    struct errand probe; // does nothing
-    const char *name;    // for the log
-    uint32_t age;        // ticks that the probe has waited
-    bool started;        // a probe has returned; until then the loop may be loading the metadata log
+    struct watchdog_task probe; // does nothing
+    const char *name;           // for the log
+    uint32_t age;               // ticks that the probe has waited
+    bool started;               // a probe has returned; until then the loop may be loading the metadata log
 };
 
 struct watched_dir {
@@ -62,25 +62,25 @@ struct stall {
 };
 
 struct watchdog {
-    struct server *server;          // whose
-    struct stall_limits limits;     // from its configuration
-    struct vfs_watch *disks;        // in front of its file system
-    const char **paths;             // log.dirs, then the metadata directory unless it is one of them
-    struct watched_dir *dirs;       // one for each path
-    struct vfs_watch_ages *ages;    // the same, as of this tick
-    unsigned dirs_count;            // of the three
-    unsigned log_dirs_count;        // 0 without the broker role
-    unsigned metadata_dir;          // index
-    struct watched_loop *loops;     // data loops, broker loop, controller loop
-    unsigned loops_count;           // of them
-    struct node_loop *loop;         // its own, which never touches a disk
-    struct node_pool *pool;         // a thread for each directory that needs a check
-    struct node_timer timer;        // the next tick
-    struct node_task start, stop;   // on `loop`
-    struct errand tell_broker;      // the step, the hang or a directory's state has changed
-    struct errand take_verdict;     // on `loop`: the controller has demoted the stalled node
-    struct stall found;             // by the last tick
-    _Atomic enum stall_level level; // of the node
+    struct server *server;             // whose
+    struct stall_limits limits;        // from its configuration
+    struct vfs_watch *disks;           // in front of its file system
+    const char **paths;                // log.dirs, then the metadata directory unless it is one of them
+    struct watched_dir *dirs;          // one for each path
+    struct vfs_watch_ages *ages;       // the same, as of this tick
+    unsigned dirs_count;               // of the three
+    unsigned log_dirs_count;           // 0 without the broker role
+    unsigned metadata_dir;             // index
+    struct watched_loop *loops;        // data loops, broker loop, controller loop
+    unsigned loops_count;              // of them
+    struct node_loop *loop;            // its own, which never touches a disk
+    struct node_pool *pool;            // a thread for each directory that needs a check
+    struct node_timer timer;           // the next tick
+    struct node_task start, stop;      // on `loop`
+    struct watchdog_task tell_broker;  // the step, the hang or a directory's state has changed
+    struct watchdog_task take_verdict; // on `loop`: the controller has demoted the stalled node
+    struct stall found;                // by the last tick
+    _Atomic enum stall_level level;    // of the node
     _Atomic enum stall_step step;
     _Atomic enum kp_demotion demotion;
     uint64_t stalled_ms; // for which it has had a level
@@ -91,38 +91,38 @@ struct watchdog {
     int32_t late_ms[2];            // of the timers, in this tick and the one before
     int32_t stopped_ms[2];         // the sum of the slow ones among them
     mono_us stopped_until;         // one stop makes both timers late, and counts once
-    // For the pace report.
+    // For the latency report.
     _Atomic int32_t processor_ms, stopped_percent, disk_ms, stalls;
     _Atomic int32_t slow_dir; // index; -1 none
-    _Atomic enum pace_hang hang;
+    _Atomic enum latency_hang hang;
 };
 
 // ---- on the other loops -----------------------------------------------------------------------------------
-static void send_errand(struct errand *e)
+static void post_task(struct watchdog_task *own)
 {
-    if (e->loop && !atomic_exchange(&e->posted, true))
-        node_loop_post(e->loop, &e->task);
+    if (own->loop && !atomic_exchange(&own->posted, true))
+        node_loop_post(own->loop, &own->task);
 }
 
-static struct watchdog *take_errand(struct node_task *t)
+static struct watchdog *take_task(struct node_task *t)
 {
-    struct errand *e = LIST_ENTRY(t, struct errand, task);
-    atomic_store(&e->posted, false);
-    return e->watchdog;
+    struct watchdog_task *own = LIST_ENTRY(t, struct watchdog_task, task);
+    atomic_store(&own->posted, false);
+    return own->watchdog;
 }
 
 static void probe_task(struct node_task *t)
 {
-    (void)take_errand(t);
+    (void)take_task(t);
 }
 
 static void tell_broker_task(struct node_task *t)
 {
-    struct watchdog *w = take_errand(t);
+    struct watchdog *w = take_task(t);
     struct server *s = w->server;
     if (!s->lifecycle)
         return;
-    bool returned = false, hangs = atomic_load(&w->hang) != PACE_HANG_NONE;
+    bool returned = false, hangs = atomic_load(&w->hang) != LATENCY_HANG_NONE;
     for (unsigned i = 0; i < w->log_dirs_count; i++) {
         returned |= atomic_load(&w->dirs[i].state) == DIR_RETURNED;
         if (atomic_load(&w->dirs[i].state) == DIR_GIVEN_UP) {
@@ -198,7 +198,7 @@ static void review_spare_dir(struct watchdog *w, unsigned i, enum stall_level le
         d->ticks / (GIVE_UP_TIMEOUTS - 1) >= w->limits.hung) {
         d->ticks = 0;
         atomic_store(&d->state, DIR_GIVEN_UP);
-        send_errand(&w->tell_broker);
+        post_task(&w->tell_broker);
     }
 }
 
@@ -252,7 +252,7 @@ static void await_dir(struct watchdog *w, unsigned i)
     if (d->ticks > 0 && !d->checking && d->ticks > return_ticks(w)) {
         log_info(w->server->log, "watchdog", "an offline log directory works again", "dir=%s", w->paths[i]);
         atomic_store(&d->state, DIR_RETURNED);
-        send_errand(&w->tell_broker);
+        post_task(&w->tell_broker);
     } else {
         check(w, d);
     }
@@ -318,13 +318,13 @@ static void conclude(struct watchdog *w)
                       w->limits.tick_ms);
     else if (!stalled && before != STALL_NONE)
         log_info(s->log, "watchdog", "the disks and loops respond again", "node=%d", s->config->id);
-    enum pace_hang hang = found->hung_dirs > 0 ? PACE_HANG_DIR : PACE_HANG_NONE;
+    enum latency_hang hang = found->hung_dirs > 0 ? LATENCY_HANG_DIR : LATENCY_HANG_NONE;
     if (stalled || found->hung_dirs > 1)
-        hang = PACE_HANG_NODE;
+        hang = LATENCY_HANG_NODE;
     atomic_store(&w->step, step);
     // Only a heartbeat's response brings the verdict.
     if (atomic_exchange(&w->hang, hang) != hang || step != taken || (stalled && step == STALL_WAITS))
-        send_errand(&w->tell_broker);
+        post_task(&w->tell_broker);
     if (stalled && before == STALL_NONE)
         (void)atomic_fetch_add(&w->stalls, 1);
     // The broker's metadata may be stuck behind the disk and still name it as leader, which would keep
@@ -337,7 +337,7 @@ static void conclude(struct watchdog *w)
 // that much longer with a broker whose partitions already have new leaders.
 static void take_verdict_task(struct node_task *t)
 {
-    struct watchdog *w = take_errand(t);
+    struct watchdog *w = take_task(t);
     if (node_timer_running(&w->timer)) // it has not been stopped
         conclude(w);
 }
@@ -439,7 +439,7 @@ static void start_task(struct node_task *t)
 {
     struct watchdog *w = LIST_ENTRY(t, struct watchdog, start);
     for (unsigned i = 0; i < w->loops_count; i++)
-        send_errand(&w->loops[i].probe);
+        post_task(&w->loops[i].probe);
     await_tick(w);
 }
 
@@ -503,8 +503,9 @@ void watchdog_start(struct watchdog *w)
         watch_loop(w, s->data_loops[i], "data");
     watch_loop(w, s->broker_loop, "broker");
     watch_loop(w, s->controller_loop, "controller");
-    w->tell_broker = (struct errand){.task.run = tell_broker_task, .watchdog = w, .loop = s->broker_loop};
-    w->take_verdict = (struct errand){.task.run = take_verdict_task, .watchdog = w, .loop = w->loop};
+    w->tell_broker =
+        (struct watchdog_task){.task.run = tell_broker_task, .watchdog = w, .loop = s->broker_loop};
+    w->take_verdict = (struct watchdog_task){.task.run = take_verdict_task, .watchdog = w, .loop = w->loop};
     w->timer.fire = tick_cb;
     w->sampler.fire = sample_cb;
     w->start.run = start_task;
@@ -559,5 +560,5 @@ void watchdog_note_demotion(struct watchdog *w, enum kp_demotion demotion)
 {
     enum kp_demotion before = atomic_exchange(&w->demotion, demotion);
     if (demotion == KP_DEMOTION_YES && before != demotion && watchdog_level(w) != STALL_NONE)
-        send_errand(&w->take_verdict);
+        post_task(&w->take_verdict);
 }

@@ -9,7 +9,7 @@
 // - A hung directory goes offline only if that frees the others, or after a long time. Once it responds, the
 // node
 //   restarts in its process to open it again.
-// - A metadata directory that does not respond is a handicap for its controller (link/reach.h).
+// - A metadata directory that does not respond gives its controller an election penalty (liveness/reach.h).
 #ifndef KRAFT_SERVER_WATCHDOG_H
 #define KRAFT_SERVER_WATCHDOG_H
 

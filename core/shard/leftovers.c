@@ -7,7 +7,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/shard/families.h"
+#include "core/shard/name_patterns.h"
 #include "core/shard/shard.h"
 
 #define FORGET_AT_ONCE_MAX 64 // so that a loaded backlog does not hold up the loop
@@ -36,14 +36,14 @@ void leftovers_fini(struct shard *s)
 // Counts the entry in its bin's queue. The caller links it.
 static void enter_queue(struct shard *s, struct leftover *l)
 {
-    uint64_t bin = families_bin_of(l->pattern);
+    uint64_t bin = pattern_table_bin_of(l->pattern);
     l->queue = hmap_get_u64(&s->leftovers.queues, bin);
     if (!l->queue) {
         l->queue = mem_zalloc(sizeof *l->queue);
         l->queue->bin = bin;
         list_init(&l->queue->entries);
         hmap_put_u64(&s->leftovers.queues, bin, l->queue);
-        families_count_shard(s->families, bin, 1);
+        pattern_table_count_shard(s->pattern_table, bin, 1);
     }
     l->queue->bytes += l->bytes;
 }
@@ -52,7 +52,7 @@ static void leave_queue(struct shard *s, struct leftover *l)
 {
     l->queue->bytes -= l->bytes;
     if (l->queue->bytes == 0) {
-        families_count_shard(s->families, l->queue->bin, -1);
+        pattern_table_count_shard(s->pattern_table, l->queue->bin, -1);
         hmap_remove_u64(&s->leftovers.queues, l->queue->bin);
         mem_free(l->queue);
     }
@@ -61,7 +61,7 @@ static void leave_queue(struct shard *s, struct leftover *l)
 
 static bool has_moved(const struct leftover *l)
 {
-    return l->queue->bin != families_bin_of(l->pattern);
+    return l->queue->bin != pattern_table_bin_of(l->pattern);
 }
 
 struct mover {
@@ -120,7 +120,7 @@ static size_t merge_movers(struct shard *s, const struct shard_type *type, const
 // Takes the entries whose patterns have changed their bin to its queue.
 static void follow_moves(struct shard *s, const struct shard_type *type)
 {
-    uint64_t moves = families_moves(s->families);
+    uint64_t moves = pattern_table_moves(s->pattern_table);
     if (moves == s->leftovers.moves)
         return;
     s->leftovers.moves = moves;
@@ -150,7 +150,7 @@ void leftover_remove(struct shard *s, struct leftover *l)
     if (!l->queue)
         return;
     leave_queue(s, l);
-    families_remove(s->families, l->pattern, l->bytes);
+    pattern_table_remove(s->pattern_table, l->pattern, l->bytes);
 }
 
 void leftover_changed(struct shard *s, struct leftover *l)
@@ -164,7 +164,7 @@ uint64_t leftover_calling_user(const struct shard *s)
     if (!s->caller || slice_equal_str(s->caller->principal_name, "ANONYMOUS"))
         return 0;
     uint64_t user = hash_bytes(s->caller->principal_name.data, s->caller->principal_name.len);
-    families_learn_user(s->families, user, s->caller->principal_name);
+    pattern_table_learn_user(s->pattern_table, user, s->caller->principal_name);
     return user;
 }
 
@@ -184,21 +184,21 @@ enum leftover_kind leftover_kind_of(const struct leftover *l, time_ms last_used_
     return l->reused ? LEFTOVER_BRIEF : LEFTOVER_SPENT;
 }
 
-// Most steps leave an entry's size and family as they are, and take no lock.
+// Most steps leave an entry's size and pattern as they are, and take no lock.
 void leftovers_judge(struct shard *s, const struct shard_type *type)
 {
     for (struct list_node *n; (n = list_pop(&s->leftovers.changed));) {
         struct leftover *l = LIST_ENTRY(n, struct leftover, link);
         struct leftover_verdict verdict = type->judge_leftover(s, l);
-        if (verdict.kind == LEFTOVER_NONE || verdict.bytes > UINT32_MAX || !s->families) {
+        if (verdict.kind == LEFTOVER_NONE || verdict.bytes > UINT32_MAX || !s->pattern_table) {
             leftover_remove(s, l);
             continue;
         }
         if (!l->queue || l->bytes != verdict.bytes || has_moved(l)) {
             leftover_remove(s, l);
             l->bytes = (uint32_t)verdict.bytes;
-            l->pattern =
-                families_add(s->families, l->user, name_pattern_of(verdict.name, &s->scratch), l->bytes);
+            l->pattern = pattern_table_add(s->pattern_table, l->user,
+                                           name_pattern_of(verdict.name, &s->scratch), l->bytes);
             enter_queue(s, l);
             shard_end_step(s);
         }
@@ -230,16 +230,17 @@ static int64_t bytes_in(const void *shard, uint64_t bin)
 }
 
 // False: it is not this shard's turn.
-static bool find_debt(const struct shard *s, int64_t freed, struct family_debt *debt)
+static bool find_debt(const struct shard *s, int64_t freed, struct pattern_debt *debt)
 {
     int64_t due = bytes_due(s, freed);
-    return due > 0 && families_find_debt(s->families, (struct family_claim){due, s, bytes_in}, debt);
+    return due > 0 &&
+           pattern_table_find_debt(s->pattern_table, (struct pattern_claim){due, s, bytes_in}, debt);
 }
 
-static void note_forgotten(struct shard *s, const struct shard_type *type, const struct family_debt *debt,
+static void note_forgotten(struct shard *s, const struct shard_type *type, const struct pattern_debt *debt,
                            const struct leftover_verdict *verdict)
 {
-    struct family_notice notice = {.key = debt->family, .user = debt->user, .at = s->wall};
+    struct pattern_notice notice = {.key = debt->shared_pattern, .user = debt->user, .at = s->wall};
     if (verdict->last_used_at > 0 && verdict->last_used_at < s->wall)
         notice.idle_ms = s->wall - verdict->last_used_at;
     struct name_pattern name = name_pattern_of(verdict->name, &s->scratch);
@@ -249,7 +250,7 @@ static void note_forgotten(struct shard *s, const struct shard_type *type, const
                    SLICE_ARG(label));
     s->budget->forgotten_idle_ms = notice.idle_ms;
     s->budget->forgotten++;
-    if (families_post_notice(s->families, &notice))
+    if (pattern_table_post_notice(s->pattern_table, &notice))
         log_info(s->log, type->name, "memory is filling, so the largest family of names loses its oldest",
                  "use=%s family=\"%s\" idle_seconds=%lld setting=kraft.memory.budget.bytes",
                  budget_use_name(type->use), notice.label, (long long)(notice.idle_ms / 1000));
@@ -260,7 +261,7 @@ void leftovers_forget(struct shard *s, const struct shard_type *type)
     int64_t freed = 0;
     for (int i = 0; i < FORGET_AT_ONCE_MAX && bytes_due(s, freed) > 0; i++) {
         follow_moves(s, type);
-        struct family_debt debt;
+        struct pattern_debt debt;
         if (!find_debt(s, freed, &debt))
             return;
         struct leftover_queue *q = hmap_get_u64(&s->leftovers.queues, debt.bin);
@@ -281,5 +282,5 @@ int64_t leftovers_wait_ms(const struct shard *s)
 {
     if (hmap_count(&s->leftovers.queues) == 0 || budget_has_room(s->budget, s->budget->limit / 4 * 3))
         return INT64_MAX;
-    return find_debt(s, 0, &(struct family_debt){0}) ? 0 : WATCH_MS;
+    return find_debt(s, 0, &(struct pattern_debt){0}) ? 0 : WATCH_MS;
 }

@@ -3,10 +3,10 @@
 //
 // A state machine embeds a `struct leftover` in each entry, and reports every change, also while it loads.
 // After the step, shard_type.judge_leftover sorts the changed entries into one queue for each bin
-// (families.h). So the queues have the order of the log, and a new coordinator has the same.
+// (name_patterns.h). So the queues have the order of the log, and a new coordinator has the same.
 //
-// Names are hashed evenly over the shards. So the oldest entries of the family that pays are in its longest
-// queues, and only those are shortened.
+// Names are hashed evenly over the shards. So the oldest entries of the shared pattern that pays are in its
+// longest queues, and only those are shortened.
 #ifndef KRAFT_SHARD_LEFTOVERS_H
 #define KRAFT_SHARD_LEFTOVERS_H
 

@@ -72,7 +72,7 @@ struct shard {
     time_ms wall;                         // wall clock
     uint64_t random[2];                   // seed of generated ids
     struct budget_share *budget;          // shared by the node's shards of this type; NULL: no limit
-    struct families *families;            // of that share; NULL: nothing is forgotten early
+    struct pattern_table *pattern_table;  // of that share; NULL: nothing is forgotten early
     const struct request_context *caller; // of the call that runs now; NULL in other steps
     int64_t loaded_bytes;                 // `bytes` after loading
 

@@ -22,7 +22,7 @@ struct share_state {
     log_offset start;          // everything below it is finished
     int32_t complete;          // finished offsets from `start` on
     int32_t batches_count;
-    const struct share_batch *batches; // ascending and disjoint, possibly with holes
+    const struct share_batch *batches; // ascending and disjoint, possibly with gaps
 };
 
 // Each takes and gives the fields of struct share_state that its comment names. Any of them can fail with

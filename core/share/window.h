@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The delivery window of a share partition: which member holds which records, and which are finished.
 //
-// A pure decider. The window is a sorted array of runs that cover [start, end) without holes.
+// A pure decider. The window is a sorted array of runs that cover [start, end) without gaps.
 //
 //   AVAILABLE --acquire--> ACQUIRED --accept--> ACKNOWLEDGED
 //   ACQUIRED --release, expiry--> AVAILABLE, or as a reject at the delivery limit
@@ -67,7 +67,7 @@ struct window {
 };
 
 // Replaces the window's contents by stored state; keeps the counters. `w` is zeroed before the first call.
-// Holes between the batches become available, and whatever cannot be right is ignored.
+// Gaps between the batches become available, and whatever cannot be right is ignored.
 void window_load(struct window *w, log_offset start, const struct share_batch *batches, int32_t count,
                  const struct window_rules *rules);
 void window_fini(struct window *w);

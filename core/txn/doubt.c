@@ -34,5 +34,5 @@ void txn_review_doubt(struct shard *s, struct txn *t)
     for (int32_t i = 0; i < causes->entries_count && t->certainty != TXN_AFTER_LOSS; i++)
         if (loss_find(s->image, topic_id(topic), s->partition, causes->entries[i].key, &loss) &&
             loss.time >= t->started_at)
-            t->certainty = loss_is_doubt(loss.cause, loss.to) ? TXN_AFTER_CRASH : TXN_AFTER_LOSS;
+            t->certainty = loss_is_only_possible(loss.cause, loss.to) ? TXN_AFTER_CRASH : TXN_AFTER_LOSS;
 }

@@ -41,7 +41,7 @@ struct txn_shard {
     struct txn_hold hold;
 };
 
-// Whether the coordinator can vouch for the state of a transaction (doubt.h).
+// Whether the coordinator can be sure of the state of a transaction (doubt.h).
 enum txn_certainty {
     TXN_CERTAIN,
     TXN_AFTER_CRASH,    // in Ongoing: the log may have lost records since it began, but nothing shows that

@@ -4,7 +4,7 @@ storage_sources += files(
   'log_aside.c',
   'log_aside_fetch.c',
   'log_aside_read.c',
-  'log_keep.c',
+  'log_cutoff.c',
   'log_salvage.c',
   'log_stray.c',
 )

@@ -58,9 +58,9 @@ static void skip_trimmed_damage(struct compaction *c, const struct partition_log
     for (unsigned i = c->sources_count; i-- > 0;) {
         const struct segment *s = log->loaded->segments[i];
         c->sources[i].first_pos = found ? s->size : 0;
-        for (unsigned k = s->holes_count; !found && k-- > 0;) {
-            found = s->holes[k].to <= plog_start_offset(log);
-            c->sources[i].first_pos = found ? s->holes[k].end : 0;
+        for (unsigned k = s->damaged_ranges_count; !found && k-- > 0;) {
+            found = s->damaged_ranges[k].to <= plog_start_offset(log);
+            c->sources[i].first_pos = found ? s->damaged_ranges[k].end : 0;
         }
         c->sources[i].given_up = found;
     }
@@ -176,7 +176,7 @@ static int source_open(struct compaction *c, struct errmsg *msg)
     if (rc)
         return rc;
     c->reader.stop_at_damage = true;
-    c->reader.reread = true; // the pass begins behind the known holes
+    c->reader.reread = true; // the pass begins behind the known damaged ranges
     c->reader.scan.readahead_max = c->options.buffer_bytes;
     segment_reader_resume(&c->reader, s->first_pos, s->base);
     return 0;
@@ -256,7 +256,7 @@ static int complete(struct compaction *c)
     return log ? 0 : ERR_CANCELED;
 }
 
-static int advance_copy(struct compaction *c, struct plog_doomed *replaced, struct errmsg *msg)
+static int advance_copy(struct compaction *c, struct plog_pending_deletion *replaced, struct errmsg *msg)
 {
     if (!c->output.segment)
         return sources_left(c) ? compaction__output_open(c, msg) : complete(c);

@@ -43,15 +43,15 @@ struct compaction_options {
     uint64_t seed;                    // of the key hashes
     int64_t retry_ms;                 // wait after a failure; doubles with each further one
     // Sees a step's `replaced` under both locks, so before the log can be taken away. May be NULL.
-    void (*swapped)(void *data, const struct plog_doomed *replaced);
+    void (*swapped)(void *data, const struct plog_pending_deletion *replaced);
     void *data;
 };
 // Starts the pass that compaction_is_due has planned, without giving up the owner's lock in between.
 struct compaction *compaction_begin(const struct compaction_plan *plan, const struct compaction_options *o);
 
 struct compaction_step {
-    uint64_t io_bytes;           // read and written by the step
-    struct plog_doomed replaced; // old segments, which the caller removes if count > 0
+    uint64_t io_bytes;                     // read and written by the step
+    struct plog_pending_deletion replaced; // old segments, which the caller removes if count > 0
 };
 // Works until about `io_bytes` are read and written, or a segment was swapped. No lock; slow.
 //   ERR_AGAIN     call again

@@ -4,7 +4,7 @@
 #define KRAFT_STORAGE_COMPACTION_IMPL_H
 
 #include "storage/compaction/compaction.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/compaction/offset_map.h"
 
 // Kept with a log whose last pass failed.
@@ -91,7 +91,7 @@ int compaction__output_open(struct compaction *c, struct errmsg *msg); // at the
 // Indexes the batch at byte `from` of the buffer, and writes the buffer when it is full.
 int compaction__output_added(struct compaction *c, size_t from, struct errmsg *msg);
 // Replaces the sources before the current one with the output.
-int compaction__output_swap(struct compaction *c, struct plog_doomed *replaced, struct errmsg *msg);
+int compaction__output_swap(struct compaction *c, struct plog_pending_deletion *replaced, struct errmsg *msg);
 void compaction__output_discard(struct compaction *c); // does nothing if there is no output
 
 // The log that the pass began on, canceled or not; NULL if it is gone. Under `lock`.

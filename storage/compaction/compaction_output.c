@@ -15,7 +15,7 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/compaction/compaction_impl.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 #define UNSYNCED_BYTES_MAX (64u << 20) // bounds the writeback that other syncs, and a shutdown, wait behind
 
@@ -210,7 +210,7 @@ static void replace_segments(struct partition_log *log, struct segment *fresh, s
     plog__check_invariant(log);
 }
 
-static int replace_files(struct compaction *c, const struct plog_doomed *old, struct errmsg *msg)
+static int replace_files(struct compaction *c, const struct plog_pending_deletion *old, struct errmsg *msg)
 {
     int rc = 0;
     for (unsigned i = 0; i < old->count && rc == 0; i++) // the first producer snapshot is the new segment's
@@ -234,7 +234,7 @@ static int record_segments(struct compaction *c, struct partition_log *log, stru
     return rc == ERR_BUSY ? 0 : rc; // no descriptor left: nothing is wrong with the disk
 }
 
-static int install(struct compaction *c, struct partition_log *log, struct plog_doomed *replaced,
+static int install(struct compaction *c, struct partition_log *log, struct plog_pending_deletion *replaced,
                    struct errmsg *msg)
 {
     struct segment *fresh = c->output.segment;
@@ -247,13 +247,14 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     plog__note_purge(log, c->output.purged_below);
     mutex_unlock(c->options.lock);
 
-    *replaced = (struct plog_doomed){.fs = c->at.fs, .dir_path = mem_strdup(c->at.dir), .count = count};
+    *replaced =
+        (struct plog_pending_deletion){.fs = c->at.fs, .dir_path = mem_strdup(c->at.dir), .count = count};
     replaced->end = c->sources[c->source - 1].end;
     replaced->is_sparse = true;
     replaced->bases = mem_calloc(count, sizeof *replaced->bases);
-    bool had_holes = false;
+    bool had_damage = false;
     for (unsigned i = 0; i < count; i++) {
-        had_holes |= old[i]->holes_count > 0;
+        had_damage |= old[i]->damaged_ranges_count > 0;
         replaced->bases[i] = old[i]->base;
         replaced->bytes += old[i]->size;
         segment_free(old[i], c->at.files);
@@ -263,7 +264,7 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
     if (rc == 0)
         rc = record_segments(c, log, msg);
     if (rc) {
-        plog_doomed_fini(replaced);
+        plog_pending_deletion_fini(replaced);
         rc = plog__failed(log, ERR_IO, msg, "cannot swap in a compacted segment");
     }
 
@@ -274,13 +275,13 @@ static int install(struct compaction *c, struct partition_log *log, struct plog_
         c->options.swapped(c->options.data, replaced);
     mutex_unlock(c->options.lock);
     struct plog_owner owner = {c->options.io_lock, c->options.lock, c->options.log};
-    if (rc == 0 && had_holes) // an outdated file only makes each load read the segment
-        (void)plog__holes_store_owned(&owner, NULL);
+    if (rc == 0 && had_damage) // an outdated file only makes each load read the segment
+        (void)plog__damage_store_owned(&owner, NULL);
     release(&c->output);
     return rc;
 }
 
-int compaction__output_swap(struct compaction *c, struct plog_doomed *replaced, struct errmsg *msg)
+int compaction__output_swap(struct compaction *c, struct plog_pending_deletion *replaced, struct errmsg *msg)
 {
     int rc = write_rest(c, msg);
     if (rc)

@@ -57,7 +57,7 @@ broker_epoch log_dir_previous_epoch(
 // ---- contents ---------------------------------------------------------------------------------------------
 enum log_dir_kind {
     LOG_DIR_PARTITION, // TOPIC-N
-    LOG_DIR_DELETED,   // TOPIC-N.UUID-delete: finish the removal (log_dir_remove_doomed)
+    LOG_DIR_DELETED,   // TOPIC-N.UUID-delete: finish the removal (log_dir_remove_pending)
     LOG_DIR_STRAY,     // TOPIC-N.UUID-stray
     LOG_DIR_FUTURE,    // TOPIC-N.UUID-future
     LOG_DIR_HELD,      // TOPIC-N that must not be opened (log_foreign.h)
@@ -105,7 +105,7 @@ int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, e
 // Makes the renames of plog_delete_unsynced durable, with one sync for all. Slow.
 int log_dir_sync_retired(struct log_dir *d, struct errmsg *msg);
 // Removes every *-delete directory but the kept logs. Slow. Returns how many in `*removed` (may be NULL).
-int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *msg);
+int log_dir_remove_pending(struct log_dir *d, unsigned *removed, struct errmsg *msg);
 // Removes the directory that plog_delete has left of this partition. Slow. ERR_NOTFOUND: there is none.
 int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id partition,
                            const char *uuid_text, struct errmsg *msg);

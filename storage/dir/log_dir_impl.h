@@ -27,7 +27,7 @@ struct log_dir_saved {
     log_offset recovery, watermark, start; // -1: not in that file
     log_offset clean_offset;               // of the cleaner checkpoint; 0: not in it
     leader_epoch watermark_epoch;          // see log_watermark.c; -1 none
-    bool damaged;                          // the log was closed with a hole
+    bool damaged;                          // the log was closed with a damaged range
     bool manifest;                         // the rest is known as well
     bool changed;                          // written to since the directory was opened
     struct uuid topic_id;                  // zero: not known

@@ -266,14 +266,14 @@ int log_dir__remove_chosen(struct log_dir *d, bool (*chosen)(const char *name), 
     return first;
 }
 
-static bool is_doomed(const char *name)
+static bool is_pending_deletion(const char *name)
 {
     return !kept_log_has_name(name);
 }
 
-int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *msg)
+int log_dir_remove_pending(struct log_dir *d, unsigned *removed, struct errmsg *msg)
 {
-    return log_dir__remove_chosen(d, is_doomed, removed, msg);
+    return log_dir__remove_chosen(d, is_pending_deletion, removed, msg);
 }
 
 int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id partition,

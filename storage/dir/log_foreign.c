@@ -24,7 +24,7 @@
 struct inspection {
     struct vfs *fs;
     const char *dir;              // the log directory, or a partition's
-    enum log_origin origin;       // of the log directory; ORIGIN_OTHER_STOPPED vouches for a version
+    enum log_origin origin;       // of the log directory; ORIGIN_OTHER_STOPPED confirms a version
     bool converting;              // old messages and wide segments pass
     struct errmsg *msg;           // takes the first finding
     struct segment_list segments; // of a partition

@@ -149,9 +149,9 @@ static bool is_damaged(const struct partition_log *log, const uint8_t *batch)
 {
     const struct log_loaded *l = log->loaded;
     for (unsigned i = 0; i < l->count && plog_is_damaged(log); i++)
-        for (unsigned k = 0; k < l->segments[i]->holes_count; k++) {
-            const struct batch_hole *hole = &l->segments[i]->holes[k];
-            if (hole->from <= batch_last_offset(batch) && batch_base_offset(batch) < hole->to)
+        for (unsigned k = 0; k < l->segments[i]->damaged_ranges_count; k++) {
+            const struct damaged_range *damage = &l->segments[i]->damaged_ranges[k];
+            if (damage->from <= batch_last_offset(batch) && batch_base_offset(batch) < damage->to)
                 return batch_last_offset(batch) >= plog_start_offset(log);
         }
     return false;
@@ -342,7 +342,7 @@ static bool needs_sync(const struct partition_log *log)
 }
 
 // Syncs the replayed logs, whose records may be only in the page cache. Their recovery points rise, or
-// consumers would have to wait for another commit.
+// consumers would have to wait for another sync.
 static int sync_logs(struct log_dir *d, struct errmsg *msg)
 {
     LIST_FOR_EACH(it, &d->logs)

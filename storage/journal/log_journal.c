@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides what a log may commit to the journal, and how much of the journal is still needed.
+// Decides what a log may sync through the journal, and how much of the journal is still needed.
 //
 // The ring keeps room for an invalidation of every log with entries, so no invalidation waits for a flush.
 #include "storage/journal/log_journal.h"
@@ -9,7 +9,7 @@
 #include "core/record/batch.h"
 #include "storage/journal/journal_ring.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/log_presence.h"
+#include "storage/log/log_deleted_files.h"
 #include "storage/small_file.h"
 
 #define ENTRIES_IN_RING_MIN 8     // limits an entry in a small journal
@@ -27,7 +27,7 @@ struct log_journal {
     _Atomic uint64_t last_invalidation;   // position of the last record with an invalidation; 0 none
     _Atomic uint64_t invalidation_synced; // the same, once record and sync checkpoint are durable
     atomic_bool pinned;                   // a log with needed entries has gone, so no space is freed
-    bool lacks_file;                      // the file is lost, so no entries are taken; for the committer
+    bool lacks_file;                      // the file is lost, so no entries are taken; for the group sync
 };
 
 static struct log_journal *journal_of(const struct log_dir *d)
@@ -190,7 +190,7 @@ log_offset log_journal__cap_start(const struct partition_log *log, log_offset st
 }
 
 // Whether a crash can do no more to the log than shorten it, and not to below its start.
-static bool may_commit(const struct partition_log *log, log_offset from)
+static bool may_sync(const struct partition_log *log, log_offset from)
 {
     const struct segment *s = plog__active(log);
     return s->base <= from && !s->cut_unsynced && !log->future && !log->no_producers &&
@@ -281,7 +281,7 @@ static enum journal_step add_log(struct partition_log *log)
     if (from >= plog_end_offset(log))
         return JOURNAL_ADDED;
     uint64_t pos = continues && o->segment == s->base ? o->pos : s->synced;
-    if (!may_commit(log, from) || pos >= s->size || s->size - pos > JOURNAL_COMMIT_BYTES_MAX)
+    if (!may_sync(log, from) || pos >= s->size || s->size - pos > JOURNAL_SYNC_BYTES_MAX)
         return JOURNAL_BYPASS;
     struct log_journal *j = journal_of(log->dir);
     if (j == NULL)
@@ -428,7 +428,7 @@ static int renew_file(struct log_dir *d, struct errmsg *msg)
     return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
 }
 
-// The new tail is the oldest needed entry. Only the committer adds entries, so no need arises meanwhile.
+// The new tail is the oldest needed entry. Only the group sync adds entries, so no need arises meanwhile.
 int log_journal_review(struct log_dir *d, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(d);

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // A log directory's journal: one sequential write makes the small appends of many logs durable.
 //
-// A commit copies what a log has appended into the journal, and leaves the segment in the page cache. The log
-// then relies on the journal until it is flushed. After a crash, journal_replay.h appends what the segments
-// lack. Three rules make that enough:
-//  - A log commits here only while its files can lack no more than an end: not between a cut and its sync.
+// A group sync copies what a log has appended into the journal, and leaves the segment in the page cache. The
+// log then relies on the journal until it is flushed. After a crash, journal_replay.h appends what the
+// segments lack. Three rules make that enough:
+//  - A log is synced here only while its files can lack no more than an end: not between a cut and its sync.
 //  - Before its files go, and after a truncation, a log invalidates its entries.
 //  - Neither its first segment nor its stored start passes its recovery point while it relies on the journal.
 //
-// One thread at a time, the committer, calls the functions that do not say otherwise.
+// One thread at a time, that of the group sync, calls the functions that do not say otherwise.
 #ifndef KRAFT_STORAGE_LOG_JOURNAL_H
 #define KRAFT_STORAGE_LOG_JOURNAL_H
 
@@ -18,7 +18,7 @@
 
 #define JOURNAL_BYTES_MIN (64U << 10)
 #define JOURNAL_BYTES_MAX (1U << 30)
-#define JOURNAL_COMMIT_BYTES_MAX (256U << 10) // of one log: writing more twice costs more than a sync
+#define JOURNAL_SYNC_BYTES_MAX (256U << 10) // of one log: writing more twice costs more than a sync
 
 // Creates the journal, if there is none. `salt` is random. ERR_NOSPACE and ERR_BUSY leave the directory
 // without one; any other error takes it offline. Slow.
@@ -28,10 +28,10 @@ bool log_journal_exists(const struct log_dir *d); // any thread
 enum journal_step {
     JOURNAL_ADDED,       // all of the log is durable after log_journal_write
     JOURNAL_WRITE_FIRST, // the next write has no room for the log's batches
-    JOURNAL_MISSING,     // the log could commit if there were a journal
+    JOURNAL_MISSING,     // the log could be added if there were a journal
     JOURNAL_BYPASS,      // the log must be flushed: it has too much, or the journal is full
 };
-// Copies what the log has appended since its last commit into the next write. Owner's lock.
+// Copies what the log has appended since its last sync into the next write. Owner's lock.
 enum journal_step log_journal_add(struct partition_log *log);
 // Writes and syncs what was added. ERR_NOTFOUND: nothing was. Any other error takes the directory offline.
 // Slow.
@@ -70,7 +70,7 @@ struct journaled_offsets {
 // The most of `start` that a checkpoint may store before the log is flushed. No lock.
 log_offset log_journal__cap_start(const struct partition_log *log, log_offset start);
 
-// The bytes of the last appends, which spare the next commit a read of the segment.
+// The bytes of the last appends, which spare the next sync a read of the segment.
 struct journal_kept {
     uint8_t *batches; // mem_alloc; NULL none
     size_t len;

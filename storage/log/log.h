@@ -23,14 +23,14 @@
 //
 // Files with similar names, here and in storage/repair. Those that find damage:
 //  - log_verify verifies one located range for a reader, and records nothing.
-//  - log_check verifies a part of the log and records its damage as holes. In core/server/upkeep,
+//  - log_check verifies a part of the log and records its damaged ranges. In core/server/upkeep,
 //    replica_check runs it over a whole replica, and verifier over the ranges that someone suspects.
-// Those that fill a hole with the batches of other replicas:
-//  - log_patch takes them from one replica, and writes them in place if they are as long as the hole.
+// Those that fill a damaged range with the batches of other replicas:
+//  - log_patch takes them from one replica, and writes them in place if they are as long as the range.
 //  - log_mend pieces them together where every replica is damaged.
 //  - log_rewrite writes the segment anew where they do not fit in place.
 // Those that preserve what leaves the log:
-//  - log_salvage saves what recovery cuts off, and log_keep what a truncation cuts off, in cutoff files.
+//  - log_salvage saves what recovery cuts off, and log_cutoff what a truncation cuts off, in cutoff files.
 //  - log_aside lists and removes those files, and stray partition directories.
 #ifndef KRAFT_STORAGE_LOG_H
 #define KRAFT_STORAGE_LOG_H
@@ -337,9 +337,9 @@ int plog_truncate_fully(struct partition_log *log, log_offset offset, struct err
 // offset. Segments wholly below it go with the next retention step.
 int plog_advance_start(struct partition_log *log, log_offset offset, struct errmsg *msg);
 
-// Files that retention took out of the log and renamed to *.deleted; removed by plog_doomed_remove after
-// file.delete.delay.ms.
-struct plog_doomed {
+// Files that retention took out of the log and renamed to *.deleted; removed by plog_pending_deletion_remove
+// after file.delete.delay.ms.
+struct plog_pending_deletion {
     struct vfs *fs;    // where
     char *dir_path;    // the partition's directory; mem_alloc
     log_offset *bases; // base offsets of the segments; mem_alloc
@@ -351,10 +351,11 @@ struct plog_doomed {
 };
 // Takes out the segments wholly below the log start offset only, whatever the cleanup policy (metadata log
 // after a snapshot).
-int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, struct errmsg *msg);
-void plog_doomed_remove(struct plog_doomed *d); // unlinks the files and frees the lists; no lock; slow
-void plog_doomed_fini(
-    struct plog_doomed *d); // frees the lists only (the files are removed at the next start); no lock
+int plog_drop_below_start(struct partition_log *log, struct plog_pending_deletion *out, struct errmsg *msg);
+// Unlinks the files and frees the lists; no lock; slow.
+void plog_pending_deletion_remove(struct plog_pending_deletion *d);
+// Frees the lists only (the files are removed at the next start); no lock.
+void plog_pending_deletion_fini(struct plog_pending_deletion *d);
 
 // Producers that were silent for producer.id.expiration.ms are forgotten. Returns how many.
 unsigned plog_expire_producers(struct partition_log *log, time_ms now);

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/aside/log_salvage.h"
 #include "storage/log/log_unreported.h"
 #include "storage/dir/shm_checkpoint.h"
@@ -72,7 +72,7 @@ static int read_segment(struct survey *v, unsigned i, log_offset behind, struct 
     if (rc)
         return rc;
     r.compacted = v->log->loaded->gap_limit >= 0 || !v->log->loaded->checksums.found;
-    r.vouched = r.base;
+    r.proven_end = r.base;
     struct crossing first = {0};
     log_offset end = r.base, end_before = r.base;
     struct slice b;
@@ -184,7 +184,7 @@ static bool is_lost(const struct survey *v, const struct segment *s, log_offset 
     return to > v->had_from && from < v->had_to && !may_be_compacted;
 }
 
-// Lost records become holes, and every other gap is valid from now on.
+// Lost records become damaged ranges, and every other gap is valid from now on.
 static int settle_gaps(struct survey *v, struct errmsg *msg)
 {
     struct partition_log *log = v->log;
@@ -193,15 +193,15 @@ static int settle_gaps(struct survey *v, struct errmsg *msg)
     struct strbuf lost;
     strbuf_init(&lost);
     for (unsigned i = 0; i + 1 < l->count; i++) {
-        struct batch_hole gap = {.from = v->ends[i], .to = l->segments[i + 1]->base, .undecided = -1};
+        struct damaged_range gap = {.from = v->ends[i], .to = l->segments[i + 1]->base, .undecided = -1};
         if (gap.from >= gap.to)
             continue;
         if (is_lost(v, l->segments[i], gap.from, gap.to))
-            plog__hole_format(&gap, &lost);
+            plog__damaged_range_format(&gap, &lost);
         else
             has_gaps = true;
     }
-    int rc = lost.len ? plog__holes_name(log, strbuf_slice(&lost), msg) : 0;
+    int rc = lost.len ? plog__damage_name(log, strbuf_slice(&lost), msg) : 0;
     strbuf_fini(&lost);
     return rc == 0 && has_gaps ? plog__gap_limit_write(log, v->end, true, msg) : rc;
 }

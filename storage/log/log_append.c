@@ -52,8 +52,9 @@ static bool must_roll(const struct partition_log *log, const struct segment *s, 
 {
     uint64_t before = s->size + ahead, after = before + batch_size(batch);
     // Its last block may be unreadable, and then a part of it cannot be written.
-    bool ends_in_hole = s->holes_count > 0 && s->holes[s->holes_count - 1].end == s->size;
-    return ends_in_hole || (before > 0 && after > (uint64_t)log->config->segment_bytes) ||
+    bool ends_in_damage =
+        s->damaged_ranges_count > 0 && s->damaged_ranges[s->damaged_ranges_count - 1].end == s->size;
+    return ends_in_damage || (before > 0 && after > (uint64_t)log->config->segment_bytes) ||
            is_old(log, s, batch_max_timestamp(batch), now) ||
            (s->size > 0 && sparse_index_full(s->index, log->config->index_bytes_max)) || after > INT32_MAX ||
            batch_last_offset(batch) - s->base > INT32_MAX;

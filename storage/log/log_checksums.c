@@ -5,7 +5,7 @@
 #include "storage/log/log_checksums.h"
 #include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_files.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/log/log_prepare.h"
 #include "storage/dir/shm_checkpoint.h"
 
@@ -93,7 +93,7 @@ static int cut_padding(struct partition_log *log, unsigned i, struct errmsg *msg
     struct segment *s = log->loaded->segments[i];
     struct segment_reader r;
     struct slice batch;
-    if (!s->size_unproven || s->size == 0 || s->holes_count ||
+    if (!s->size_unproven || s->size == 0 || s->damaged_ranges_count ||
         plog__reader_open_plain(&r, log, i, true, NULL))
         return 0;
     r.end = plog__segment_end(log, i);
@@ -238,8 +238,9 @@ static int bring_up_to_date(struct partition_log *log, struct mutex *lock, struc
     struct log_loaded *l = log->loaded;
     if (log->no_producers || l->count == 0)
         return 0;
-    // Until the holes are stored, only the old file tells a lost segment from a gap that compaction has left.
-    int rc = l->holes_unstored ? plog__holes_store(log, msg) : 0;
+    // Until the damaged ranges are stored, only the old file tells a lost segment from a gap that compaction
+    // has left.
+    int rc = l->damage_unstored ? plog__damage_store(log, msg) : 0;
     if (rc && plog_is_damaged(log) && plog__may_be_compacted(log)) {
         l->checksums.written = CHECKSUM_UNKNOWN;
         return rc;

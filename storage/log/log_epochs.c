@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 // ---- the epoch limit --------------------------------------------------------------------------------------
 static void apply_limit(struct log_loaded *l, log_offset limit)
@@ -148,7 +148,7 @@ static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, 
     r.unindexed_from = 0;
     struct slice b;
     while (r.next < upto && (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND) {
-        if (rc && r.flaw != FLAW_KNOWN && r.hole.from >= plog_recovery_point(log))
+        if (rc && r.flaw != FLAW_KNOWN && r.damage.from >= plog_recovery_point(log))
             break; // what follows may be left over from an unfinished write
         if (rc == 0 && batch_base_offset(b.data) < upto) {
             plog__note_epoch(log, b.data);

@@ -8,7 +8,7 @@
 #include "storage/vfs.h"
 
 #define LOG_GAP_LIMIT_NAME "gap-limit"     // see log_gaps.c
-#define LOG_DAMAGE_NAME "damaged-ranges"   // see log_holes_file.c
+#define LOG_DAMAGE_NAME "damaged-ranges"   // see log_damaged_ranges_file.c
 #define LOG_EPOCH_LIMIT_NAME "epoch-limit" // see log_epochs.c
 // Says that segments were being removed on purpose, from the moment a load clears their traces away until it
 // has rewritten the `checksums` file. Empty.

@@ -5,7 +5,7 @@
 // gaps records a recovery point, the gap limit, in LOG_GAP_LIMIT_NAME: a gap in front of a segment that
 // starts above the limit is damage.
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 // The one gap that an append does leave: a batch too far ahead for the 31-bit offsets of an index starts a
 // segment of its own. The segment before is synced first.
@@ -116,7 +116,7 @@ int plog__gaps_find(struct partition_log *log, struct errmsg *msg)
         return 0;
     bool gap = false, sparse = false;
     for (unsigned i = 0; i + 1 < l->count && !gap; i++)
-        gap = l->segments[i]->holes_count == 0 && ends_in_gap(log, i);
+        gap = l->segments[i]->damaged_ranges_count == 0 && ends_in_gap(log, i);
     for (unsigned i = 0; i < l->count && gap && !sparse; i++)
         sparse = is_sparse(log, i);
     if (!sparse)

@@ -88,19 +88,19 @@ struct log_loaded {
     bool own_name_synced;    // the log directory was synced since the log's folder was made or found
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
-    log_offset history_below;    // `epochs` can be relied on below this offset
-    leader_epoch filed_epoch;    // the last epoch in the epoch file, at the load
-    log_offset gap_limit;        // see log_gaps.c; -1 none
-    log_offset epoch_limit;      // see log_epochs.c; 0 none
-    log_offset epoch_limit_told; // the leader's, for the next append; 0 none
-    struct batch_hole patched;   // stays stored until the side files have its batches
-    struct batch_hole stored;    // the last of the stored holes, as the load has read it
-    bool holes_unstored;         // the last attempt to store the holes has failed
-    atomic_uint marks_changed;   // removals and unsynced limits, which change how a start loads the log
-    unsigned marks_synced;       // marks that are synced
-    struct log_sync_point point; // the last sync point
+    log_offset history_below;     // `epochs` can be relied on below this offset
+    leader_epoch filed_epoch;     // the last epoch in the epoch file, at the load
+    log_offset gap_limit;         // see log_gaps.c; -1 none
+    log_offset epoch_limit;       // see log_epochs.c; 0 none
+    log_offset epoch_limit_told;  // the leader's, for the next append; 0 none
+    struct damaged_range patched; // stays stored until the side files have its batches
+    struct damaged_range stored;  // the last stored damaged range, as the load has read it
+    bool damage_unstored;         // the last attempt to store the damaged ranges has failed
+    atomic_uint marks_changed;    // removals and unsynced limits, which change how a start loads the log
+    unsigned marks_synced;        // marks that are synced
+    struct log_sync_point point;  // the last sync point
     struct journaled_offsets journaled;            // what it has committed to the journal
-    struct journal_kept kept;                      // batches for the next commit
+    struct journal_kept kept;                      // batches for the next group sync
     struct flush_mark mark;                        // see plog_flush_mark
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
@@ -146,14 +146,14 @@ struct partition_log {
     leader_epoch epoch_due;               // begun at the end while the log was not loaded; -1 none
     _Atomic leader_epoch watermark_epoch; // see log_watermark.c; -1 none
     _Atomic bool on_disk;                 // the partition's directory exists
-    _Atomic bool damaged;                 // some segment has a hole above the log start (log_holes.h)
-    bool appends_held;                    // see plog_hold_appends
-    bool may_set_flag;                    // the log has led or followed in this process, or has a valid flag
-    bool has_valid_flag;                  // see log_synced_has_valid_flag; constant once all logs are open
-    bool future;                          // the incomplete target of a move (log_future.h)
-    bool expendable;   // its failures say nothing about the log directory (plog_future_open)
-    bool no_producers; // metadata log: no producer ids
-    bool changed;      // differs from what the manifest or the last close said
+    _Atomic bool damaged; // some segment is damaged above the log start (log_damaged_ranges.h)
+    bool appends_held;    // see plog_hold_appends
+    bool may_set_flag;    // the log has led or followed in this process, or has a valid flag
+    bool has_valid_flag;  // see log_synced_has_valid_flag; constant once all logs are open
+    bool future;          // the incomplete target of a move (log_future.h)
+    bool expendable;      // its failures say nothing about the log directory (plog_future_open)
+    bool no_producers;    // metadata log: no producer ids
+    bool changed;         // differs from what the manifest or the last close said
 };
 
 // ---- log_loan.c -------------------------------------------------------------------------------------------

@@ -6,7 +6,7 @@
 // needs the owner's I/O lock.
 #include "storage/log/log_indexes.h"
 #include "core/base/mem.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 // ---- the cache --------------------------------------------------------------------------------------------
 static size_t cached_bytes(const struct segment *s)
@@ -194,7 +194,7 @@ int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, str
     if (s->offsets_loaded && (!times || s->times_loaded))
         return 0;
     int rc = read_or_rebuild(log, i, times, lock, msg);
-    if (rc == ERR_CORRUPT && i + 1 < log->loaded->count && plog__holes_discover(log, i, lock))
+    if (rc == ERR_CORRUPT && i + 1 < log->loaded->count && plog__damage_discover(log, i, lock))
         rc = read_or_rebuild(log, i, times, lock, msg);
     return rc;
 }
@@ -245,9 +245,9 @@ bool plog__index_misled(struct partition_log *log, unsigned i, const struct segm
                         struct mutex *lock)
 {
     const struct segment *s = log->loaded->segments[i];
-    const struct batch_hole *known = plog__hole_from(s, r->hole.from);
+    const struct damaged_range *known = plog__damaged_range_from(s, r->damage.from);
     return s->index_read && (r->flaw == FLAW_MISPLACED || r->flaw == FLAW_TORN) &&
-           !(known && known->pos <= r->hole.end) && plog__renew_index(log, i, lock, NULL) == 0;
+           !(known && known->pos <= r->damage.end) && plog__renew_index(log, i, lock, NULL) == 0;
 }
 
 // ---- for an owner -----------------------------------------------------------------------------------------

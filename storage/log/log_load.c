@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loads a log from its directory. After a clean stop it reads only the tail behind the last index entry.
 #include "storage/log/log_files.h"
-#include "storage/log/log_holes.h"
-#include "storage/aside/log_keep.h"
+#include "storage/log/log_damaged_ranges.h"
+#include "storage/aside/log_cutoff.h"
 #include "storage/log/log_unreported.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
@@ -90,11 +90,11 @@ static int sync_or_postpone(struct partition_log *log, const char *dir, bool unt
 // Empties a log that ends below its start. Its records were deleted, unless an operator has put them back.
 static int continue_at_start(struct partition_log *log, struct plog_recovery *report, struct errmsg *msg)
 {
-    struct plog_keep keep = {.reason = ASIDE_REPLACED, .now = plog_active_created(log), .dir = log->dir};
-    plog__dir(log, keep.path);
+    struct plog_cutoff cutoff = {.reason = ASIDE_REPLACED, .now = plog_active_created(log), .dir = log->dir};
+    plog__dir(log, cutoff.path);
     log->loaded->history_below = INT64_MAX;
-    int rc = plog__truncate_fully(log, plog_start_offset(log), log->no_producers ? NULL : &keep, msg);
-    report->below_start_bytes = keep.kept_bytes;
+    int rc = plog__truncate_fully(log, plog_start_offset(log), log->no_producers ? NULL : &cutoff, msg);
+    report->below_start_bytes = cutoff.saved_bytes;
     return rc;
 }
 
@@ -198,7 +198,7 @@ static int read_directory(struct load *o, struct errmsg *msg)
         rc = compare_files(log, &files, o->clean, o->found, msg);
     l->history_below = 0;
     if (rc == 0)
-        rc = plog__holes_load(log, &files, o->clean, msg);
+        rc = plog__damage_load(log, &files, o->clean, msg);
     log_files_fini(&files);
     if (rc)
         return rc;
@@ -273,19 +273,19 @@ static int finish_patch(struct partition_log *log, struct errmsg *msg)
     int rc = 0;
     if (l->patched.to > 0 && l->count)
         rc = plog__rebuild_or_postpone(log, plog__segment_index(log, l->patched.from), &postponed, msg);
-    if (rc == 0 && !postponed && !l->holes_unstored)
-        l->patched = (struct batch_hole){0};
+    if (rc == 0 && !postponed && !l->damage_unstored)
+        l->patched = (struct damaged_range){0};
     return rc;
 }
 
 static void store_damage(const struct load *o)
 {
     struct partition_log *log = o->log;
-    plog__holes_changed(log);
+    plog__damage_changed(log);
     for (unsigned i = 0; plog_is_damaged(log) && i < log->loaded->count; i++)
-        plog__holes_lost_markers(log, i);
+        plog__damage_lost_markers(log, i);
     if (o->had_damage || plog_is_damaged(log)) // if it fails, writing the checksums tries again
-        (void)plog__holes_store(log, NULL);
+        (void)plog__damage_store(log, NULL);
 }
 
 static int store_findings(struct load *o, struct errmsg *msg)

@@ -6,7 +6,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/tier/log_prefix.h"
-#include "storage/log/log_presence.h"
+#include "storage/log/log_deleted_files.h"
 #include "storage/log/log_sync_point.h"
 #include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"

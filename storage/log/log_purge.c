@@ -2,7 +2,7 @@
 // Tracks the purged range of a log through copies and restarts.
 #include "storage/log/log_purge.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 struct log_purge plog_purge_state(const struct partition_log *log)
 {
@@ -46,7 +46,7 @@ void plog_purge_inherit(struct partition_log *log, log_offset source_below, stru
     }
 }
 
-// A known hole is repaired, and is no sign of a purge.
+// A known damaged range is repaired, and is no sign of a purge.
 static int scan_for_gaps(struct partition_log *log, unsigned i, struct errmsg *msg)
 {
     struct segment_reader r;
@@ -77,7 +77,8 @@ int plog__purge_load(struct partition_log *log, const struct checksums *recorded
     for (unsigned i = l->count; i > 0 && rc == 0 && plog__segment_end(log, i - 1) > l->purge.below; i--) {
         const struct segment *s = l->segments[i - 1];
         const struct checksums_segment *line = checksums_find(recorded, s->base);
-        bool lost_end = s->holes_count && s->holes[s->holes_count - 1].end == s->size; // not by compaction
+        bool lost_end = s->damaged_ranges_count &&
+                        s->damaged_ranges[s->damaged_ranges_count - 1].end == s->size; // not by compaction
         if (!line || (!lost_end && (line->size != s->size || line->end != plog__segment_end(log, i - 1))))
             rc = scan_for_gaps(log, i - 1, msg);
     }

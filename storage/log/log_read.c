@@ -10,7 +10,7 @@
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 static int need_index(struct partition_log *log, unsigned i, const struct plog_read_args *args,
                       struct errmsg *msg)
@@ -21,15 +21,15 @@ static int need_index(struct partition_log *log, unsigned i, const struct plog_r
     return plog__index(log, i, false, msg);
 }
 
-// Walks the headers from the index entry for `offset` on, between the holes on both sides.
+// Walks the headers from the index entry for `offset` on, between the damaged ranges on both sides.
 static int find_batch(const struct segment *s, struct vfs_file *file, log_offset offset, bool nowait,
                       uint64_t *pos)
 {
     uint32_t relative = (uint32_t)(offset - s->base > INT32_MAX ? INT32_MAX : offset - s->base);
     uint64_t entry = sparse_index_position(s->index, relative), from = entry;
-    const struct batch_hole *ahead = plog__hole_from(s, offset);
-    for (unsigned k = 0; k < s->holes_count && s->holes[k].to <= offset; k++)
-        from = s->holes[k].end > from ? s->holes[k].end : from;
+    const struct damaged_range *ahead = plog__damaged_range_from(s, offset);
+    for (unsigned k = 0; k < s->damaged_ranges_count && s->damaged_ranges[k].to <= offset; k++)
+        from = s->damaged_ranges[k].end > from ? s->damaged_ranges[k].end : from;
     struct batch_scan scan;
     uint8_t buf[BATCH_SCAN_BYTES];
     batch_scan_init(&scan, file, from, ahead ? ahead->pos : s->size, buf, sizeof buf);
@@ -121,8 +121,8 @@ static uint64_t search_start(const struct partition_log *log, const struct segme
         return pos;
     pos = sparse_index_position(s->index,
                                 (uint32_t)(offset - s->base > INT32_MAX ? INT32_MAX : offset - s->base));
-    for (unsigned k = 0; k < s->holes_count && s->holes[k].to <= offset; k++)
-        pos = s->holes[k].end > pos ? s->holes[k].end : pos;
+    for (unsigned k = 0; k < s->damaged_ranges_count && s->damaged_ranges[k].to <= offset; k++)
+        pos = s->damaged_ranges[k].end > pos ? s->damaged_ranges[k].end : pos;
     return pos;
 }
 
@@ -132,9 +132,9 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     struct log_loaded *l = log->loaded;
     struct segment *s = l->segments[i];
     struct vfs_file *file;
-    const struct batch_hole *hole = plog__hole_from(s, args->offset);
-    if (hole && hole->from <= args->offset)
-        return plog__damage_error(log, s, hole, msg);
+    const struct damaged_range *damage = plog__damaged_range_from(s, args->offset);
+    if (damage && damage->from <= args->offset)
+        return plog__damage_error(log, s, damage, msg);
     if (args->verified && !s->pin && !file_slot_is_open(&s->file))
         return ERR_AGAIN;
     int rc = plog__open(log, s, &file, msg);
@@ -144,13 +144,14 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     uint64_t pos = 0, end = s->size, start = args->verified ? search_start(log, s, args->offset) : 0;
     rc = position_of(log, i, file, args->offset, args, &pos, msg);
     out->next_offset = seg_end;
-    bool at_hole = false;
-    if (rc == 0 && hole && hole->from <= args->bound) {
-        end = hole->pos;
-        out->next_offset = hole->from;
-        at_hole = pos >= end && hole->from < args->bound; // only a gap lies between the reader and the hole
-        if (at_hole)
-            rc = plog__damage_error(log, s, hole, msg);
+    bool at_damage = false;
+    if (rc == 0 && damage && damage->from <= args->bound) {
+        end = damage->pos;
+        out->next_offset = damage->from;
+        at_damage =
+            pos >= end && damage->from < args->bound; // only a gap lies between the reader and the damage
+        if (at_damage)
+            rc = plog__damage_error(log, s, damage, msg);
     } else if (rc == 0 && args->bound < seg_end) {
         rc = position_of(log, i, file, args->bound, args, &end, msg);
         out->next_offset = args->bound;
@@ -167,7 +168,7 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     out->segment = s->base;
     out->len = end > pos ? (size_t)(end - pos) : 0;
     out->file = file;
-    if (args->verified && !at_hole && rc != ERR_AGAIN) {
+    if (args->verified && !at_damage && rc != ERR_AGAIN) {
         if (rc != 0) // a header is missing or wrong; the reader on the pool finds out which
             file_trust_drop(file, start, start + args->max_bytes + 1);
         if (rc != 0 || !file_trust_holds(file, start, end > pos ? end : pos, args->now)) {
@@ -195,8 +196,9 @@ static int read_segment(struct partition_log *log, unsigned i, const struct plog
                         struct plog_range *out, struct errmsg *msg)
 {
     int rc = try_segment(log, i, args, out, msg);
-    const struct batch_hole *hole = plog__hole_from(log->loaded->segments[i], args->offset);
-    if (rc != ERR_CORRUPT || !log->loaded->segments[i]->index_read || (hole && hole->from <= args->offset))
+    const struct damaged_range *damage = plog__damaged_range_from(log->loaded->segments[i], args->offset);
+    if (rc != ERR_CORRUPT || !log->loaded->segments[i]->index_read ||
+        (damage && damage->from <= args->offset))
         return rc;
     if (args->lack)
         return plog__lack(log->loaded->segments[i], PLOG_LACKS_GOOD_OFFSETS, args->lack, msg);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Segment readers for a log: what they are told about it, and recording the damage that they meet.
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 void plog__reader_configure(struct segment_reader *r, const struct partition_log *log, unsigned i)
 {
@@ -10,7 +10,7 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     r->end = is_loading && i + 1 == l->count ? -1 : plog__segment_end(log, i);
     r->compacted = plog__may_be_compacted(log);
     // Apache Kafka takes a base offset as it finds it.
-    r->vouched = log_origin_is_other(log->dir->origin) ? INT64_MAX : plog_recovery_point(log);
+    r->proven_end = log_origin_is_other(log->dir->origin) ? INT64_MAX : plog_recovery_point(log);
     r->synced = is_loading && !log->no_producers ? plog_recovery_point(log) : -1;
     const struct checksums_segment *line =
         r->synced >= 0 ? checksums_find(&l->checksums.recorded, l->segments[i]->base) : NULL;
@@ -82,19 +82,19 @@ leader_epoch plog__first_epoch(struct partition_log *log, unsigned i, bool *conf
 
 static bool is_new_damage(const struct segment_reader *r)
 {
-    return r->flaw != FLAW_KNOWN && !segment_reader_met_foreign(r) && r->hole.to > r->hole.from;
+    return r->flaw != FLAW_KNOWN && !segment_reader_met_foreign(r) && r->damage.to > r->damage.from;
 }
 
-static bool add_hole(struct partition_log *log, unsigned i, const struct segment_reader *r)
+static bool add_damaged_range(struct partition_log *log, unsigned i, const struct segment_reader *r)
 {
-    bool added = is_new_damage(r) && plog__hole_add(log, log->loaded->segments[i], r->hole);
-    log->loaded->holes_unstored |= added;
+    bool added = is_new_damage(r) && plog__damaged_range_add(log, log->loaded->segments[i], r->damage);
+    log->loaded->damage_unstored |= added;
     return added;
 }
 
-bool plog__holes_read(struct partition_log *log, unsigned i, struct segment_reader *r, struct mutex *lock)
+bool plog__damage_read(struct partition_log *log, unsigned i, struct segment_reader *r, struct mutex *lock)
 {
-    for (bool changed = false;; changed |= add_hole(log, i, r)) {
+    for (bool changed = false;; changed |= add_damaged_range(log, i, r)) {
         struct slice b;
         int rc = 0;
         if (lock)
@@ -105,19 +105,19 @@ bool plog__holes_read(struct partition_log *log, unsigned i, struct segment_read
             mutex_lock(lock);
         if (rc == ERR_NOTFOUND)
             return changed;
-        if (r->hole.to >= 0 && plog__index_misled(log, i, r, lock)) {
+        if (r->damage.to >= 0 && plog__index_misled(log, i, r, lock)) {
             r->next = r->end; // the rebuild has verified the rest
             return true;
         }
     }
 }
 
-bool plog__holes_discover(struct partition_log *log, unsigned i, struct mutex *lock)
+bool plog__damage_discover(struct partition_log *log, unsigned i, struct mutex *lock)
 {
     struct segment_reader r;
     if (plog__reader_open(&r, log, i, NULL) != 0)
         return false;
-    bool changed = plog__holes_read(log, i, &r, lock);
+    bool changed = plog__damage_read(log, i, &r, lock);
     segment_reader_fini(&r);
     return changed;
 }
@@ -132,14 +132,14 @@ static int find(struct partition_log *log, unsigned i, struct segment_reader *r,
     while ((rc = segment_reader_next(r, &b)) != ERR_NOTFOUND) {
         if (rc && plog__index_misled(log, i, r, NULL))
             return ERR_AGAIN;
-        if (rc && r->hole.from < offset)
-            (void)add_hole(log, i, r);
+        if (rc && r->damage.from < offset)
+            (void)add_damaged_range(log, i, r);
         if (rc == 0 && r->next > offset) {
             *out = (struct plog_found){r->pos, batch_base_offset(b.data), batch_leader_epoch(b.data), false};
             return 0;
         }
-        if (rc && (r->hole.to > offset || r->hole.to < 0)) {
-            *out = (struct plog_found){r->hole.pos, r->hole.from, -1, true};
+        if (rc && (r->damage.to > offset || r->damage.to < 0)) {
+            *out = (struct plog_found){r->damage.pos, r->damage.from, -1, true};
             return 0;
         }
     }

@@ -22,7 +22,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/aside/log_salvage.h"
 
 // ---- reading a segment ------------------------------------------------------------------------------------
@@ -64,14 +64,15 @@ static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, cons
     plog__note_producer(r->log, b, len, &r->aborted);
 }
 
-// Whether the hole takes in the last bytes of the log, and only empty segments follow.
-static bool is_at_the_end(const struct recovery *r, const struct segment *s, const struct batch_hole *hole)
+// Whether the damaged range takes in the last bytes of the log, and only empty segments follow.
+static bool is_at_the_end(const struct recovery *r, const struct segment *s,
+                          const struct damaged_range *damage)
 {
     const struct log_loaded *l = r->log->loaded;
     unsigned last = l->count - 1;
     while (l->segments[last] != s && l->segments[last]->size == 0)
         last--;
-    return l->segments[last] == s && hole->end == s->size;
+    return l->segments[last] == s && damage->end == s->size;
 }
 
 // Whether a jump in the offsets passes the log end that a clean stop has recorded. Then the offset is wrong.
@@ -81,50 +82,52 @@ static bool skips_the_end(const struct recovery *r, log_offset from, log_offset 
     return from < expected_end && to >= expected_end;
 }
 
-// The end of what `checksums` lists of the segment bounds a hole too, if it was synced.
+// The end of what `checksums` lists of the segment bounds a damaged range too, if it was synced.
 static void bound_by_listed_end(const struct recovery *r, const struct segment *s, struct segment_reader *w)
 {
     const struct checksums_segment *line = checksums_find(&r->log->loaded->checksums.recorded, s->base);
-    struct batch_hole *hole = &w->hole;
-    if (!line || line->end > r->durable || line->end <= hole->from || line->size <= hole->pos ||
-        line->size > hole->end || (hole->to >= 0 && hole->to < line->end))
+    struct damaged_range *damage = &w->damage;
+    if (!line || line->end > r->durable || line->end <= damage->from || line->size <= damage->pos ||
+        line->size > damage->end || (damage->to >= 0 && damage->to < line->end))
         return;
-    hole->end = line->size;
-    hole->to = line->end;
-    segment_reader_resume(w, hole->end, hole->to);
+    damage->end = line->size;
+    damage->to = line->end;
+    segment_reader_resume(w, damage->end, damage->to);
 }
 
-// Whether what lies behind the hole belongs to the log. It does not if the hole may be a write that a power
-// failure left unfinished: then it can be the rest of that write, or batches that a truncation had removed.
+// Whether what lies behind the damaged range belongs to the log. It does not if the damage may be a write
+// that a power failure left unfinished: then it can be the rest of that write, or batches that a truncation
+// had removed.
 static bool is_damage(const struct recovery *r, const struct segment *s, const struct segment_reader *w)
 {
-    const struct batch_hole *hole = &w->hole;
-    if (r->log->no_producers || hole->to <= hole->from || skips_the_end(r, hole->from, hole->to - 1))
+    const struct damaged_range *damage = &w->damage;
+    if (r->log->no_producers || damage->to <= damage->from || skips_the_end(r, damage->from, damage->to - 1))
         return false;
     if (w->flaw == FLAW_KNOWN || w->one_bit) // a power failure loses whole sectors
         return true;
-    // Such a hole may span offsets that no replica has, which could be neither patched nor passed.
-    if (hole->from >= r->durable || (hole->to > r->durable && is_at_the_end(r, s, hole)))
+    // Such a range may span offsets that no replica has, which could be neither patched nor passed.
+    if (damage->from >= r->durable || (damage->to > r->durable && is_at_the_end(r, s, damage)))
         return false;
-    return hole->pos < hole->end || !plog__gap_is_plausible(r->log, hole->from, hole->to, w->sparse);
+    return damage->pos < damage->end || !plog__gap_is_plausible(r->log, damage->from, damage->to, w->sparse);
 }
 
-// Returns false if the log ends at the reader's hole.
-static bool pass_hole(struct recovery *r, struct segment *s, struct segment_reader *w, log_offset end)
+// Returns false if the log ends at the reader's damaged range.
+static bool pass_damage(struct recovery *r, struct segment *s, struct segment_reader *w, log_offset end)
 {
-    if (w->flaw != FLAW_KNOWN && w->hole.to < 0) {
-        w->hole.to = end;
-        w->hole.has_all_bytes = false;
+    if (w->flaw != FLAW_KNOWN && w->damage.to < 0) {
+        w->damage.to = end;
+        w->damage.has_all_bytes = false;
     }
     if (w->flaw != FLAW_KNOWN)
         bound_by_listed_end(r, s, w);
     if (!is_damage(r, s, w))
         return false;
-    w->next = w->hole.to;
-    sparse_index_break(s->index, w->hole.end);
-    (void)plog__hole_add(r->log, s, w->hole);
-    if (w->hole.to > r->replay_from)
-        (void)plog__hole_passed(plog__hole_from(s, w->hole.from), r->log->loaded->producers, true);
+    w->next = w->damage.to;
+    sparse_index_break(s->index, w->damage.end);
+    (void)plog__damaged_range_add(r->log, s, w->damage);
+    if (w->damage.to > r->replay_from)
+        (void)plog__damaged_range_passed(plog__damaged_range_from(s, w->damage.from),
+                                         r->log->loaded->producers, true);
     return true;
 }
 
@@ -135,7 +138,7 @@ static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_rea
     struct log_dir_saved saved;
     log_dir__saved(r->log->dir, r->log->topic, r->log->partition, &saved);
     w->closed = w->end >= 0;
-    w->vouched = w->closed ? w->end : saved.watermark > w->vouched ? saved.watermark : w->vouched;
+    w->proven_end = w->closed ? w->end : saved.watermark > w->proven_end ? saved.watermark : w->proven_end;
     w->end = w->end <= r->durable ? w->end : -1;
     w->epoch_behind = plog__first_epoch(r->log, i + 1, NULL);
     w->sparse = r->sparse;
@@ -175,15 +178,15 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
             break;
         }
         if (rc == ERR_NOTFOUND) { // offsets may be missing behind the last batch
-            w.hole = (struct batch_hole){
+            w.damage = (struct damaged_range){
                 .pos = s->size, .end = s->size, .from = w.next, .to = end, .undecided = -1};
             w.flaw = FLAW_NONE;
             w.one_bit = false;
         }
         if (rc) {
-            r->next = w.hole.from;
-            r->end = w.hole.pos;
-            more = !segment_reader_met_foreign(&w) && pass_hole(r, s, &w, end);
+            r->next = w.damage.from;
+            r->end = w.damage.pos;
+            more = !segment_reader_met_foreign(&w) && pass_damage(r, s, &w, end);
         } else if ((rc = write_again(r, file, w.pos, b.data, b.len)) != 0) {
             more = false;
         } else if (w.pos >= noted_from) {
@@ -323,8 +326,8 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
     r->report->batches_after = kept.batches;
     (void)snprintf(r->report->kept_as, sizeof(r->report->kept_as), "%s", kept.name);
     s->size = r->end;
-    while (s->holes_count && s->holes[s->holes_count - 1].from >= r->next)
-        plog__hole_remove(r->log, s, &s->holes[s->holes_count - 1]);
+    while (s->damaged_ranges_count && s->damaged_ranges[s->damaged_ranges_count - 1].from >= r->next)
+        plog__damaged_range_remove(r->log, s, &s->damaged_ranges[s->damaged_ranges_count - 1]);
     return drop_after(r, at, msg);
 }
 // A segment that was finished as a closed one is the last one after all.

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 struct replay {
     struct partition_log *log;
@@ -15,7 +15,7 @@ struct replay {
     log_offset from, upto;          // batches with base offsets in [from, upto) are still to be fed
     log_offset renew_from;          // segments from this base offset on get new transaction indexes
     bool renew_snapshots;           // and new snapshots at their ends
-    bool holes_changed;             // since they were stored
+    bool damage_changed;            // since they were stored
 };
 
 // ---- the snapshot to begin with ---------------------------------------------------------------------------
@@ -133,47 +133,47 @@ static int begin(struct replay *r, log_offset base, struct errmsg *msg)
 }
 
 // ---- the batches ------------------------------------------------------------------------------------------
-// The transactions that are open when the replay passes a hole may have ended in it. *next counts the holes
-// of the segment that are behind.
-static void pass_holes(struct replay *r, struct segment *s, unsigned *next, log_offset below)
+// The transactions that are open when the replay passes a damaged range may have ended in it. *next counts
+// the segment's damaged ranges that are behind.
+static void pass_damaged_ranges(struct replay *r, struct segment *s, unsigned *next, log_offset below)
 {
-    for (; *next < s->holes_count && s->holes[*next].from < below; ++*next) {
-        struct batch_hole *hole = &s->holes[*next];
+    for (; *next < s->damaged_ranges_count && s->damaged_ranges[*next].from < below; ++*next) {
+        struct damaged_range *damage = &s->damaged_ranges[*next];
         bool kept =
             r->renew_from > s->base || r->renew_snapshots ||
             !plog__has_snapshot(r->log, plog__segment_end(r->log, plog__segment_index(r->log, s->base)));
-        if (hole->to > r->from && plog__hole_passed(hole, r->states, kept)) {
-            r->holes_changed = true;
-            s->patch = NULL; // it has a copy of the holes
+        if (damage->to > r->from && plog__damaged_range_passed(damage, r->states, kept)) {
+            r->damage_changed = true;
+            s->patch = NULL; // it has a copy of the damaged ranges
         }
     }
 }
 
-// ERR_CORRUPT: it has met damage that is no hole yet.
+// ERR_CORRUPT: it has met damage that is not recorded yet.
 static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted, struct errmsg *msg)
 {
     struct partition_log *log = r->log;
     struct segment *s = log->loaded->segments[i];
     struct segment_reader reader;
     (void)plog__index(log, i, false, NULL);
-    r->holes_changed |= log->loaded->holes_unstored && s->holes_count > 0;
+    r->damage_changed |= log->loaded->damage_unstored && s->damaged_ranges_count > 0;
     int rc = plog__reader_open(&reader, log, i, msg);
     if (rc)
         return rc;
     reader.stop_at_damage = true;
     segment_reader_seek(&reader, r->from);
     struct slice b;
-    unsigned holes = 0;
+    unsigned damaged_ranges = 0;
     while (reader.next < r->upto && (rc = segment_reader_next(&reader, &b)) != ERR_NOTFOUND) {
         if (rc && reader.flaw == FLAW_KNOWN)
             continue;
         if (rc || batch_base_offset(b.data) >= r->upto)
             break;
-        pass_holes(r, s, &holes, batch_base_offset(b.data));
+        pass_damaged_ranges(r, s, &damaged_ranges, batch_base_offset(b.data));
         if (batch_base_offset(b.data) >= r->from)
             plog__feed_producers(log, r->states, b.data, b.len, aborted);
     }
-    pass_holes(r, s, &holes, r->upto);
+    pass_damaged_ranges(r, s, &damaged_ranges, r->upto);
     char dir[LAYOUT_PATH_BYTES];
     plog__dir(log, dir);
     rc = rc == ERR_CORRUPT && reader.flaw != FLAW_KNOWN ? segment_reader_error(&reader, dir, msg) : 0;
@@ -197,11 +197,11 @@ static int keep_aborted(struct partition_log *log, unsigned i, struct txn_index 
 
 // A load replays the log again from a patched range that is still stored. So from there on, a full disk need
 // not stop a replay.
-static int store_holes(struct replay *r, unsigned i, struct errmsg *msg)
+static int store_damage(struct replay *r, unsigned i, struct errmsg *msg)
 {
-    const struct batch_hole *patched = &r->log->loaded->patched;
-    int rc = plog__holes_store(r->log, msg);
-    r->holes_changed = rc != 0;
+    const struct damaged_range *patched = &r->log->loaded->patched;
+    int rc = plog__damage_store(r->log, msg);
+    r->damage_changed = rc != 0;
     return rc == ERR_NOSPACE && patched->to > 0 && patched->from < plog__segment_end(r->log, i) ? 0 : rc;
 }
 
@@ -212,8 +212,8 @@ static int replay_segment(struct replay *r, unsigned i, struct errmsg *msg)
     bool renew = s->base >= r->renew_from;
     struct txn_index aborted = {0};
     int rc = feed_segment(r, i, renew ? &aborted : NULL, msg);
-    if (rc == 0 && r->holes_changed) // before any file that lacks their batches
-        rc = store_holes(r, i, msg);
+    if (rc == 0 && r->damage_changed) // before any file that lacks their batches
+        rc = store_damage(r, i, msg);
     if (rc == 0 && renew)
         rc = keep_aborted(log, i, &aborted, msg);
     txn_index_fini(&aborted);
@@ -237,8 +237,8 @@ static int try_replay(struct replay *r, log_offset base, struct errmsg *msg)
     for (unsigned i = plog__segment_index(r->log, r->from);
          rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++) {
         rc = replay_segment(r, i, msg);
-        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, NULL)) {
-            r->holes_changed = true;
+        if (rc == ERR_CORRUPT && plog__damage_discover(r->log, i, NULL)) {
+            r->damage_changed = true;
             return ERR_AGAIN;
         }
     }

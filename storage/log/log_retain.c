@@ -8,7 +8,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/log/log_age.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 #define RESTS_AS_FOLLOWER                                                                                    \
     (-1) // rests_until: nothing is below the log start; the other rules were not applied
@@ -129,7 +129,7 @@ static void move_start_past(struct partition_log *log, unsigned count)
         plog__store(&log->start, first);
         epoch_cache_truncate_start(&l->epochs, first);
     }
-    plog__holes_changed(log);
+    plog__damage_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
 }
@@ -137,7 +137,7 @@ static void move_start_past(struct partition_log *log, unsigned count)
 // Oldest first; lists those that are gone in `out`. Their descriptors are closed here, so that freeing the
 // segments does not use the disk. No lock.
 static int rename_segments(struct segment *const *segments, unsigned count, const struct segment_place *at,
-                           struct plog_doomed *out, struct errmsg *msg)
+                           struct plog_pending_deletion *out, struct errmsg *msg)
 {
     int rc = 0;
     for (unsigned i = 0; i < count && rc == 0; i++) {
@@ -151,7 +151,7 @@ static int rename_segments(struct segment *const *segments, unsigned count, cons
     return rc;
 }
 
-static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
+static void forget_segments(struct partition_log *log, struct plog_pending_deletion *gone)
 {
     struct log_loaded *l = log->loaded;
     for (unsigned i = 0; i < gone->count; i++) {
@@ -166,7 +166,7 @@ static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
     }
     l->count -= gone->count;
     memmove(l->segments, l->segments + gone->count, l->count * sizeof(struct segment *));
-    plog__holes_changed(log);
+    plog__damage_changed(log);
     plog__store(&log->first_base, -1); // until its name is on the disk: a crash may bring the others back
     l->compaction_canceled = true;
     l->generation++;
@@ -176,13 +176,13 @@ static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
 
 // The segments stay in the list during the renames, and remain there if one fails. Only holders of the I/O
 // lock change that list or need the files of a segment below the log start; write-behind skips missing ones.
-int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *lock, struct plog_doomed *out,
-                       struct errmsg *msg)
+int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *lock,
+                       struct plog_pending_deletion *out, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     MUST(count < l->count && l->segments[count]->base <= plog__load(&log->start));
     struct segment_place at = plog__place(log);
-    *out = (struct plog_doomed){
+    *out = (struct plog_pending_deletion){
         .fs = at.fs, .dir_path = mem_strdup(at.dir), .delay_ms = log->config->file_delete_delay_ms};
     out->bases = mem_calloc(count, sizeof(*out->bases));
     struct segment **leaving = mem_calloc(count, sizeof(struct segment *));
@@ -199,7 +199,7 @@ int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *
     if (rc == 0) // segments that it still lists would count as lost
         rc = plog__checksums_write_unlocking(log, lock, msg);
     if (rc) {
-        plog_doomed_fini(out);
+        plog_pending_deletion_fini(out);
         return plog__failed(log, rc, msg, "retention failed");
     }
     return 0;
@@ -281,9 +281,9 @@ int plog_retain_begin(struct partition_log *log, const struct plog_retention *ru
     return 0;
 }
 
-int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, struct errmsg *msg)
+int plog_drop_below_start(struct partition_log *log, struct plog_pending_deletion *out, struct errmsg *msg)
 {
-    *out = (struct plog_doomed){.count = 0};
+    *out = (struct plog_pending_deletion){.count = 0};
     int rc = plog__need(log, msg);
     if (rc || log->loaded->count == 0)
         return rc;
@@ -295,17 +295,17 @@ int plog_drop_below_start(struct partition_log *log, struct plog_doomed *out, st
     return plog_retain_finish(log, count, NULL, out, msg);
 }
 
-void plog_doomed_remove(struct plog_doomed *d)
+void plog_pending_deletion_remove(struct plog_pending_deletion *d)
 {
     struct segment_place at = segment_place_of(d->fs, NULL, d->dir_path);
     for (unsigned i = 0; i < d->count; i++) // what cannot be removed now is removed at the next load
         (void)segment_remove_files(d->bases[i], &at, LAYOUT_DELETE, true);
-    plog_doomed_fini(d);
+    plog_pending_deletion_fini(d);
 }
 
-void plog_doomed_fini(struct plog_doomed *d)
+void plog_pending_deletion_fini(struct plog_pending_deletion *d)
 {
     mem_free(d->dir_path);
     mem_free(d->bases);
-    *d = (struct plog_doomed){.count = 0};
+    *d = (struct plog_pending_deletion){.count = 0};
 }

@@ -22,7 +22,7 @@ struct plog_retention {
 int plog_retain_begin(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
                       unsigned *chosen, struct errmsg *msg);
 // Renames their files and takes them out of the log. Appends go on meanwhile. `count` is above 0.
-int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *lock, struct plog_doomed *out,
-                       struct errmsg *msg);
+int plog_retain_finish(struct partition_log *log, unsigned count, struct mutex *lock,
+                       struct plog_pending_deletion *out, struct errmsg *msg);
 
 #endif

@@ -178,6 +178,7 @@ void plog_prepare_flush(struct partition_log *log, struct mutex *lock)
         prepare_epochs(log, lock);
     if (l->aborted.dirty && l->aborted.count > 0)
         prepare_aborted(log, lock);
-    if (l->checksums.names != l->names_changed && !l->epochs.dirty && !l->aborted.dirty && !l->holes_unstored)
+    if (l->checksums.names != l->names_changed && !l->epochs.dirty && !l->aborted.dirty &&
+        !l->damage_unstored)
         prepare_checksums(log, lock);
 }

@@ -156,9 +156,11 @@ time_ms plog__segment_time_unlocking(struct partition_log *log, unsigned i, stru
             return -1;
         s->max_timestamp = s->index->times_count ? s->index->times[s->index->times_count - 1].timestamp : -1;
     }
-    // The newest records may have been in a hole, and retention must not take their copies too early.
-    bool ends_in_hole = s->holes_count && s->holes[s->holes_count - 1].end == s->size;
-    time_ms later = ends_in_hole ? plog__segment_time_unlocking(log, i + 1, lock) : -1;
+    // The newest records may have been in a damaged range, and retention must not take their copies too
+    // early.
+    bool ends_in_damage =
+        s->damaged_ranges_count && s->damaged_ranges[s->damaged_ranges_count - 1].end == s->size;
+    time_ms later = ends_in_damage ? plog__segment_time_unlocking(log, i + 1, lock) : -1;
     return later > s->max_timestamp ? later : s->max_timestamp;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Offsets by time, exact to the record, also inside compressed batches.
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 // What a batch is asked for.
 struct wanted {
@@ -62,8 +62,8 @@ static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, c
         int read = segment_reader_next(&r, &b);
         if (read == ERR_NOTFOUND)
             break;
-        damaged =
-            read && (r.flaw != FLAW_KNOWN || (!w->largest && r.hole.to > first && r.hole.from < w->bound));
+        damaged = read &&
+                  (r.flaw != FLAW_KNOWN || (!w->largest && r.damage.to > first && r.damage.from < w->bound));
         time_ms least = w->largest ? later(out->timestamp) : w->timestamp;
         bool here = false; // as in Kafka, a marker can have the largest time
         if (read == 0 && (w->largest || !batch_is_control(b.data)) && batch_max_timestamp(b.data) >= least &&

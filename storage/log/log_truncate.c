@@ -4,8 +4,8 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/log/log_holes.h"
-#include "storage/aside/log_keep.h"
+#include "storage/log/log_damaged_ranges.h"
+#include "storage/aside/log_cutoff.h"
 #include "storage/log/tier/log_prefix.h"
 #include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"
@@ -27,13 +27,13 @@ static int renew_checkpoints(struct partition_log *log, struct errmsg *msg)
 }
 
 // Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
-static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_keep *keep,
+static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_cutoff *cutoff,
                      log_offset *end, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     struct segment *s = l->segments[l->count - 1];
     log_offset base = s->base;
-    int rc = keep ? plog__keep_segment(keep, s, *end, msg) : 0;
+    int rc = cutoff ? plog__cutoff_save_segment(cutoff, s, *end, msg) : 0;
     if (rc)
         return rc;
     *end = base;
@@ -106,8 +106,8 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     int rc = plog__find(log, log->loaded->count - 1, offset, &found, msg);
     if (rc == 0 && found.damaged && disk_reads_nothing(at))
         return err_set(msg, ERR_IO, "no file of %s can be read", at->dir);
-    const struct batch_hole *hole = plog__hole_from(s, offset - 1);
-    if (rc == 0 && exact && ((found.damaged && found.base < offset) || (hole && hole->from < offset)))
+    const struct damaged_range *damage = plog__damaged_range_from(s, offset - 1);
+    if (rc == 0 && exact && ((found.damaged && found.base < offset) || (damage && damage->from < offset)))
         return err_set(msg, ERR_IO, "cannot undo the append: %s is damaged in front of offset %lld", at->dir,
                        (long long)offset);
     if (rc == 0 && found.base >= 0 && found.base < plog__load(&log->start))
@@ -116,7 +116,7 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
         rc = segment_open(s, at, 0, &file, msg);
     if (rc)
         return rc;
-    uint64_t pos = plog__holes_cut(s, found.pos);
+    uint64_t pos = plog__damage_cut(s, found.pos);
     if (pos < s->size) {
         rc = at->fs->ops->truncate(file, pos);
         if (rc == 0) {
@@ -130,7 +130,7 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     if (rc)
         return err_set(msg, rc, "cannot truncate %s/%020lld.log at offset %lld: %s", at->dir,
                        (long long)s->base, (long long)offset, err_text(rc));
-    // The index file still lists what was cut, so `checksums` must stop vouching for it with the next flush.
+    // The index file still lists what was cut, so `checksums` must stop confirming it with the next flush.
     if (segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN) {
         segment_set_checksum(s, LAYOUT_INDEX, CHECKSUM_DISTRUSTED);
         log->loaded->names_changed++;
@@ -144,12 +144,12 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
 }
 
 // A load would take a gap that compaction leaves later for damage that is still stored.
-static void forget_cut_holes(struct partition_log *log)
+static void forget_cut_damage(struct partition_log *log)
 {
     bool was_damaged = plog_is_damaged(log);
-    plog__holes_changed(log);
+    plog__damage_changed(log);
     if (was_damaged)
-        (void)plog__holes_store(log, NULL);
+        (void)plog__damage_store(log, NULL);
 }
 
 // The journal must not bring back what was cut, and the records in front of that must not depend on it.
@@ -159,7 +159,7 @@ static int leave_journal(struct partition_log *log, struct errmsg *msg)
     return rc ? rc : log_journal__invalidate(log, msg);
 }
 
-static int cut_back(struct partition_log *log, log_offset offset, bool exact, struct plog_keep *keep,
+static int cut_back(struct partition_log *log, log_offset offset, bool exact, struct plog_cutoff *cutoff,
                     struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
@@ -170,9 +170,9 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     int rc = suspend_checkpoints(log, msg);
     log_offset last_end = plog__load(&log->end);
     log_offset dropped_from =
-        keep ? offset : offset + 1; // a segment that is kept whole is not emptied in place
+        cutoff ? offset : offset + 1; // a segment that is saved whole is not emptied in place
     while (rc == 0 && l->count > 1 && l->segments[l->count - 1]->base >= dropped_from) {
-        rc = drop_last(log, &at, keep, &last_end, msg);
+        rc = drop_last(log, &at, cutoff, &last_end, msg);
         closed = true;
     }
     if (rc == 0 && closed) { // removed names must not come back after a crash behind what is written next
@@ -185,7 +185,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     log_offset end = offset;
     plog__store(&log->end, last_end);
     rc = make_active(log, &at, closed, msg);
-    if (rc == ERR_CORRUPT && plog__holes_discover(log, l->count - 1, NULL))
+    if (rc == ERR_CORRUPT && plog__damage_discover(log, l->count - 1, NULL))
         rc = make_active(log, &at, closed, msg);
     if (rc == 0)
         rc = cut_active(log, &at, offset, exact, &end, msg);
@@ -206,7 +206,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     if (rc == 0)
         rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
-        forget_cut_holes(log);
+        forget_cut_damage(log);
     if (rc == 0 && producers)
         rc = plog__producers_rebuild(log, end, end, msg);
     return rc == 0 && l->journaled.end > end ? leave_journal(log, msg) : rc;
@@ -228,7 +228,7 @@ int plog_truncate_fully(struct partition_log *log, log_offset offset, struct err
     return plog__truncate_fully(log, offset, NULL, msg);
 }
 
-int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_keep *keep,
+int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_cutoff *cutoff,
                       struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
@@ -239,12 +239,12 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     struct log_loaded *l = log->loaded;
     log_offset start = plog__load(&log->start);
     if (l->count == 0 || !plog__survives_cut(log, offset))
-        return plog__truncate_fully(log, offset, keep, msg);
+        return plog__truncate_fully(log, offset, cutoff, msg);
     l->compaction_canceled = true;
     uint64_t old_size = log->size;
     unsigned old_count = l->count;
     log_offset old_end = plog__load(&log->end);
-    rc = cut_back(log, offset, false, keep, msg);
+    rc = cut_back(log, offset, false, cutoff, msg);
     bool uncut = log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end;
     if (rc != 0 && uncut)
         (void)renew_checkpoints(log, NULL);
@@ -256,14 +256,14 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
         rc = uncut ? 0
                    : plog__prefix_cut(log, start, msg); // here, because its failure leaves the log half cut
         if (rc == 0)
-            return plog__truncate_fully(log, start, keep, msg);
+            return plog__truncate_fully(log, start, cutoff, msg);
     }
     if (rc == ERR_NOSPACE || rc == ERR_BUSY)
         rc = ERR_IO; // half done, it cannot go on from here
     return rc ? plog__failed(log, rc, msg, "cannot truncate") : 0;
 }
 
-int plog__truncate_fully(struct partition_log *log, log_offset offset, struct plog_keep *keep,
+int plog__truncate_fully(struct partition_log *log, log_offset offset, struct plog_cutoff *cutoff,
                          struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
@@ -288,7 +288,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     time_ms created = had ? plog__active(log)->created : 0;
     log_offset last_end = plog__load(&log->end);
     while (rc == 0 && l->count > 0) // newest first: what a crash leaves is a beginning of the old log
-        rc = drop_last(log, &at, keep, &last_end, msg);
+        rc = drop_last(log, &at, cutoff, &last_end, msg);
     plog__snapshots_drop_stale(log);
     if (rc == 0)
         rc = plog__snapshots_remove_above(log, -1, msg);
@@ -309,7 +309,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         rc = ERR_IO; // half done, it cannot go on from here
     if (rc)
         return plog__failed(log, rc, msg, "cannot empty the log");
-    forget_cut_holes(log);
+    forget_cut_damage(log);
     epoch_cache_clear(&l->epochs);
     l->purge.below = 0;
     l->reach = (struct log_reach){0};
@@ -357,7 +357,7 @@ int plog_advance_start(struct partition_log *log, log_offset offset, struct errm
     plog__store(&log->start, offset);
     epoch_cache_truncate_start(&log->loaded->epochs, offset);
     if (plog_is_damaged(log))
-        plog__holes_changed(log);
+        plog__damage_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
     plog__check_invariant(log);

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/small_file.h"
 
 log_offset plog_first_unstable(struct partition_log *log, log_offset high_watermark)

@@ -28,7 +28,7 @@ static const struct rule {
     {LOG_COPIED, KILL | STOP, FOUND_BYTES | FOUND_BELOW_START | FOUND_BELOW_END, FOUND_CUT | FOUND_FEWER},
     {LOG_COPIED, ANY, FOUND_LISTED | FOUND_BELOW_START | FOUND_BELOW_RECOVERY, FOUND_CUT | FOUND_FEWER},
     {LOG_SHORT, ANY, FOUND_BELOW_END, 0},
-    {LOG_DAMAGED, ANY, FOUND_HOLES, 0},
+    {LOG_DAMAGED, ANY, FOUND_DAMAGED_RANGES, 0},
     {LOG_DAMAGED, KILL, FOUND_OTHER_EPOCH, 0},
     {LOG_TORN, ANY, FOUND_CUT, 0},
 };
@@ -115,7 +115,7 @@ enum log_verdict plog__verdict(struct partition_log *log, const struct log_expec
         found |= FOUND_LATER_EPOCH;
     found |= when(end < plog__load(&log->recovery_on_disk), FOUND_BELOW_RECOVERY) |
              when(end < e->end, FOUND_BELOW_END) | when(has_other_epoch(log, e, end), FOUND_OTHER_EPOCH) |
-             when(plog_is_damaged(log), FOUND_HOLES);
+             when(plog_is_damaged(log), FOUND_DAMAGED_RANGES);
     return log_verdict_of(e->certainty, found);
 }
 

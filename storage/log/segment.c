@@ -44,10 +44,10 @@ struct segment segment_describe(const struct segment *s)
 void segment_copy_init(struct segment *copy, struct segment *s, struct file_cache *files)
 {
     *copy = segment_describe(s);
-    copy->holes_count = s->holes_count;
-    if (s->holes_count) {
-        copy->holes = mem_calloc(s->holes_count, sizeof *s->holes);
-        memcpy(copy->holes, s->holes, s->holes_count * sizeof *s->holes);
+    copy->damaged_ranges_count = s->damaged_ranges_count;
+    if (s->damaged_ranges_count) {
+        copy->damaged_ranges = mem_calloc(s->damaged_ranges_count, sizeof *s->damaged_ranges);
+        memcpy(copy->damaged_ranges, s->damaged_ranges, s->damaged_ranges_count * sizeof *s->damaged_ranges);
     }
     struct vfs_file *shared = file_cache_peek(files, &s->file);
     if (shared) {
@@ -60,7 +60,7 @@ void segment_copy_fini(struct segment *copy, struct file_cache *files)
 {
     file_cache_close(files, &copy->file);
     segment_index_drop(copy);
-    mem_free(copy->holes);
+    mem_free(copy->damaged_ranges);
 }
 
 void segment_aborted_drop(struct segment *s)
@@ -252,10 +252,10 @@ int segment_rebuild_index(struct segment *s, const struct segment_place *at, int
         if (rc == 0)
             sparse_index_note(ix, s->base, interval, r.pos, b.len, r.next - 1, batch_max_timestamp(b.data));
         else
-            sparse_index_break(ix, r.hole.end);
+            sparse_index_break(ix, r.damage.end);
     }
     sparse_index_close(ix, s->base);
-    s->index_partial = s->holes_count > 0;
+    s->index_partial = s->damaged_ranges_count > 0;
     if (rc == ERR_CORRUPT) // a part of it would pass for the whole
         segment_index_drop(s);
     return close_reader(&r, rc, at, msg);
@@ -281,7 +281,7 @@ int segment_scan_tail(struct segment *s, const struct segment_place *at, log_off
         if (rc == 0) // adds no entry
             sparse_index_note(ix, s->base, INT64_MAX, r.pos, b.len, r.next - 1, batch_max_timestamp(b.data));
         else
-            sparse_index_break(ix, r.hole.end);
+            sparse_index_break(ix, r.damage.end);
         *next = r.next;
     }
     return close_reader(&r, rc, at, msg);

@@ -20,11 +20,11 @@
 
 // A part of a segment that holds no usable batch. It has no bytes where the segment was cut short or the
 // segments behind it are missing.
-struct batch_hole {
+struct damaged_range {
     uint64_t pos, end;    // the bytes [pos, end)
     log_offset from, to;  // the offsets [from, to)
-    log_offset undecided; // transactions from this offset on may have ended in the hole, and no transaction
-                          // index says so; -1 if the indexes include the hole's batches
+    log_offset undecided; // transactions from this offset on may have ended in the range, and no transaction
+                          // index says so; -1 if the indexes include the range's batches
     bool skipped;         // producer state or a snapshot was built without them
     bool has_all_bytes;   // they are bad, but no file was found short or missing, so a gap behind them is no
                           // loss
@@ -58,7 +58,7 @@ struct segment {
     bool offsets_loaded;        // `index` has the offset index
     bool times_loaded;          // `index` has the time index
     bool index_read;            // the offset index is that of the file
-    bool index_partial;         // it was rebuilt without the batches of holes, and is not written
+    bool index_partial;         // it was rebuilt without the damaged batches, and is not written
     bool cut_unsynced;          // was cut since the last sync
     uint8_t sides_unsynced;     // enum segment_side: files that were written and not synced
     uint8_t sides_marked;       // the same before plog_flush_mark, while the file system is being synced
@@ -75,8 +75,9 @@ struct segment {
 
     const struct segment_pin *pin; // NULL except during a swap
 
-    struct batch_hole *holes;       // known damage, in file order (log_holes.h); NULL if there never was any
-    unsigned holes_count;           // of them
+    // Known damage, in file order (log_damaged_ranges.h); NULL if there never was any.
+    struct damaged_range *damaged_ranges;
+    unsigned damaged_ranges_count;  // of them
     const struct plog_patch *patch; // being written for one of them; whatever outdates it clears this
 };
 
@@ -97,8 +98,8 @@ void segment_aborted_drop(struct segment *s);
 // Only its base, epoch limit, size and checksums. Never assign a whole segment: other threads change its file
 // slot.
 struct segment segment_describe(const struct segment *s);
-// A copy for use without the log's lock: sizes, checksums and holes, but no index. It shares the open file,
-// because a second handle would refill the page cache behind that one's trust (file_trust.h).
+// A copy for use without the log's lock: sizes, checksums and damaged ranges, but no index. It shares the
+// open file, because a second handle would refill the page cache behind that one's trust (file_trust.h).
 void segment_copy_init(struct segment *copy, struct segment *s, struct file_cache *files);
 void segment_copy_fini(struct segment *copy, struct file_cache *files);
 
@@ -131,12 +132,12 @@ int segment_write_file(const struct segment_place *at, log_offset base, enum lay
                        struct slice bytes, struct errmsg *msg);
 // Writes both index files from memory (not synced).
 int segment_write_indexes(struct segment *s, const struct segment_place *at, struct errmsg *msg);
-// Verifies the batches outside the holes and makes the index anew (not written). `interval`:
+// Verifies the batches outside the damaged ranges and makes the index anew (not written). `interval`:
 // index.interval.bytes. On an error, which any other damage is, none is in memory.
 int segment_rebuild_index(struct segment *s, const struct segment_place *at, int64_t interval,
                           struct errmsg *msg);
 // Verifies the last extent: sets bytes_since, max_timestamp and gives the next offset (base if empty).
-// ERR_CORRUPT if it has damage that is no hole yet.
+// ERR_CORRUPT if it has damage that is not recorded yet.
 int segment_scan_tail(struct segment *s, const struct segment_place *at, log_offset *next,
                       struct errmsg *msg);
 // The time that segment.ms counts from, where the walk to the end did not pass the first batch. One that

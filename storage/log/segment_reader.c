@@ -16,7 +16,7 @@ static void init(struct segment_reader *r, const struct segment *s, struct vfs_f
     *r = (struct segment_reader){.next = s->base,
                                  .epoch = -1,
                                  .end = -1,
-                                 .vouched = INT64_MAX,
+                                 .proven_end = INT64_MAX,
                                  .synced = -1,
                                  .epoch_behind = -1,
                                  .unindexed_from = s->offsets_loaded ? UINT64_MAX : 0,
@@ -24,12 +24,12 @@ static void init(struct segment_reader *r, const struct segment *s, struct vfs_f
                                  .epoch_limit = s->epoch_limit,
                                  .may_end_early = s->size_unproven,
                                  .anchored = true,
-                                 .holes_count = s->holes_count};
+                                 .damaged_ranges_count = s->damaged_ranges_count};
     vfs_file_ref(file);
     batch_scan_init(&r->scan, file, 0, s->size, NULL, BATCH_SCAN_BYTES);
     r->scan.readahead_max = BATCH_SCAN_LONG_BYTES;
-    if (s->holes_count)
-        r->holes = mem_dup(s->holes, s->holes_count * sizeof *s->holes);
+    if (s->damaged_ranges_count)
+        r->damaged_ranges = mem_dup(s->damaged_ranges, s->damaged_ranges_count * sizeof *s->damaged_ranges);
 }
 
 static void copy_entries(struct segment_reader *r, const struct sparse_index *ix, unsigned from, unsigned to)
@@ -80,11 +80,11 @@ void segment_reader_fini(struct segment_reader *r)
         vfs_file_unref(r->scan.file);
     batch_scan_fini(&r->scan);
     mem_free(r->entries);
-    mem_free(r->holes);
+    mem_free(r->damaged_ranges);
     epoch_cache_fini(&r->history);
     r->scan = (struct batch_scan){0};
     r->entries = NULL;
-    r->holes = NULL;
+    r->damaged_ranges = NULL;
 }
 
 void segment_reader_use_history(struct segment_reader *r, const struct epoch_cache *history, log_offset below)
@@ -122,10 +122,11 @@ static void seek_extent(struct segment_reader *r, unsigned k)
     r->next = r->base;
     r->epoch = -1;
     r->anchored = k == 0;
-    r->holes_passed = 0;
-    while (r->holes_passed < r->holes_count && r->holes[r->holes_passed].pos < r->scan.pos &&
-           r->holes[r->holes_passed].end <= r->scan.pos)
-        r->holes_passed++;
+    r->damaged_ranges_passed = 0;
+    while (r->damaged_ranges_passed < r->damaged_ranges_count &&
+           r->damaged_ranges[r->damaged_ranges_passed].pos < r->scan.pos &&
+           r->damaged_ranges[r->damaged_ranges_passed].end <= r->scan.pos)
+        r->damaged_ranges_passed++;
 }
 
 static unsigned extent_of(const struct segment_reader *r, log_offset offset)
@@ -158,9 +159,11 @@ void segment_reader_approach(struct segment_reader *r, log_offset offset)
     seek_extent(r, k - (k > 0));
 }
 
-static const struct batch_hole *hole_ahead(const struct segment_reader *r)
+static const struct damaged_range *damage_ahead(const struct segment_reader *r)
 {
-    return !r->reread && r->holes_passed < r->holes_count ? &r->holes[r->holes_passed] : NULL;
+    return !r->reread && r->damaged_ranges_passed < r->damaged_ranges_count
+               ? &r->damaged_ranges[r->damaged_ranges_passed]
+               : NULL;
 }
 
 // ---- verifying --------------------------------------------------------------------------------------------
@@ -233,7 +236,7 @@ static bool is_contradicted(const struct segment_reader *r, const struct verdict
         return true;
     if (followed)
         return v->after_gap && batch_base_offset(b) < v->next;
-    return v->after_gap && r->end < 0 && v->next > r->vouched &&
+    return v->after_gap && r->end < 0 && v->next > r->proven_end &&
            (v->wide || r->closed || !(r->sparse || r->compacted));
 }
 
@@ -246,10 +249,10 @@ static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
         following = &r->entries[r->entry];
         limit = following->pos;
     }
-    const struct batch_hole *hole = hole_ahead(r);
-    if (hole && hole->pos > start && hole->pos < limit) {
+    const struct damaged_range *damage = damage_ahead(r);
+    if (damage && damage->pos > start && damage->pos < limit) {
         following = NULL;
-        limit = hole->pos;
+        limit = damage->pos;
     }
     // Apache Kafka 3 indexes the last record of a follower's append or of a compacted chunk. That may be in a
     // later batch, and inside one that has lost its last records.
@@ -297,8 +300,8 @@ static enum segment_flaw check_extent(struct segment_reader *r, struct verdict *
     return flaw;
 }
 
-// ---- the bounds of a hole ---------------------------------------------------------------------------------
-// After a seek, the hole may have begun in an earlier extent.
+// ---- the bounds of a damaged range ------------------------------------------------------------------------
+// After a seek, the damage may have begun in an earlier extent.
 static void find_start(struct segment_reader *r)
 {
     struct verdict v = {.next = r->base};
@@ -306,16 +309,16 @@ static void find_start(struct segment_reader *r)
         move_to(r, extent_start(r, k - 1));
         if (check_extent(r, &v) == FLAW_NONE)
             break;
-        r->hole.pos = r->scan.pos;
+        r->damage.pos = r->scan.pos;
         v.next = r->base;
     }
-    r->hole.from = r->next = v.next;
+    r->damage.from = r->next = v.next;
 }
 
-// Where the next known hole begins, or else the segment ends.
+// Where the next known damaged range begins, or else the segment ends.
 static uint64_t limit_of(const struct segment_reader *r)
 {
-    const struct batch_hole *known = hole_ahead(r);
+    const struct damaged_range *known = damage_ahead(r);
     return known && known->pos > r->scan.pos ? known->pos : r->scan.end;
 }
 
@@ -327,14 +330,14 @@ static bool pass_old_message(struct segment_reader *r)
         batch_scan_legacy(&r->scan, &b, &size) != 0)
         return false;
     log_offset last = batch_base_offset(b);
-    r->hole.to = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end) ? last + 1 : r->next;
+    r->damage.to = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end) ? last + 1 : r->next;
     move_to(r, r->scan.pos + size);
     return true;
 }
 
 static void find_end(struct segment_reader *r)
 {
-    const struct batch_hole *known = hole_ahead(r);
+    const struct damaged_range *known = damage_ahead(r);
     uint64_t bad = r->scan.pos, limit = limit_of(r);
     if (pass_old_message(r))
         return;
@@ -343,15 +346,15 @@ static void find_end(struct segment_reader *r)
         struct verdict v;
         move_to(r, r->entries[k].pos);
         if (check_extent(r, &v) == FLAW_NONE) {
-            r->hole.to = v.first;
+            r->damage.to = v.first;
             return;
         }
     }
     struct batch_run run =
-        segment_search__resume(r, r->hole.pos, r->next, r->flaw == FLAW_WIDE ? bad : limit);
+        segment_search__resume(r, r->damage.pos, r->next, r->flaw == FLAW_WIDE ? bad : limit);
     r->one_bit = run.after_one_bit;
     move_to(r, run.end > 0 ? run.pos : limit);
-    r->hole.to = run.end > 0 ? run.first : known && limit == known->pos ? known->from : r->end;
+    r->damage.to = run.end > 0 ? run.first : known && limit == known->pos ? known->from : r->end;
 }
 
 static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
@@ -359,7 +362,7 @@ static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
     uint64_t bad = r->scan.pos;
     r->flaw = flaw;
     r->one_bit = false;
-    r->hole = (struct batch_hole){
+    r->damage = (struct damaged_range){
         .pos = bad, .end = bad, .from = r->next, .to = r->end, .undecided = -1, .has_all_bytes = true};
     if (r->stop_at_damage)
         return ERR_CORRUPT;
@@ -367,8 +370,8 @@ static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
         find_start(r);
     move_to(r, bad);
     find_end(r);
-    r->hole.end = r->scan.pos;
-    r->next = r->hole.to >= 0 ? r->hole.to : r->next;
+    r->damage.end = r->scan.pos;
+    r->next = r->damage.to >= 0 ? r->damage.to : r->next;
     r->anchored = true;
     return ERR_CORRUPT;
 }
@@ -376,10 +379,10 @@ static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
 // ---- reading ----------------------------------------------------------------------------------------------
 int segment_reader_next(struct segment_reader *r, struct slice *batch)
 {
-    const struct batch_hole *known = hole_ahead(r);
+    const struct damaged_range *known = damage_ahead(r);
     if (known && known->pos <= r->scan.pos) {
-        r->holes_passed++;
-        r->hole = *known;
+        r->damaged_ranges_passed++;
+        r->damage = *known;
         r->flaw = FLAW_KNOWN;
         if (known->end >= r->scan.pos)
             segment_reader_resume(r, known->end, known->to);
@@ -432,6 +435,6 @@ int segment_reader_error(const struct segment_reader *r, const char *dir, struct
         (void)foreign_error(msg, r->flaw == FLAW_WIDE ? FOREIGN_WIDE_SEGMENT : FOREIGN_OLD_MESSAGES, dir);
     else
         (void)err_set(msg, ERR_CORRUPT, "%s/%020lld.log is damaged at byte %llu", dir, (long long)r->base,
-                      (unsigned long long)r->hole.pos);
+                      (unsigned long long)r->damage.pos);
     return ERR_CORRUPT;
 }

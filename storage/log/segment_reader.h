@@ -18,7 +18,7 @@
 
 enum segment_flaw {
     FLAW_NONE,
-    FLAW_KNOWN,       // one of the segment's holes, which was not read
+    FLAW_KNOWN,       // one of the segment's damaged ranges, which was not read
     FLAW_TORN,        // the file ends inside the batch
     FLAW_MISPLACED,   // there is no batch, or not the expected one; the index may be at fault
     FLAW_BYTES,       // a wrong checksum or a read error
@@ -28,26 +28,26 @@ enum segment_flaw {
 
 struct segment_reader {
     // Results.
-    uint64_t pos;           // of the last batch that was returned
-    log_offset next;        // offset behind that batch, or behind the last hole
-    leader_epoch epoch;     // of the last batch that had one; -1 none
-    bool sparse;            // offsets are missing among the good batches
-    struct batch_hole hole; // after ERR_CORRUPT; `to` is `end` if nothing good follows
-    enum segment_flaw flaw; // of the hole's first extent
-    bool one_bit;           // the hole is one batch in which one bit has flipped
+    uint64_t pos;                // of the last batch that was returned
+    log_offset next;             // offset behind that batch, or behind the last damaged range
+    leader_epoch epoch;          // of the last batch that had one; -1 none
+    bool sparse;                 // offsets are missing among the good batches
+    struct damaged_range damage; // after ERR_CORRUPT; `to` is `end` if nothing good follows
+    enum segment_flaw flaw;      // of the first extent of `damage`
+    bool one_bit;                // `damage` is one batch in which one bit has flipped
 
     // The caller may change these before the first read.
-    log_offset end;            // at which the segment ends; -1 not known
-    bool compacted;            // the log is known to have gaps
-    log_offset vouched;        // otherwise, without `end`, the last batch may follow one only up to here
-    bool closed;               // `vouched` is the next segment's base, and bounds a compacted log too
-    log_offset synced;         // while a log is loaded, its recovery point; else -1
-    bool all_synced;           // meanwhile: the file is known to have been synced at its present size
-    struct batch_hole stored;  // meanwhile, if `checksums` is of no help: the last stored hole
-    leader_epoch epoch_behind; // of the first batch of the next segment; -1 not known
-    uint64_t unindexed_from;   // from this position on, each batch is an extent
-    bool reread;               // read the known holes too
-    bool stop_at_damage;       // do not look for the bounds of a hole; the reader is of no use after one
+    log_offset end;              // at which the segment ends; -1 not known
+    bool compacted;              // the log is known to have gaps
+    log_offset proven_end;       // otherwise, without `end`, the last batch may follow one only up to here
+    bool closed;                 // `proven_end` is the next segment's base, and bounds a compacted log too
+    log_offset synced;           // while a log is loaded, its recovery point; else -1
+    bool all_synced;             // meanwhile: the file is known to have been synced at its present size
+    struct damaged_range stored; // meanwhile, if `checksums` is of no help: the last stored damage
+    leader_epoch epoch_behind;   // of the first batch of the next segment; -1 not known
+    uint64_t unindexed_from;     // from this position on, each batch is an extent
+    bool reread;                 // read the known damaged ranges too
+    bool stop_at_damage;         // do not look for the bounds of damage; the reader is of no use after it
 
     struct batch_scan scan;
     log_offset base, epoch_limit;
@@ -57,9 +57,9 @@ struct segment_reader {
     uint64_t foreign_to; // the batches from the scan's position up to here may be another file's; 0 none
     bool buffered;       // all of that is in the scan's buffer
     unsigned entry;      // the first of `entries` behind the scan's position
-    unsigned entries_count, holes_count, holes_passed;
+    unsigned entries_count, damaged_ranges_count, damaged_ranges_passed;
     struct offset_entry *entries;
-    struct batch_hole *holes;
+    struct damaged_range *damaged_ranges;
     struct epoch_cache history; // the epochs of the offsets below `history_below`
     log_offset history_below;
 };
@@ -85,21 +85,21 @@ void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset ne
 
 // The next batch, valid until the next call. An extent is read twice before it counts as bad. Blocks.
 //   ERR_NOTFOUND  the end of the segment; if `next` is below `end`, offsets are missing there
-//   ERR_CORRUPT   `hole` and `flaw` describe what was passed instead
+//   ERR_CORRUPT   `damage` and `flaw` describe what was passed instead
 int segment_reader_next(struct segment_reader *r, struct slice *batch);
-// The position behind the last batch or hole.
+// The position behind the last batch or damaged range.
 static inline uint64_t segment_reader_at(const struct segment_reader *r)
 {
     return r->scan.pos;
 }
 // Whether the end offset is reached and only zeros follow, as in a preallocated file. Blocks.
 bool segment_reader_is_at_padding(struct segment_reader *r);
-// After ERR_CORRUPT: whether the hole is intact data that Kraft cannot read.
+// After ERR_CORRUPT: whether `damage` is intact data that Kraft cannot read.
 static inline bool segment_reader_met_foreign(const struct segment_reader *r)
 {
     return r->flaw == FLAW_OLD_MESSAGE || r->flaw == FLAW_WIDE;
 }
-// Describes the hole in `msg` and returns ERR_CORRUPT. `dir` names the log.
+// Describes `damage` in `msg` and returns ERR_CORRUPT. `dir` names the log.
 int segment_reader_error(const struct segment_reader *r, const char *dir, struct errmsg *msg);
 
 #endif

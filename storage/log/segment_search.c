@@ -117,9 +117,9 @@ static bool is_worth_checking(struct segment_reader *r, uint64_t limit, unsigned
 // end was noted, or the damaged bytes are too few for the records in between.
 static bool overshoots(const struct segment_reader *r, uint64_t bad, const struct batch_run *run)
 {
-    if (r->end >= 0 || run->next <= r->vouched)
+    if (r->end >= 0 || run->next <= r->proven_end)
         return false;
-    return r->all_synced || (!may_have_gaps(r) && run->first > r->vouched &&
+    return r->all_synced || (!may_have_gaps(r) && run->first > r->proven_end &&
                              (uint64_t)(run->first - r->next) > run->pos - bad);
 }
 
@@ -169,7 +169,7 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
     }
     if (best.end == 0)
         best.after_one_bit = is_one_bit(
-            r, bad, from, &(struct batch_run){.pos = limit, .first = r->end >= 0 ? r->end : r->vouched});
+            r, bad, from, &(struct batch_run){.pos = limit, .first = r->end >= 0 ? r->end : r->proven_end});
     return best;
 }
 
@@ -194,7 +194,7 @@ static bool follows_doubtful_gap(const struct segment_reader *r, const struct ba
         return false;
     if (run->pos == 0 || r->end >= 0)
         return !may_have_gaps(r) && !leaves_its_block(r, run, limit);
-    return !may_have_gaps(r) || (r->closed && run->next > r->vouched);
+    return !may_have_gaps(r) || (r->closed && run->next > r->proven_end);
 }
 
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage

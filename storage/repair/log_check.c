@@ -4,7 +4,7 @@
 
 #include "core/base/hash.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 struct check {
     const struct plog_check_args *args;
@@ -15,11 +15,11 @@ struct check {
     log_offset from;     // args->from, or the first offset that the log has
     uint64_t good_from;  // the bytes from here
     uint64_t good_to;    // to here are good
-    uint64_t stop_after; // do not stop before this position, so that a known hole is read whole
+    uint64_t stop_after; // do not stop before this position, so that known damage is read whole
     bool at_end;         // of the segment
-    bool found;          // the step has ended at `reader.hole`
+    bool found;          // the step has ended at `reader.damage`
     // Spans the damage in front of `from`, if its `to` is above 0. Reads must skip it to find their start.
-    struct batch_hole passed;
+    struct damaged_range passed;
 };
 
 static int open_segment(struct partition_log *log, struct segment *s, bool direct, struct vfs_file **out,
@@ -57,8 +57,8 @@ static int begin(struct check *c, struct partition_log *log, struct errmsg *msg)
         c->found = true;
         c->reader.base = s->base;
         c->reader.flaw = FLAW_BYTES;
-        c->reader.hole =
-            (struct batch_hole){0, s->size, s->base, plog__segment_end(log, i), -1, false, false};
+        c->reader.damage =
+            (struct damaged_range){0, s->size, s->base, plog__segment_end(log, i), -1, false, false};
     }
     if (rc)
         return c->found ? 0 : rc;
@@ -66,7 +66,7 @@ static int begin(struct check *c, struct partition_log *log, struct errmsg *msg)
     vfs_file_unref(file);
     c->reader.reread = true;
     segment_reader_seek(&c->reader, c->from);
-    const struct batch_hole *known = plog__hole_from(s, c->from);
+    const struct damaged_range *known = plog__damaged_range_from(s, c->from);
     if (known && known->from <= c->from) {
         segment_reader_seek_byte(&c->reader, known->pos - (known->pos > 0 && known->pos == s->size));
         c->stop_after = known->end;
@@ -79,12 +79,12 @@ static uint64_t digest_of(const uint8_t *batch)
     return hash_bytes(batch, BATCH_HEADER_BYTES); // the header has the checksum of the rest
 }
 
-static void note_passed(struct check *c, const struct batch_hole *hole)
+static void note_passed(struct check *c, const struct damaged_range *range)
 {
     if (c->passed.to == 0)
-        c->passed = *hole;
-    c->passed.to = hole->to;
-    c->passed.end = hole->end;
+        c->passed = *range;
+    c->passed.to = range->to;
+    c->passed.end = range->end;
 }
 
 static void read_step(struct check *c)
@@ -103,16 +103,16 @@ static void read_step(struct check *c)
             c->out->next = batch_base_offset(b.data);
             return;
         }
-        uint64_t bytes = rc ? r->hole.end - r->hole.pos : b.len;
+        uint64_t bytes = rc ? r->damage.end - r->damage.pos : b.len;
         c->out->bytes += bytes;
         wanted += r->next > c->from ? bytes : 0;
         c->out->digest += rc == 0 && r->next > c->from ? digest_of(b.data) : 0;
         if (rc && !segment_reader_met_foreign(r)) {
-            c->found = r->hole.to > c->from || r->hole.to <= r->hole.from;
+            c->found = r->damage.to > c->from || r->damage.to <= r->damage.from;
             if (c->found)
                 return;
-            note_passed(c, &r->hole);
-            c->good_from = r->hole.end;
+            note_passed(c, &r->damage);
+            c->good_from = r->damage.end;
         }
         c->good_to = segment_reader_at(r);
         c->out->next = r->next > c->from ? r->next : c->from;
@@ -120,42 +120,43 @@ static void read_step(struct check *c)
 }
 
 // A range that was unreadable may be good on a later reading. Returns whether any was.
-static bool forget_good_holes(const struct check *c, struct partition_log *log, struct segment *s)
+static bool forget_good_ranges(const struct check *c, struct partition_log *log, struct segment *s)
 {
-    unsigned before = s->holes_count;
-    for (unsigned k = s->holes_count; k-- > 0;) {
-        const struct batch_hole *h = &s->holes[k];
-        if (h->pos >= c->good_from && h->end <= c->good_to && h->to <= c->out->next && h->undecided < 0)
-            plog__hole_remove(log, s, h);
+    unsigned before = s->damaged_ranges_count;
+    for (unsigned k = s->damaged_ranges_count; k-- > 0;) {
+        const struct damaged_range *range = &s->damaged_ranges[k];
+        if (range->pos >= c->good_from && range->end <= c->good_to && range->to <= c->out->next &&
+            range->undecided < 0)
+            plog__damaged_range_remove(log, s, range);
     }
-    return s->holes_count < before;
+    return s->damaged_ranges_count < before;
 }
 
-// A repair may have restored the first extents of a known hole only.
-static bool trim_hole(const struct check *c, struct partition_log *log, struct segment *s)
+// A repair may have restored the first extents of a known damaged range only.
+static bool trim_range(const struct check *c, struct partition_log *log, struct segment *s)
 {
-    const struct batch_hole *found = &c->reader.hole, *known = plog__hole_from(s, found->from);
+    const struct damaged_range *found = &c->reader.damage, *known = plog__damaged_range_from(s, found->from);
     if (!known || known->undecided >= 0 || known->pos < c->good_from || known->pos >= found->pos ||
         known->end <= found->pos)
         return false;
-    struct batch_hole rest = {.pos = found->pos,
-                              .end = known->end,
-                              .from = found->from,
-                              .to = known->to,
-                              .undecided = -1,
-                              .has_all_bytes = known->has_all_bytes};
-    plog__hole_remove(log, s, known);
-    return plog__hole_add(log, s, rest);
+    struct damaged_range rest = {.pos = found->pos,
+                                 .end = known->end,
+                                 .from = found->from,
+                                 .to = known->to,
+                                 .undecided = -1,
+                                 .has_all_bytes = known->has_all_bytes};
+    plog__damaged_range_remove(log, s, known);
+    return plog__damaged_range_add(log, s, rest);
 }
 
 // Offsets may be missing behind the last batch of a closed segment, or bytes may follow it that are none.
 static void judge_end(struct check *c, struct partition_log *log, struct segment *s)
 {
     struct segment_reader *r = &c->reader;
-    r->hole = (struct batch_hole){
+    r->damage = (struct damaged_range){
         .pos = c->good_to, .end = c->good_to, .from = r->next, .to = r->end, .undecided = -1};
     r->flaw = FLAW_BYTES;
-    const struct batch_hole *known = plog__hole_from(s, r->end - 1);
+    const struct damaged_range *known = plog__damaged_range_from(s, r->end - 1);
     c->found =
         r->next < r->end && ((known && !known->has_all_bytes) || !plog__gap_is_valid(log, r->next, r->end));
     if (!c->found)
@@ -167,21 +168,21 @@ static void judge_end(struct check *c, struct partition_log *log, struct segment
 static bool record(struct check *c, struct partition_log *log, unsigned i)
 {
     struct segment *s = log->loaded->segments[i];
-    const struct batch_hole *hole = &c->reader.hole;
+    const struct damaged_range *range = &c->reader.damage;
     if (c->at_end)
         judge_end(c, log, s);
-    bool changed = forget_good_holes(c, log, s);
+    bool changed = forget_good_ranges(c, log, s);
     if (c->passed.to > 0)
-        changed |= plog__hole_add(log, s, c->passed);
-    if (c->found && hole->to <= hole->from) // stray bytes, which hide no offset
-        c->out->next = hole->to > c->from ? hole->to : c->from + 1;
-    if (!c->found || hole->to <= hole->from)
+        changed |= plog__damaged_range_add(log, s, c->passed);
+    if (c->found && range->to <= range->from) // stray bytes, which hide no offset
+        c->out->next = range->to > c->from ? range->to : c->from + 1;
+    if (!c->found || range->to <= range->from)
         return changed;
-    changed |= trim_hole(c, log, s);
+    changed |= trim_range(c, log, s);
     c->out->damaged = true;
-    c->out->discovered = plog__hole_add(log, s, *hole);
-    plog__holes_lost_markers(log, i);
-    c->out->damage = plog__damage_of(s, plog__hole_from(s, hole->from));
+    c->out->discovered = plog__damaged_range_add(log, s, *range);
+    plog__damage_lost_markers(log, i);
+    c->out->damage = plog__damage_of(s, plog__damaged_range_from(s, range->from));
     c->out->next = c->out->damage.to;
     return changed || c->out->discovered;
 }
@@ -205,10 +206,10 @@ static int end(struct check *c, const struct plog_owner *owner, struct errmsg *m
     bool changed = rc == 0 && record(c, log, i);
     if (rc == 0 && !c->args->spare_cache) // a reader may have left a position that it took from bad bytes
         plog__hints_clear(log);
-    bool store = changed || (rc == 0 && log->loaded->holes_unstored);
+    bool store = changed || (rc == 0 && log->loaded->damage_unstored);
     mutex_unlock(owner->lock);
     if (store) // without the file, the damage is found again after a restart
-        (void)plog__holes_store_owned(owner, NULL);
+        (void)plog__damage_store_owned(owner, NULL);
     mutex_unlock(owner->io_lock);
     return rc;
 }

@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 #define SEARCH_BYTES_MAX (64U << 20) // for later markers; one that is not found costs a redundant marker
 
@@ -28,7 +28,7 @@ static int open_reader(const struct search *s, log_offset offset, struct segment
     return rc;
 }
 
-// A replay would mark the holes that it passes as undecided, so the last segment is read here.
+// A replay would mark the damaged ranges that it passes as undecided, so the last segment is read here.
 static int read_producers(const struct search *s, log_offset offset, struct producer_states *states,
                           struct errmsg *msg)
 {
@@ -117,7 +117,7 @@ static void search_later_markers(struct search *s, log_offset from)
         int rc = 0;
         while (s->wanted > 0 && bytes < SEARCH_BYTES_MAX &&
                (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND) {
-            if (rc && (r.hole.to > at || r.hole.to < 0))
+            if (rc && (r.damage.to > at || r.damage.to < 0))
                 break;
             if (rc || r.next <= at)
                 continue;

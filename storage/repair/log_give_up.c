@@ -49,8 +49,8 @@ static int find_records(struct partition_log *log, const struct part *part, bool
     segment_reader_seek(&r, part->from);
     struct slice b;
     while (!*found && r.next < part->to && (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND) {
-        if (rc) // damage that is no hole yet may be records too
-            *found = r.flaw != FLAW_KNOWN && r.hole.to > part->from && r.hole.from < part->to;
+        if (rc) // damage that is not recorded yet may be records too
+            *found = r.flaw != FLAW_KNOWN && r.damage.to > part->from && r.damage.from < part->to;
         else
             *found = r.next > part->from && r.next <= part->to && batch_count(b.data) > 0 &&
                      !batch_is_control(b.data);
@@ -61,8 +61,9 @@ static int find_records(struct partition_log *log, const struct part *part, bool
 
 static int find_remains(struct partition_log *log, const struct part *part, bool *found, struct errmsg *msg)
 {
-    const struct batch_hole *hole = plog__hole_from(log->loaded->segments[part->segment], part->from);
-    *found |= hole && hole->from < part->to;
+    const struct damaged_range *damage =
+        plog__damaged_range_from(log->loaded->segments[part->segment], part->from);
+    *found |= damage && damage->from < part->to;
     return *found ? 0 : find_records(log, part, found, msg);
 }
 
@@ -79,15 +80,15 @@ static int condemn(struct partition_log *log, const struct part *part, bool *cha
         rc = plog__find(log, part->segment, part->to, &behind, msg);
     if (rc)
         return rc;
-    struct batch_hole hole = {
+    struct damaged_range damage = {
         .pos = first.pos,
         .end = behind.pos,
         .from = first.base >= 0 && first.base < part->from ? first.base : part->from,
         .to = behind.base >= 0 && behind.base < part->to && !behind.damaged ? behind.base : part->to,
         .undecided = -1};
-    if (hole.from < hole.to)
-        (void)plog__hole_add(log, log->loaded->segments[part->segment], hole);
-    *changed |= plog__hole_from(log->loaded->segments[part->segment], part->from) != NULL;
+    if (damage.from < damage.to)
+        (void)plog__damaged_range_add(log, log->loaded->segments[part->segment], damage);
+    *changed |= plog__damaged_range_from(log->loaded->segments[part->segment], part->from) != NULL;
     return 0;
 }
 
@@ -167,7 +168,7 @@ static int add_empty_batch(struct plog_patch *p, log_offset offset, struct errms
 int plog_patch_give_up(struct plog_patch *p, const struct given_up_range *range, struct errmsg *msg)
 {
     log_offset next = plog_patch_next(p);
-    log_offset to = range->to < p->hole->to ? range->to : p->hole->to;
+    log_offset to = range->to < p->damage->to ? range->to : p->damage->to;
     if (next < range->from || next >= to || p->image_bytes > 0 || epoch_at(p, to - 1) > range->epoch)
         return ERR_NOTFOUND;
     p->gives_up = p->sparse = true;

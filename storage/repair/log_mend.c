@@ -5,14 +5,15 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 
-#define REMAINS_BYTES_MAX (4U << 20) // of a hole that a source sends
+#define REMAINS_BYTES_MAX (4U << 20) // of a damaged range that a source sends
 
 // Whether the `room` bytes at `b` begin with a batch that can come next.
 static bool is_next(const struct plog_patch *p, const uint8_t *b, size_t room)
 {
     size_t size;
-    if (room < BATCH_HEADER_BYTES || batch_base_offset(b) < p->next || batch_base_offset(b) >= p->hole->to ||
-        batch_parse(slice_of(b, room), &size, NULL) != 0 || plog_patch__check(p, b, NULL) != 0)
+    if (room < BATCH_HEADER_BYTES || batch_base_offset(b) < p->next ||
+        batch_base_offset(b) >= p->damage->to || batch_parse(slice_of(b, room), &size, NULL) != 0 ||
+        plog_patch__check(p, b, NULL) != 0)
         return false;
     return plog_patch__fits_history(p, b);
 }
@@ -66,15 +67,15 @@ static const uint8_t *find_copy(struct plog_patch *p, const uint8_t *bad, size_t
 
 void plog_patch_limit_epochs(struct plog_patch *p, leader_epoch highest)
 {
-    if (p->hole->from >= p->epoch_limit && highest < p->epoch_to)
+    if (p->damage->from >= p->epoch_limit && highest < p->epoch_to)
         p->epoch_to = highest;
 }
 
 void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset committed)
 {
-    if (!p->held && hole_bytes(p) > 0) {
-        p->held = plog_patch__read_hole(p, &p->image_bytes);
-        p->next = p->hole->from;
+    if (!p->held && damaged_bytes(p) > 0) {
+        p->held = plog_patch__read_damage(p, &p->image_bytes);
+        p->next = p->damage->from;
     }
     while (p->held && p->written < p->image_bytes) {
         uint8_t *own = p->held + p->written;
@@ -93,9 +94,9 @@ void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset comm
         p->lacks_records |= batch_base_offset(own) > p->next || batch_is_rewritten(own);
         plog_patch__accept(p, own);
     }
-    if (p->sparse && p->written > 0 && p->written == hole_bytes(p) && !p->guessed &&
+    if (p->sparse && p->written > 0 && p->written == damaged_bytes(p) && !p->guessed &&
         p->may_end_in_gap) // what is left of the range is a gap
-        p->next = p->hole->to;
+        p->next = p->damage->to;
 }
 
 // Whether these are good batches from the patch's next offset to the end of the range.
@@ -108,17 +109,17 @@ static bool completes(const struct plog_patch *p, struct slice rest)
     while (batch_iter_next(&it) && batch_base_offset(it.batch) >= next && is_next(p, it.batch, it.size)) {
         next = batch_next_offset(it.batch);
         if (it.rest.len == 0)
-            return next == p->hole->to;
+            return next == p->damage->to;
     }
     return false;
 }
 
 int plog_patch_keep_rest(struct plog_patch *p, struct errmsg *msg)
 {
-    if (!p->sparse || p->written == 0 || p->image_bytes > 0 || hole_bytes(p) > HELD_BYTES_MAX)
+    if (!p->sparse || p->written == 0 || p->image_bytes > 0 || damaged_bytes(p) > HELD_BYTES_MAX)
         return 0;
     size_t len, at = 0;
-    uint8_t *own = plog_patch__read_hole(p, &len);
+    uint8_t *own = plog_patch__read_damage(p, &len);
     while (at + BATCH_HEADER_BYTES <= len && !completes(p, slice_of(own + at, len - at)))
         at++;
     int rc = at + BATCH_HEADER_BYTES <= len ? plog_patch_add(p, slice_of(own + at, len - at), msg) : 0;
@@ -131,13 +132,15 @@ bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog
     if (!plog_is_damaged(log) || !log->loaded || log->loaded->count == 0)
         return false;
     struct segment *s = log->loaded->segments[plog__segment_index(log, offset)];
-    const struct batch_hole *hole = plog__hole_from(s, offset);
+    const struct damaged_range *damage = plog__damaged_range_from(s, offset);
     struct vfs_file *file;
-    if (!hole || hole->from > offset || hole->pos == hole->end || plog__open(log, s, &file, NULL) != 0)
+    if (!damage || damage->from > offset || damage->pos == damage->end ||
+        plog__open(log, s, &file, NULL) != 0)
         return false;
-    uint64_t len = hole->end - hole->pos < REMAINS_BYTES_MAX ? hole->end - hole->pos : REMAINS_BYTES_MAX;
+    uint64_t len =
+        damage->end - damage->pos < REMAINS_BYTES_MAX ? damage->end - damage->pos : REMAINS_BYTES_MAX;
     *out = (struct plog_range){
-        .file = file, .pos = hole->pos, .len = (size_t)len, .next_offset = hole->to, .segment = s->base};
+        .file = file, .pos = damage->pos, .len = (size_t)len, .next_offset = damage->to, .segment = s->base};
     return true;
 }
 

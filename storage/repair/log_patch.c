@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fills a hole with the batches of another replica.
+// Fills a damaged range with the batches of another replica.
 //
-// If they are as long as the hole, they are the bytes that were there. They are written in place and synced,
-// and the hole ends when a check finds the range good. That needs no free space, changes no other file, and
+// If they are as long as the range, they are the bytes that were there. They are written in place and synced,
+// and the damage ends when a check finds the range good. That needs no free space, changes no other file, and
 // can be repeated after a crash.
 //
 // Otherwise bytes are missing, or the source is compacted differently, and log_rewrite.c writes the segment
@@ -32,7 +32,7 @@ void plog_patch__free(struct plog_patch *p)
     epoch_cache_fini(&p->history);
     mem_free(p->held);
     mem_free(p->remains);
-    mem_free(p->holes);
+    mem_free(p->damaged_ranges);
     mem_free(p);
 }
 
@@ -52,37 +52,37 @@ void plog_patch_abort(struct plog_patch *p)
 
 // ---- begin ------------------------------------------------------------------------------------------------
 static void describe(struct plog_patch *p, struct partition_log *log, const struct segment *s,
-                     const struct batch_hole *hole)
+                     const struct damaged_range *damage)
 {
     const struct epoch_cache *epochs = &log->loaded->epochs;
     p->log_dir = log->dir;
     plog__dir(log, p->dir);
     p->segment = s->base;
     p->size = s->size;
-    p->holes = mem_calloc(s->holes_count, sizeof *p->holes);
-    memcpy(p->holes, s->holes, s->holes_count * sizeof *p->holes);
-    p->holes_count = s->holes_count;
-    p->hole = p->holes + (hole - s->holes);
+    p->damaged_ranges = mem_calloc(s->damaged_ranges_count, sizeof *p->damaged_ranges);
+    memcpy(p->damaged_ranges, s->damaged_ranges, s->damaged_ranges_count * sizeof *p->damaged_ranges);
+    p->damaged_ranges_count = s->damaged_ranges_count;
+    p->damage = p->damaged_ranges + (damage - s->damaged_ranges);
     // Missing batches get a segment of their own, unless the bytes in front of them hold no offset.
-    bool is_behind = hole->pos == s->size;
-    p->separate = is_behind && s->size > 0 && hole->from > s->base;
+    bool is_behind = damage->pos == s->size;
+    p->separate = is_behind && s->size > 0 && damage->from > s->base;
     p->sparse = plog__may_be_compacted(log);
-    p->may_end_in_gap = hole->end < s->size || (hole->has_all_bytes && s != plog__active(log) &&
-                                                plog__gap_is_valid(log, hole->to - 1, hole->to));
+    p->may_end_in_gap = damage->end < s->size || (damage->has_all_bytes && s != plog__active(log) &&
+                                                  plog__gap_is_valid(log, damage->to - 1, damage->to));
     p->as_written = log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 &&
                     !log_origin_is_other(log->dir->origin);
     p->has_aborted = s->has_aborted || (s == plog__active(log) && log->loaded->aborted.count > 0);
     p->segment_bytes = log->config->segment_bytes;
     p->index_interval = log->config->index_interval_bytes;
     p->epoch_limit = s->epoch_limit;
-    p->base = p->separate ? hole->from : s->base;
-    p->start = is_behind ? 0 : hole->pos;
+    p->base = p->separate ? damage->from : s->base;
+    p->start = is_behind ? 0 : damage->pos;
     p->log_start = plog_start_offset(log);
-    p->next = hole->from > p->log_start ? hole->from : p->log_start;
+    p->next = damage->from > p->log_start ? damage->from : p->log_start;
     for (unsigned k = 0; k < epochs->count; k++)
         (void)epoch_cache_observe(&p->history, epochs->list[k].epoch, epochs->list[k].start);
-    p->epoch = epoch_cache_at(epochs, hole->from - 1);
-    p->epoch_to = hole->to < plog_end_offset(log) ? epoch_cache_at(epochs, hole->to) : -1;
+    p->epoch = epoch_cache_at(epochs, damage->from - 1);
+    p->epoch_to = damage->to < plog_end_offset(log) ? epoch_cache_at(epochs, damage->to) : -1;
     if (p->epoch_to < 0)
         p->epoch_to = INT32_MAX;
 }
@@ -97,8 +97,8 @@ static int begin(struct plog_patch *p, log_offset offset, struct errmsg *msg)
         return rc;
     struct log_loaded *l = log->loaded;
     struct segment *s = l->count ? l->segments[plog__segment_index(log, offset)] : NULL;
-    const struct batch_hole *hole = s ? plog__hole_from(s, offset) : NULL;
-    if (!hole || hole->from > offset || hole->to <= plog_start_offset(log))
+    const struct damaged_range *damage = s ? plog__damaged_range_from(s, offset) : NULL;
+    if (!damage || damage->from > offset || damage->to <= plog_start_offset(log))
         return err_set(msg, ERR_NOTFOUND, "offset %lld is not damaged", (long long)offset);
     if (l->compaction)
         return err_set(msg, ERR_BUSY, "the log is being compacted");
@@ -107,7 +107,7 @@ static int begin(struct plog_patch *p, log_offset offset, struct errmsg *msg)
         file_trust_drop(shared, 0, s->size);
         vfs_file_unref(shared);
     }
-    describe(p, log, s, hole);
+    describe(p, log, s, damage);
     s->patch = p;
     return 0;
 }
@@ -161,21 +161,21 @@ bool plog_patch__read_old(const struct plog_patch *p, uint8_t *buf, size_t len, 
         to = at - at % SEGMENT_BLOCK_BYTES + SEGMENT_BLOCK_BYTES;
         to = to < pos + len ? to : pos + len;
         known = read_exactly(p, buf + (at - pos), (size_t)(to - at), at);
-        for (unsigned k = 0; k < p->holes_count; k++)
-            known = known || (p->holes[k].pos <= at && p->holes[k].end >= to);
+        for (unsigned k = 0; k < p->damaged_ranges_count; k++)
+            known = known || (p->damaged_ranges[k].pos <= at && p->damaged_ranges[k].end >= to);
     }
     return known;
 }
 
-uint8_t *plog_patch__read_hole(const struct plog_patch *p, size_t *len)
+uint8_t *plog_patch__read_damage(const struct plog_patch *p, size_t *len)
 {
-    *len = hole_bytes(p) < HELD_BYTES_MAX ? (size_t)hole_bytes(p) : HELD_BYTES_MAX;
+    *len = damaged_bytes(p) < HELD_BYTES_MAX ? (size_t)damaged_bytes(p) : HELD_BYTES_MAX;
     uint8_t *bytes = mem_alloc(*len);
-    (void)plog_patch__read_old(p, bytes, *len, p->hole->pos);
+    (void)plog_patch__read_old(p, bytes, *len, p->damage->pos);
     return bytes;
 }
 
-// Verifies the old segment from offset `from` to `bound`, which adds and removes holes.
+// Verifies the old segment from offset `from` to `bound`, which adds and removes damaged ranges.
 static void check_old(const struct plog_patch *p, log_offset from, log_offset bound)
 {
     struct plog_check_args args = {.from = from, .bound = bound, .max_bytes = p->size};
@@ -205,13 +205,13 @@ static int keep(struct plog_patch *p, const uint8_t *bytes, size_t len, uint64_t
 
 static bool is_complete(const struct plog_patch *p)
 {
-    return p->next >= p->hole->to;
+    return p->next >= p->damage->to;
 }
 
 // Whether the patch has a segment's size. Missing segments come back one at a time.
 static bool is_full(const struct plog_patch *p)
 {
-    return p->hole->end == p->size && p->written > hole_bytes(p) &&
+    return p->damage->end == p->size && p->written > damaged_bytes(p) &&
            (p->at_limit || p->written >= (uint64_t)p->segment_bytes);
 }
 
@@ -225,41 +225,42 @@ log_offset plog_patch_end(const struct plog_patch *p)
     return p->next;
 }
 
-// Whether the patch may be the hole's former bytes: it lacks nothing and has the hole's length. Compaction
-// only shortens a range, but two compacted versions of equal length can lack different records.
+// Whether the patch may be the former bytes of the damaged range: it lacks nothing and has the same length.
+// Compaction only shortens a range, but two compacted versions of equal length can lack different records.
 bool plog_patch_may_restore(const struct plog_patch *p)
 {
-    return hole_bytes(p) > 0 && !p->gives_up && p->purged_below == 0 && !(p->lacks_records && p->displaces) &&
-           (is_complete(p) ? p->written == hole_bytes(p) : p->written <= hole_bytes(p));
+    return damaged_bytes(p) > 0 && !p->gives_up && p->purged_below == 0 &&
+           !(p->lacks_records && p->displaces) &&
+           (is_complete(p) ? p->written == damaged_bytes(p) : p->written <= damaged_bytes(p));
 }
 
 // The log start may lie far inside missing segments. The first batch then begins a segment of its own, and
-// what lies in front of it stays a hole, in case the start is lowered again.
+// what lies in front of it stays damaged, in case the start is lowered again.
 static bool begins_segment(const struct plog_patch *p, const uint8_t *b)
 {
-    const struct batch_hole *hole = p->hole;
+    const struct damaged_range *damage = p->damage;
     log_offset base = batch_base_offset(b);
-    return p->written == 0 && hole->pos == p->size && base > hole->from && base <= p->next;
+    return p->written == 0 && damage->pos == p->size && base > damage->from && base <= p->next;
 }
 
 int plog_patch__check(const struct plog_patch *p, const uint8_t *b, struct errmsg *msg)
 {
-    const struct batch_hole *hole = p->hole;
+    const struct damaged_range *damage = p->damage;
     log_offset base = batch_base_offset(b);
     if (batch_check_crc(b, NULL) != 0)
         return err_set(msg, ERR_MALFORMED, "the batch at offset %lld fails its checksum", (long long)p->next);
-    bool overlaps = base < (p->written ? p->next : hole->from);
+    bool overlaps = base < (p->written ? p->next : damage->from);
     if (overlaps || (base > p->next && !p->sparse) ||
-        (base < hole->to && (batch_next_offset(b) > hole->to || batch_next_offset(b) <= p->next)))
+        (base < damage->to && (batch_next_offset(b) > damage->to || batch_next_offset(b) <= p->next)))
         return err_set(msg, ERR_MALFORMED, "a batch at offset %lld does not fit at offset %lld",
                        (long long)base, (long long)p->next);
     leader_epoch epoch = batch_leader_epoch(b);
-    if (base < hole->to && epoch != -1 && (epoch < p->epoch || epoch > p->epoch_to))
+    if (base < damage->to && epoch != -1 && (epoch < p->epoch || epoch > p->epoch_to))
         return err_set(msg, ERR_MALFORMED, "the batch at offset %lld has leader epoch %d, which does not fit",
                        (long long)base, epoch);
-    uint64_t kept = p->separate ? 0 : p->size - (hole->end - hole->pos);
+    uint64_t kept = p->separate ? 0 : p->size - (damage->end - damage->pos);
     log_offset span = batch_last_offset(b) - (begins_segment(p, b) ? base : p->base);
-    if (base < hole->to && (kept + p->written + batch_size(b) > INT32_MAX || span > INT32_MAX))
+    if (base < damage->to && (kept + p->written + batch_size(b) > INT32_MAX || span > INT32_MAX))
         return err_set(msg, ERR_TOO_LARGE, "%s would exceed 2 GiB or 2^31 offsets", p->path);
     return 0;
 }
@@ -267,7 +268,7 @@ int plog_patch__check(const struct plog_patch *p, const uint8_t *b, struct errms
 bool plog_patch__fits_history(const struct plog_patch *p, const uint8_t *b)
 {
     leader_epoch epoch = batch_leader_epoch(b), known = epoch_cache_at(&p->history, batch_base_offset(b));
-    return epoch == known || epoch == -1 || known < 0 || p->hole->skipped;
+    return epoch == known || epoch == -1 || known < 0 || p->damage->skipped;
 }
 
 // Whether another good batch of the range begins in the old bytes that `b` would replace. Two versions of a
@@ -275,12 +276,12 @@ bool plog_patch__fits_history(const struct plog_patch *p, const uint8_t *b)
 static bool displaces_good_batch(struct plog_patch *p, const uint8_t *b)
 {
     if (!p->remains)
-        p->remains = plog_patch__read_hole(p, &p->remains_bytes);
+        p->remains = plog_patch__read_damage(p, &p->remains_bytes);
     for (uint64_t at = p->written;
          at < p->written + batch_size(b) && at + BATCH_HEADER_BYTES <= p->remains_bytes; at++) {
         const uint8_t *old = p->remains + at;
         size_t size;
-        if (batch_base_offset(old) < p->hole->from || batch_base_offset(old) >= p->hole->to ||
+        if (batch_base_offset(old) < p->damage->from || batch_base_offset(old) >= p->damage->to ||
             batch_parse(slice_of(old, p->remains_bytes - (size_t)at), &size, NULL) != 0 ||
             !plog_patch__fits_history(p, old) || batch_check_crc(old, NULL) != 0)
             continue;
@@ -318,12 +319,12 @@ int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *ms
         if (rc)
             break;
         p->lacks_records |= batch_base_offset(it.batch) > p->next;
-        if (batch_base_offset(it.batch) >= p->hole->to) {
-            p->next = p->hole->to; // the source has compacted the rest away
+        if (batch_base_offset(it.batch) >= p->damage->to) {
+            p->next = p->damage->to; // the source has compacted the rest away
             break;
         }
         p->lacks_records |= batch_count(it.batch) <= batch_last_offset_delta(it.batch);
-        p->displaces |= p->sparse && p->written < hole_bytes(p) && displaces_good_batch(p, it.batch);
+        p->displaces |= p->sparse && p->written < damaged_bytes(p) && displaces_good_batch(p, it.batch);
         plog_patch__accept(p, it.batch);
     }
     p->at_limit |= rc == ERR_TOO_LARGE && p->written > 0;
@@ -343,16 +344,16 @@ void plog_patch_inherit_purge(struct plog_patch *p, log_offset below)
 {
     if (below <= 0)
         return;
-    p->purged_below = below < p->hole->to ? below : p->hole->to;
+    p->purged_below = below < p->damage->to ? below : p->damage->to;
     p->has_producers |= p->has_aborted;
     p->has_transactions |= p->has_aborted;
 }
 
 // ---- in place ---------------------------------------------------------------------------------------------
-// Writes the patch over the hole. A bad block is written whole, or the kernel would try to read it.
+// Writes the patch over the damaged range. A bad block is written whole, or the kernel would try to read it.
 static int write_in_place(struct plog_patch *p, struct errmsg *msg)
 {
-    uint64_t pos = p->hole->pos, end = pos + p->written;
+    uint64_t pos = p->damage->pos, end = pos + p->written;
     if (p->image_bytes > 0) {
         end += (SEGMENT_BLOCK_BYTES - end % SEGMENT_BLOCK_BYTES) % SEGMENT_BLOCK_BYTES;
         end = end < pos + p->image_bytes ? end : pos + p->image_bytes;
@@ -379,24 +380,26 @@ static int write_in_place(struct plog_patch *p, struct errmsg *msg)
 
 // Whether the patch is still needed after a check of its range. Then other files lack or contradict its
 // batches.
-static bool hole_remains(struct plog_patch *p)
+static bool damage_remains(struct plog_patch *p)
 {
-    check_old(p, p->hole->from, p->hole->to);
+    check_old(p, p->damage->from, p->damage->to);
     mutex_lock(p->owner.lock);
     bool remains = plog_patch__segment(p) != NULL;
     mutex_unlock(p->owner.lock);
     return remains;
 }
 
-// Whether the patch may replace the hole. A partial patch must have all that was among the bad bytes.
+// Whether the patch may replace the damaged range. A partial patch must have all that was among the bad
+// bytes.
 static bool is_usable(const struct plog_patch *p)
 {
-    if (p->guessed) // only a range that lacks nothing and has the hole's length is the same
-        return p->old && is_complete(p) && !p->lacks_records && p->written == hole_bytes(p);
+    if (p->guessed) // only a patch that lacks nothing and has the same length is the same
+        return p->old && is_complete(p) && !p->lacks_records && p->written == damaged_bytes(p);
     if (p->image_bytes > 0)
-        return p->old && (p->mended || (is_complete(p) && p->hole->undecided >= 0));
+        return p->old && (p->mended || (is_complete(p) && p->damage->undecided >= 0));
     return is_complete(p) || is_full(p) ||
-           (p->hole->end == p->size && p->written > hole_bytes(p) && (!p->sparse || hole_bytes(p) == 0));
+           (p->damage->end == p->size && p->written > damaged_bytes(p) &&
+            (!p->sparse || damaged_bytes(p) == 0));
 }
 
 int plog_patch_commit(struct plog_patch *p, struct errmsg *msg)
@@ -410,9 +413,9 @@ int plog_patch_commit(struct plog_patch *p, struct errmsg *msg)
         rc = write_in_place(p, msg);
     else if (!p->file)
         rc = plog_patch__open_new(p, (size_t)p->written, msg);
-    if (rc == 0 && !in_place && !is_complete(p) && p->hole->end < p->size)
+    if (rc == 0 && !in_place && !is_complete(p) && p->damage->end < p->size)
         rc = err_set(msg, ERR_CANCELED, "the log has changed");
-    if (rc == 0 && (!in_place || (hole_remains(p) && is_complete(p) && p->written == hole_bytes(p))))
+    if (rc == 0 && (!in_place || (damage_remains(p) && is_complete(p) && p->written == damaged_bytes(p))))
         return plog_patch__rewrite(p, msg);
     plog_patch_abort(p);
     return rc;

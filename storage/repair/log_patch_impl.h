@@ -3,7 +3,7 @@
 #ifndef KRAFT_STORAGE_LOG_PATCH_IMPL_H
 #define KRAFT_STORAGE_LOG_PATCH_IMPL_H
 
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/repair/log_patch.h"
 
 #define HELD_BYTES_MAX (16U << 20) // of batches in memory; more go to the new file
@@ -13,15 +13,15 @@ struct plog_patch {
     struct log_dir *log_dir;
     time_ms now;
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES]; // of the partition; of the new file
-    log_offset segment;                                   // base offset of the one with the hole
+    log_offset segment;                                   // base offset of the one with the damage
     uint64_t size;                                        // its bytes
-    struct batch_hole *holes, *hole;                      // a copy of its holes; the one to fill
-    unsigned holes_count;
+    struct damaged_range *damaged_ranges, *damage;        // a copy of its damaged ranges; the one to fill
+    unsigned damaged_ranges_count;
     struct vfs_file *old;                  // its file; NULL if that is gone
     bool separate;                         // the batches become a segment behind it
     bool sparse;                           // the log is compacted, so offsets may be missing
     bool guessed;                          // mending has taken a batch that the bad bytes do not identify
-    bool may_end_in_gap;                   // no lost bytes lie behind those of the hole
+    bool may_end_in_gap;                   // no lost bytes lie behind those of `damage`
     bool as_written;                       // compaction has not changed this log yet
     bool has_aborted;                      // the segment may have abort markers
     bool gives_up;                         // some of the batches stand in for records that are given up
@@ -30,7 +30,7 @@ struct plog_patch {
     struct epoch_cache history; // a copy of the log's
 
     uint8_t *held;                // the batches, until there is a new file
-    size_t image_bytes;           // above 0 when mending: `held` is a copy of this much of the hole
+    size_t image_bytes;           // above 0 when mending: `held` is a copy of this much of `damage`
     bool mended;                  // a batch of that copy was replaced
     struct vfs_file *file;        // the new one; NULL as long as the patch may be written in place
     log_offset base;              // of the new segment
@@ -38,29 +38,30 @@ struct plog_patch {
     bool at_limit;                // the next batch would take it past 2 GiB or 2^31 offsets
     uint64_t unsynced;            // bytes
     log_offset next;              // behind the last batch
-    leader_epoch epoch, epoch_to; // of that batch; of the first one behind the hole
+    leader_epoch epoch, epoch_to; // of that batch; of the first one behind `damage`
     struct epoch_cache epochs;    // of the batches
     bool has_producers, has_transactions;
     bool lacks_records; // the source has compacted the range
-    bool displaces;     // a good batch in the hole differs from what the source has in its place
-    uint8_t *remains;   // the start of the hole, for that comparison; NULL before it
+    bool displaces;     // a good batch in `damage` differs from what the source has in its place
+    uint8_t *remains;   // the start of `damage`, for that comparison; NULL before it
     size_t remains_bytes;
     log_offset purged_below; // the batches may lack tombstones and markers below this offset
 };
 
-static inline uint64_t hole_bytes(const struct plog_patch *p)
+static inline uint64_t damaged_bytes(const struct plog_patch *p)
 {
-    return p->hole->end - p->hole->pos;
+    return p->damage->end - p->damage->pos;
 }
 
 // ---- log_patch.c
 // The segment, or NULL if the patch is outdated. Under `lock`.
 struct segment *plog_patch__segment(const struct plog_patch *p);
 void plog_patch__free(struct plog_patch *p);
-// Reads the old segment. Blocks that cannot be read become zeros. False: one of them is not in a hole.
+// Reads the old segment. Blocks that cannot be read become zeros. False: one of them is not in a damaged
+// range.
 bool plog_patch__read_old(const struct plog_patch *p, uint8_t *buf, size_t len, uint64_t pos);
-// The hole's bytes up to HELD_BYTES_MAX, by mem_alloc. It must have some.
-uint8_t *plog_patch__read_hole(const struct plog_patch *p, size_t *len);
+// The damaged bytes up to HELD_BYTES_MAX, by mem_alloc. There must be some.
+uint8_t *plog_patch__read_damage(const struct plog_patch *p, size_t *len);
 // Records the old segment's damage, so that the next patch knows it. Returns ERR_CANCELED.
 int plog_patch__more_damage(const struct plog_patch *p, struct errmsg *msg);
 // Whether the batch can come next in the patch; the errors are those of plog_patch_add.

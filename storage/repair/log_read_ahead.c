@@ -2,7 +2,7 @@
 // Runs the segment reader over a client's next batches, without the log's lock.
 #include "storage/repair/log_read_ahead.h"
 
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/log/segment_reader.h"
 
 struct read_ahead {
@@ -35,7 +35,7 @@ static void init_reader(struct read_ahead *a, struct partition_log *log, unsigne
     const struct segment *s = log->loaded->segments[i];
     log_offset offset = a->out->to;
     a->stop = s->size;
-    if (!s->offsets_loaded || s->holes_count > 0 || s->size == 0) {
+    if (!s->offsets_loaded || s->damaged_ranges_count > 0 || s->size == 0) {
         plog__reader_init(&a->reader, log, i, a->out->file);
         segment_reader_seek(&a->reader, offset);
         a->reader.stop_at_damage = true;
@@ -98,7 +98,7 @@ static int verify(struct read_ahead *a)
             a->bytes += r->next > out->to ? batch.len : 0;
             a->next = r->next;
             out->to = r->next > out->to ? r->next : out->to;
-        } else if (rc == ERR_CORRUPT && r->flaw == FLAW_KNOWN && r->hole.to <= out->to) { // in front of it
+        } else if (rc == ERR_CORRUPT && r->flaw == FLAW_KNOWN && r->damage.to <= out->to) { // in front of it
             out->pos = out->end = segment_reader_at(r);
             rc = 0;
         }
@@ -106,7 +106,7 @@ static int verify(struct read_ahead *a)
     file_trust_add(out->file, out->pos, out->end, a->args->now);
     if (rc != ERR_CORRUPT || r->flaw != FLAW_KNOWN)
         return rc;
-    out->to = r->hole.to; // a read stops in front of the hole, or reports it
+    out->to = r->damage.to; // a read stops in front of the damage, or reports it
     return 0;
 }
 

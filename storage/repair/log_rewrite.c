@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Writes a segment anew around a patch that does not restore the bytes of its hole.
+// Writes a segment anew around a patch that does not restore the bytes of its damaged range.
 //
 //   1. write the fetched batches into BASE.log.tmp, and copy the rest of the old segment around them
 //   2. index the result and sync it
-//   3. store the log's holes, so that a load knows where to look, and keep given-up bytes in a cutoff file
+//   3. store the log's damaged ranges, so that a load knows where to look, and keep given-up bytes in a
+//      cutoff file
 //   4. rename the file over the old one, and exchange the segment in memory
-//   5. sync the indexes and the directory, and store the holes again
+//   5. sync the indexes and the directory, and store the damaged ranges again
 //
-// If state was derived from the log without the hole's batches, a patch in place takes these steps too,
+// If state was derived from the log without the damaged batches, a patch in place takes these steps too,
 // except for the copy and the rename. A failure before step 4 leaves the log as it was; a later one takes the
 // directory offline. A full disk does not: indexes that cannot be written are rebuilt when they are needed.
 #include "storage/repair/log_patch_impl.h"
@@ -90,31 +91,32 @@ static int finish_file(struct plog_patch *p, struct errmsg *msg)
 {
     int rc = copy_range(p, 0, p->start, 0, msg);
     if (rc == 0)
-        rc = copy_range(p, p->hole->end, p->size, p->start + p->written, msg);
+        rc = copy_range(p, p->damage->end, p->size, p->start + p->written, msg);
     if (rc)
         return rc;
     rc = p->file->fs->ops->sync(p->file);
     return rc ? err_set(msg, rc, "cannot write %s: %s", p->path, err_text(rc)) : 0;
 }
 
-// Gives `fresh` its size, its holes and its index.
+// Gives `fresh` its size, its damaged ranges and its index.
 static int describe_fresh(const struct plog_patch *p, struct segment *fresh, struct errmsg *msg)
 {
     uint64_t behind = p->start + p->written;
-    fresh->synced = fresh->size = behind + p->size - p->hole->end;
-    fresh->holes = mem_calloc(p->holes_count, sizeof *fresh->holes);
-    for (const struct batch_hole *h = p->separate ? p->hole : p->holes; h < p->holes + p->holes_count; h++) {
-        struct batch_hole rest = *h;
-        if (h == p->hole) {
+    fresh->synced = fresh->size = behind + p->size - p->damage->end;
+    fresh->damaged_ranges = mem_calloc(p->damaged_ranges_count, sizeof *fresh->damaged_ranges);
+    for (const struct damaged_range *range = p->separate ? p->damage : p->damaged_ranges;
+         range < p->damaged_ranges + p->damaged_ranges_count; range++) {
+        struct damaged_range rest = *range;
+        if (range == p->damage) {
             rest.pos = rest.end = behind;
             rest.from = p->next;
             rest.has_all_bytes = false;
-        } else if (h > p->hole) {
-            rest.pos = behind + (h->pos - p->hole->end);
-            rest.end = behind + (h->end - p->hole->end);
+        } else if (range > p->damage) {
+            rest.pos = behind + (range->pos - p->damage->end);
+            rest.end = behind + (range->end - p->damage->end);
         }
         if (rest.from < rest.to)
-            fresh->holes[fresh->holes_count++] = rest;
+            fresh->damaged_ranges[fresh->damaged_ranges_count++] = rest;
     }
     struct segment_pin pin = {.file = p->file ? p->file : p->old};
     fresh->pin = &pin;
@@ -129,10 +131,10 @@ static int describe_fresh(const struct plog_patch *p, struct segment *fresh, str
 // and recovery must accept its gaps.
 static int prepare_compacted(struct plog_patch *p, struct partition_log *log, struct errmsg *msg)
 {
-    const struct batch_hole *hole = p->hole;
+    const struct damaged_range *damage = p->damage;
     mutex_lock(p->owner.lock);
     log_offset clean = plog__load(&log->clean_offset), limit = log->loaded->gap_limit;
-    limit = limit > hole->to ? limit : hole->to;
+    limit = limit > damage->to ? limit : damage->to;
     limit = limit > clean ? limit : clean;
     mutex_unlock(p->owner.lock);
     int rc = plog__gap_limit_write(log, limit, true, msg);
@@ -142,13 +144,13 @@ static int prepare_compacted(struct plog_patch *p, struct partition_log *log, st
     log->loaded->gap_limit = limit;
     log->loaded->reach.is_partial = true;
     log->loaded->reach.clean_offset = 0;
-    plog__store(&log->clean_offset, clean < hole->from ? clean : hole->from);
+    plog__store(&log->clean_offset, clean < damage->from ? clean : damage->from);
     mutex_unlock(p->owner.lock);
     log_dir__touch(log->dir, false);
     return log_dir_checkpoint_now(log->dir, msg);
 }
 
-// An epoch file that was rebuilt while the hole existed lacks the epochs that begin in it.
+// An epoch file that was rebuilt while the range was damaged lacks the epochs that begin in it.
 static void correct_epochs(const struct plog_patch *p, struct epoch_cache *c)
 {
     bool agree = true;
@@ -182,11 +184,11 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
     fresh->max_timestamp = fresh->index->max_timestamp;
     log->size += fresh->size;
     if (p->separate) {
-        struct batch_hole front = old->holes[p->hole - p->holes];
-        plog__hole_remove(log, old, &old->holes[p->hole - p->holes]);
+        struct damaged_range front = old->damaged_ranges[p->damage - p->damaged_ranges];
+        plog__damaged_range_remove(log, old, &old->damaged_ranges[p->damage - p->damaged_ranges]);
         front.to = p->base;
         if (front.from < front.to)
-            (void)plog__hole_add(log, old, front);
+            (void)plog__damaged_range_add(log, old, front);
         plog__segment_insert(log, ++i, fresh);
     } else {
         fresh->has_aborted = old->has_aborted;
@@ -196,10 +198,10 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
         segment_free(old, log->dir->files);
         l->segments[i] = fresh;
     }
-    plog__hole_patched(log, p->hole);
+    plog__damaged_range_patched(log, p->damage);
     correct_epochs(p, &l->epochs);
     plog__hints_clear(log);
-    plog__holes_changed(log);
+    plog__damage_changed(log);
     l->generation++;
     l->names_changed++;
     log->changed = true;
@@ -207,13 +209,13 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
     return i;
 }
 
-// Marks the hole if the transaction indexes lack the patch's transactions although no replay has passed it:
-// the index was lost with its segment, or compaction has dropped the entries of aborted records that the
-// source still has. The mark is stored, so a load completes what a crash interrupts.
-static void mark_unindexed(const struct plog_patch *p, struct batch_hole *hole)
+// Marks the damaged range if the transaction indexes lack the patch's transactions although no replay has
+// passed it: the index was lost with its segment, or compaction has dropped the entries of aborted records
+// that the source still has. The mark is stored, so a load completes what a crash interrupts.
+static void mark_unindexed(const struct plog_patch *p, struct damaged_range *damage)
 {
-    if (p->has_transactions && (p->sparse || hole->pos == hole->end))
-        (void)plog__hole_passed(hole, NULL, p->sparse);
+    if (p->has_transactions && (p->sparse || damage->pos == damage->end))
+        (void)plog__damaged_range_passed(damage, NULL, p->sparse);
 }
 
 // On a full disk the old files must go, because they describe the damaged segment.
@@ -236,10 +238,10 @@ static int write_indexes(struct partition_log *log, struct segment *s, const str
 static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i, bool *postponed,
                          struct errmsg *msg)
 {
-    const struct batch_hole *hole = p->hole;
-    if (hole->skipped && p->has_producers)
+    const struct damaged_range *damage = p->damage;
+    if (damage->skipped && p->has_producers)
         return plog__rebuild_or_postpone(log, i, postponed, msg);
-    if (hole->undecided < 0 || !p->has_transactions)
+    if (damage->undecided < 0 || !p->has_transactions)
         return 0;
     int rc = plog__rebuild_aborted(log, i, msg);
     *postponed = rc == ERR_NOSPACE;
@@ -305,21 +307,22 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     if (rc)
         return plog__failed(log, ERR_IO, msg, "cannot complete a repair");
     mutex_lock(p->owner.lock);
-    if (p->hole->skipped) // the producer state on disk is outdated until then
+    if (p->damage->skipped) // the producer state on disk is outdated until then
         rc = plog_flush_all(log, NULL);
     if (rc == 0 && !postponed && log->loaded->checksums.written != CHECKSUM_UNKNOWN)
-        log->loaded->patched = (struct batch_hole){0};
+        log->loaded->patched = (struct damaged_range){0};
     mutex_unlock(p->owner.lock);
-    (void)plog__holes_store_owned(&p->owner, NULL);
+    (void)plog__damage_store_owned(&p->owner, NULL);
     return log_dir_is_offline(p->log_dir) ? err_set(msg, ERR_IO, "cannot flush %s", p->dir) : 0;
 }
 
 static int keep_and_install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
 {
     struct segment_place at = segment_place_of(p->log_dir->fs, p->log_dir->files, p->dir);
-    struct salvage_args args = {.at = &at, .pos = p->hole->pos, .size = p->hole->end, .next = p->hole->from};
+    struct salvage_args args = {
+        .at = &at, .pos = p->damage->pos, .size = p->damage->end, .next = p->damage->from};
     char kept[LAYOUT_PATH_BYTES] = "";
-    int rc = p->gives_up && p->old && hole_bytes(p) > 0 ? log_salvage_damage(&args, p->old, kept, msg) : 0;
+    int rc = p->gives_up && p->old && damaged_bytes(p) > 0 ? log_salvage_damage(&args, p->old, kept, msg) : 0;
     if (rc)
         return rc;
     rc = install(p, fresh, msg);
@@ -332,7 +335,7 @@ int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
 {
     struct segment *fresh = segment_new(p->base);
     fresh->epoch_limit = p->epoch_limit;
-    mark_unindexed(p, p->hole);
+    mark_unindexed(p, p->damage);
     int rc = p->file ? finish_file(p, msg) : close_old(p, msg);
     if (rc == 0)
         rc = describe_fresh(p, fresh, msg);
@@ -342,12 +345,12 @@ int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
     mutex_lock(p->owner.lock);
     struct segment *old = plog_patch__segment(p);
     if (rc == 0 && old)
-        mark_unindexed(p, &old->holes[p->hole - p->holes]);
+        mark_unindexed(p, &old->damaged_ranges[p->damage - p->damaged_ranges]);
     else if (rc == 0)
         rc = err_set(msg, ERR_CANCELED, "the log has changed");
     mutex_unlock(p->owner.lock);
     if (rc == 0)
-        rc = plog__holes_store_owned(&p->owner, msg);
+        rc = plog__damage_store_owned(&p->owner, msg);
     if (rc == 0 && p->sparse && p->file)
         rc = prepare_compacted(p, *p->owner.log, msg);
     if (rc == 0)

@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 
 struct plog_verify {
     struct segment_reader reader;

@@ -17,7 +17,7 @@ static int ask_guard(struct object_store *s, bool writes, const struct store_cal
     return store_is_canceled(s->inner, call) ? ERR_CANCELED : g->guard(g->data, writes, call, msg);
 }
 
-static int vouch_for(struct object_store *s, int err, const struct store_call *call, struct errmsg *msg)
+static int confirm_absence(struct object_store *s, int err, const struct store_call *call, struct errmsg *msg)
 {
     int refusal = err == ERR_NOTFOUND ? ask_guard(s, false, call, msg) : 0;
     return refusal != 0 ? refusal : err;
@@ -33,13 +33,13 @@ static int put(struct object_store *s, const char *key, const struct rope *body,
 static int get_range(struct object_store *s, const char *key, uint64_t pos, size_t len, void *buf,
                      const struct store_call *call, struct errmsg *msg)
 {
-    return vouch_for(s, s->inner->ops->get_range(s->inner, key, pos, len, buf, call, msg), call, msg);
+    return confirm_absence(s, s->inner->ops->get_range(s->inner, key, pos, len, buf, call, msg), call, msg);
 }
 
 static int get(struct object_store *s, const char *key, size_t bytes_max, struct strbuf *out,
                const struct store_call *call, struct errmsg *msg)
 {
-    return vouch_for(s, s->inner->ops->get(s->inner, key, bytes_max, out, call, msg), call, msg);
+    return confirm_absence(s, s->inner->ops->get(s->inner, key, bytes_max, out, call, msg), call, msg);
 }
 
 static int remove_object(struct object_store *s, const char *key, const struct store_call *call,

@@ -63,18 +63,18 @@ const char *remote_topic_key(const struct remote_place *at, char out[REMOTE_KEY_
     return below_topic(at, out, "topic");
 }
 
-const char *remote_presence_directory(const char *cluster, char out[REMOTE_KEY_BYTES])
+const char *store_lease_directory(const char *cluster, char out[REMOTE_KEY_BYTES])
 {
     (void)snprintf(out, REMOTE_KEY_BYTES, "%s/presence/", cluster);
     return out;
 }
 
-const char *remote_presence_key(const char *cluster, const struct remote_process *process,
-                                char out[REMOTE_KEY_BYTES])
+const char *store_lease_key(const char *cluster, const struct remote_process *process,
+                            char out[REMOTE_KEY_BYTES])
 {
     char incarnation[UUID_TEXT_BYTES];
     uuid_format(process->incarnation, incarnation);
-    size_t n = strlen(remote_presence_directory(cluster, out));
+    size_t n = strlen(store_lease_directory(cluster, out));
     (void)snprintf(out + n, REMOTE_KEY_BYTES - n, "%d-%s", process->broker, incarnation);
     return out;
 }
@@ -116,7 +116,7 @@ bool remote_shared_name_parse(const char *key, uint64_t *branch)
            remote_hex_parse(slice_str(name + strlen(SHARED_PREFIX)), branch);
 }
 
-bool remote_presence_name_parse(const char *key, struct remote_process *process)
+bool store_lease_name_parse(const char *key, struct remote_process *process)
 {
     const char *name = last_name(key), *hyphen = strchr(name, '-');
     int64_t id;

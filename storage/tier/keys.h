@@ -5,7 +5,7 @@
 //   CLUSTER/TOPIC-ID/PARTITION/head/SEQUENCE-NONCE-BRANCH     head copy, after each commit
 //   CLUSTER/TOPIC-ID/PARTITION/head/shared-BRANCH             two histories use the branch: delete nothing
 //   CLUSTER/TOPIC-ID/PARTITION/BRANCH/SEQUENCE-NONCE.KIND     segment, page or manifest
-//   CLUSTER/presence/BROKER-INCARNATION                       a broker's process that may be running
+//   CLUSTER/presence/BROKER-INCARNATION                       the lease of a broker's process that may run
 //   CLUSTER/store/ID                                          an identity of the store
 //
 // SEQUENCE has 20 decimal digits; NONCE, BRANCH and ID have 16 hex digits.
@@ -35,9 +35,9 @@ const char *remote_head_copy_directory(const struct remote_place *at, partition_
                                        char out[REMOTE_KEY_BYTES]);
 const char *remote_topic_key(const struct remote_place *at, char out[REMOTE_KEY_BYTES]);
 // `cluster` is from remote_cluster_name.
-const char *remote_presence_directory(const char *cluster, char out[REMOTE_KEY_BYTES]);
-const char *remote_presence_key(const char *cluster, const struct remote_process *process,
-                                char out[REMOTE_KEY_BYTES]);
+const char *store_lease_directory(const char *cluster, char out[REMOTE_KEY_BYTES]);
+const char *store_lease_key(const char *cluster, const struct remote_process *process,
+                            char out[REMOTE_KEY_BYTES]);
 const char *remote_identity_directory(const char *cluster, char out[REMOTE_KEY_BYTES]);
 const char *remote_identity_key(const char *cluster, uint64_t id, char out[REMOTE_KEY_BYTES]);
 
@@ -45,7 +45,7 @@ const char *remote_identity_key(const char *cluster, uint64_t id, char out[REMOT
 bool remote_object_name_parse(const char *key, struct remote_id *id, enum remote_kind *kind);
 bool remote_head_copy_name_parse(const char *key, struct remote_id *id, uint64_t *branch);
 bool remote_shared_name_parse(const char *key, uint64_t *branch);
-bool remote_presence_name_parse(const char *key, struct remote_process *process);
+bool store_lease_name_parse(const char *key, struct remote_process *process);
 bool remote_identity_name_parse(const char *key, uint64_t *id);
 
 #endif

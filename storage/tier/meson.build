@@ -10,7 +10,7 @@ storage_sources += files(
   'keys.c',
   'manifest.c',
   'head_copy.c',
-  'presence.c',
+  'store_lease.c',
   'segment_upload.c',
   'span.c',
   'store.c',

@@ -104,7 +104,7 @@ static int add_size(void *data, const char *name, bool is_dir)
     return 0;
 }
 
-// A seed shares its files with the kept segments beside it.
+// A rebuilt log shares its files with the kept segments beside it.
 static int measure(struct log_dir *d, struct kept_log *log)
 {
     struct measure m = {.fs = d->fs};

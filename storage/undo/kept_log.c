@@ -206,7 +206,7 @@ int kept_log_retire(struct partition_log *log, const struct kept_log_name *name,
         struct note note = note_of(name->event, &offsets);
         close_files(log, process, &note);
         plog__dir(log, folder);
-        (void)write_note(d->fs, folder, NOTE_NAME, &note, NULL); // without it the log is in doubt
+        (void)write_note(d->fs, folder, NOTE_NAME, &note, NULL); // without it the log has a possible loss
     }
     int rc = plog_delete_unsynced(log, id, msg);
     kept_log_path(d, name, folder);
@@ -263,7 +263,7 @@ int kept_log__sync(struct log_dir *d, const struct kept_log *log, uint64_t proce
     return rc;
 }
 
-// A crash in between leaves the note of another event, and so a log in doubt.
+// A crash in between leaves the note of another event, and so a log with a possible loss.
 int kept_log_pass_on(struct log_dir *d, const struct kept_log_name *from, const struct kept_log_name *to)
 {
     char old[LAYOUT_PATH_BYTES], fresh[LAYOUT_PATH_BYTES];

@@ -150,15 +150,16 @@ int segment_files_kept(struct log_dir *d, const struct kept_log_name *name, stru
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
-void segment_files_doomed(const struct plog_doomed *doomed, struct segment_files *list)
+void segment_files_pending(const struct plog_pending_deletion *pending, struct segment_files *list)
 {
     char path[LAYOUT_PATH_BYTES];
-    for (unsigned i = 0; i < doomed->count; i++)
-        if (layout_path(path, doomed->dir_path, doomed->bases[i], LAYOUT_LOG, LAYOUT_DELETE))
-            add(list, (struct segment_file){.path = mem_strdup(path),
-                                            .base = doomed->bases[i],
-                                            .end = i + 1 < doomed->count ? doomed->bases[i + 1] : doomed->end,
-                                            .is_sparse = doomed->is_sparse});
+    for (unsigned i = 0; i < pending->count; i++)
+        if (layout_path(path, pending->dir_path, pending->bases[i], LAYOUT_LOG, LAYOUT_DELETE))
+            add(list,
+                (struct segment_file){.path = mem_strdup(path),
+                                      .base = pending->bases[i],
+                                      .end = i + 1 < pending->count ? pending->bases[i + 1] : pending->end,
+                                      .is_sparse = pending->is_sparse});
 }
 
 // Compaction only joins segments, so an earlier version ends no later.
@@ -345,7 +346,7 @@ static int copy_batches(struct copying *c, struct segment_reader *r, const struc
     int rc = 0;
     while (rc == 0 && c->part.end < s->end && (to_the_end || c->part.end < to)) {
         int found = segment_reader_next(r, &b);
-        if (found == ERR_CORRUPT && r->hole.to >= 0 && r->hole.to <= c->part.end)
+        if (found == ERR_CORRUPT && r->damage.to >= 0 && r->damage.to <= c->part.end)
             continue;
         bool is_beyond = found == 0 && batch_base_offset(b.data) >= s->end;
         if (s->is_sparse && (found == ERR_NOTFOUND || is_beyond))

@@ -34,7 +34,7 @@ void segment_files_fini(struct segment_files *list);
 int segment_files_of_log(struct vfs *fs, const char *folder, log_offset committed, bool is_sparse,
                          struct segment_files *list);
 int segment_files_kept(struct log_dir *d, const struct kept_log_name *name, struct segment_files *list);
-void segment_files_doomed(const struct plog_doomed *doomed, struct segment_files *list);
+void segment_files_pending(const struct plog_pending_deletion *pending, struct segment_files *list);
 
 // The one to read `offset` from; NULL none. Of a compacted segment, that is the earliest version.
 const struct segment_file *segment_files_find(const struct segment_files *list, log_offset offset);
@@ -43,7 +43,8 @@ log_offset segment_files_first_lack(const struct segment_files *list, const stru
 // Takes a reference to `file`.
 int segment_file_read(const struct segment_file *s, struct vfs_file *file, struct segment_reader *r);
 
-// Whether a transaction that began below `offset` is open at the base of a live or doomed segment.
+// Whether a transaction that began below `offset` is open at the base of a segment that is live or pending
+// deletion.
 bool segment_file_continues_transaction(struct vfs *fs, const struct segment_file *s, log_offset offset);
 
 // Both make the kept log if it is missing, and do nothing if it has these records. The first renames the

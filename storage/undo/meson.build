@@ -3,6 +3,6 @@ storage_sources += files(
   'kept_list.c',
   'kept_log.c',
   'kept_room.c',
-  'kept_seed.c',
+  'rebuilt_log.c',
   'kept_segments.c',
 )

@@ -8,7 +8,7 @@
 #include "storage/tier/envelope.h"
 #include "storage/tier/footer.h"
 #include "storage/tier/head_copy.h"
-#include "storage/tier/presence.h"
+#include "storage/tier/store_lease.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct remote_id id = {1, 1};
@@ -66,15 +66,15 @@ static void head_copy_and_topic(struct slice fields, struct strbuf *bytes)
     arena_fini(&arena);
 }
 
-static void presence(struct slice fields, struct strbuf *bytes)
+static void lease(struct slice fields, struct strbuf *bytes)
 {
-    struct remote_presence p;
-    if (remote_presence_decode(seal(bytes, "KRPR", fields), &p, NULL) != 0)
+    struct store_lease p;
+    if (store_lease_decode(seal(bytes, "KRPR", fields), &p, NULL) != 0)
         return;
-    remote_presence_encode(&p, bytes);
-    remote_presence_fini(&p);
-    MUST(remote_presence_decode(strbuf_slice(bytes), &p, NULL) == 0);
-    remote_presence_fini(&p);
+    store_lease_encode(&p, bytes);
+    store_lease_fini(&p);
+    MUST(store_lease_decode(strbuf_slice(bytes), &p, NULL) == 0);
+    store_lease_fini(&p);
 }
 
 static void text(struct slice in)
@@ -88,7 +88,7 @@ static void text(struct slice in)
     if (remote_head_parse(in, &head))
         MUST(remote_head_parse(remote_head_format(&head, line), &head));
     MUST(remote_object_name_parse(key, &found, &kind) + remote_head_copy_name_parse(key, &found, &branch) +
-             remote_shared_name_parse(key, &branch) + remote_presence_name_parse(key, &process) <=
+             remote_shared_name_parse(key, &branch) + store_lease_name_parse(key, &process) <=
          1);
     mem_free(key);
 }
@@ -109,7 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 2:
         head_copy_and_topic(in, &bytes);
-        presence(in, &bytes);
+        lease(in, &bytes);
         break;
     default:
         text(in);

@@ -117,7 +117,7 @@ def fencings(controllers: list[kraft.Node]) -> dict[int, str]:
 
 
 class Scripted:
-    """Brokers that register, send heartbeats and answer roll calls, all from one thread. They fetch and store nothing."""
+    """Brokers that register, send heartbeats and answer liveness checks, all from one thread. They fetch and store nothing."""
 
     def __init__(self, cluster: kraft.Cluster, controllers: list[kraft.Node], count: int) -> None:
         self.cluster_id, self.controllers = cluster.cluster_id, controllers

@@ -71,7 +71,7 @@ MIRROR_OWNERS = 'tests/unit/core/server/test_server mirror_owners'
 SWITCHES = 'tests/unit/core/controller/test_controller mirror_switches'
 TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 COMPACTED_REPLICAS = 'tests/unit/core/server/test_server follower_compaction'
-HOLES = 'tests/unit/storage/test_storage patch'
+PATCHES = 'tests/unit/storage/test_storage patch'
 
 STATE = 'core/replica/partition_state.c'
 JOURNAL = 'storage/journal/log_journal.c'
@@ -180,10 +180,10 @@ BUGS = [
     Bug('hand-over-answers-early', 'core/server/partition/partition_isr.c', 'if (hand_over_holds_acks(s, now)) {', 'if (false) {', PLANNED),
     Bug('joins-without-the-backlog', STATE, '!o->lacks_backlog &&', '', REPLICA_STATE),
     Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'times.period_ms == 0 ||', 'true ||', HALF_WORKING),
-    Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', SILENT_BROKERS),
+    Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/liveness_check.c', 'a && a->heard', 'a', SILENT_BROKERS),
     Bug('short-pause-moves-leaders', 'core/controller/silent_brokers.c', 'session_of(c, b)->may_be_paused', 'false',
         'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 91 --seeds 3'),
-    Bug('death-gets-the-grace-of-a-pause', 'core/controller/roll_call.c', '!a->hung_up &&', '', SILENT_BROKERS),
+    Bug('death-gets-the-grace-of-a-pause', 'core/controller/liveness_check.c', '!a->hung_up &&', '', SILENT_BROKERS),
     Bug('probes-flood-a-narrow-link', 'raft/raft_io.c', 'p->sent_term != a->term ||', 'true ||',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/voter-behind-a-narrow-link.plan'),
     Bug('slow-disk-uses-up-the-head-start', 'raft/take_over.c', 'if (q->raft.last_stored < raft_last_index(&q->raft))', 'if (false)',
@@ -191,13 +191,13 @@ BUGS = [
     Bug('transfer-waits-for-a-late-answer', 'raft/raft_io.c', '++q->transfer_ticks >= RAFT_TRANSFER_REMIND_TICKS', 'false',
         'tests/unit/raft/test_raft leader_watch'),
     Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),
-    Bug('full-leader-stays', 'core/controller/leader_fitness.c', '|| is_on_full_disk(session, self, p)', '', HALF_WORKING),
+    Bug('full-leader-stays', 'core/controller/election_penalty.c', '|| is_on_full_disk(session, self, p)', '', HALF_WORKING),
     Bug('shortest-log-leads', 'core/controller/best_log_rank.c', 'sign(a->end, b->end)', 'sign(b->end, a->end)', BEST_LOG),
     Bug('late-loss-report-applied', 'core/controller/controller_logs.c', 'loss->partition_epoch != p->partition_epoch', 'false', BEST_LOG),
     Bug('every-election-unclean', 'core/controller/election.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
     Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'int err = plog_append_copied(',
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
-    Bug('kept-segment-not-synced', 'storage/aside/log_keep.c', 'plog__sync(k->unsynced[i])', '0', 'tests/unit/storage/test_storage aside'),
+    Bug('cutoff-segment-not-synced', 'storage/aside/log_cutoff.c', 'plog__sync(c->unsynced[i])', '0', 'tests/unit/storage/test_storage aside'),
     Bug('recovery-cutoff-evicted', 'storage/aside/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage aside'),
     Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_session.c', '= e->saved_start;', '= e->at.log_start;',
         'tests/unit/core/server/test_server follower_start'),
@@ -240,8 +240,8 @@ BUGS = [
     Bug('patch-never-completes', 'storage/repair/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
     Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),
-    Bug('patch-not-synced', 'storage/repair/log_rewrite.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', HOLES),
-    Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
+    Bug('patch-not-synced', 'storage/repair/log_rewrite.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', PATCHES),
+    Bug('lost-marker-decides-nothing', 'storage/log/log_damaged_ranges.c', 'range->undecided >= 0 && range->undecided < to', 'false', PATCHES),
 
     # Tiered logs
     Bug('local-retention-trusts-the-store', 'core/server/upkeep/tier/local_retention.c', 'segment->base < r->below ?', 'false ?',
@@ -271,7 +271,7 @@ BUGS = [
         '.aborted = is_aborted(read, header) && false', SHARE),
     Bug('held-records-acquired-again', 'core/share/window_acquire.c', 'if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE))',
         'if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE) && !run_rests_in(&w->runs[i], SHARE_ACQUIRED))', SHARE),
-    Bug('acceptances-past-a-hole-not-stored', 'core/share/window_store.c', 'if (r->sent || w->restate)',
+    Bug('acceptances-past-a-gap-not-stored', 'core/share/window_store.c', 'if (r->sent || w->restate)',
         'if ((r->sent || w->restate) && state_once_stored(r) != SHARE_ACKNOWLEDGED)', SHARE),
 
     # Recovery of the quorum
@@ -295,7 +295,7 @@ BUGS = [
     Bug('outcomes-not-stored', 'core/txn/outcomes.c', 'if (tags)', 'if (false)', TXN_COORDINATOR),
     Bug('healthy-transaction-is-aborted', 'core/txn/resolve.c', '? VERDICT_ONGOING :', '? VERDICT_ABORT :', TRANSACTIONS),
     Bug('lost-marker-stays-lost', 'core/server/partition/partition_unresolved.c', 'p->env->ops->resolve_txns != NULL', 'false', LOST_MARKER),
-    Bug('every-family-pays', 'core/shard/families.c', '> (double)largest * kept', '> (double)largest * kept * 0', SIM),
+    Bug('every-pattern-pays', 'core/shard/name_patterns.c', '> (double)largest * kept', '> (double)largest * kept * 0', SIM),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 
     # Health
@@ -318,7 +318,7 @@ BUGS = [
         SLOW.format(44)),
     Bug('timed-out-fetch-grows', 'core/server/replication/fetcher.c', 'err == ERR_TIMEOUT && was_ready', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/fetch-too-large-for-its-link.plan'),
-    Bug('ended-demotion-awaits-the-backlog', 'core/replica/partition_state.c', 's->others[i].kept_pace &= s->others[i].log_end >= mark;', '',
+    Bug('ended-demotion-awaits-the-backlog', 'core/replica/partition_state.c', 's->others[i].kept_up &= s->others[i].log_end >= mark;', '',
         'tests/unit/core/replica/test_replica isr_removal'),
     Bug('leader-serves-a-move-first', 'core/server/partition/partition_read.c', 'if (wants_more &&', 'if (wants_more && false &&',
         'tests/unit/core/server/test_server catch_up'),
@@ -366,7 +366,7 @@ BUGS = [
     Bug('switch-goes-on-after-its-deadline', 'core/controller/mirror/controller_mirror_switches.c', 'to < SWITCH_DONE &&', 'false &&', SWITCHES),
     Bug('split-sites-meet-at-the-later-fork', 'core/metadata/mirror/mirror_history.c', 'if (is_own_later)', 'if (false)',
         'tests/unit/core/replica/test_replica mirror_history'),
-    Bug('tail-begins-where-the-log-is-cut', 'storage/aside/log_keep.c', '|| s->base < k->copied_below', '', 'tests/unit/storage/test_storage aside'),
+    Bug('tail-begins-where-the-log-is-cut', 'storage/aside/log_cutoff.c', '|| s->base < c->copied_below', '', 'tests/unit/storage/test_storage aside'),
     Bug('broker-obeys-its-own-file', 'core/config/resolve.c', 'chain->stored.get ? topic_default_named(name) : NULL', 'NULL',
         'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault crash,reassign --seeds 20'),
     Bug('held-partition-gets-a-batch', 'core/server/replication/fetcher_session.c', 'e->held ? FETCH_BYTES_HELD : ', '',

@@ -18,7 +18,7 @@
 #include "core/protocol/gen/find_coordinator_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
-#include "tools/client/errands.h"
+#include "tools/client/calls.h"
 
 #define FIND_COORDINATOR_VERSION 4 // several keys
 #define LOOKUP_NAMES_MAX 2000      // in one request
@@ -230,7 +230,7 @@ static void look_up(struct asking *s)
 // ---- a round
 
 // Returns how many items it has dealt with.
-static size_t add_request(struct asking *s, size_t at, struct kclient_errands *errands)
+static size_t add_request(struct asking *s, size_t at, struct kclient_calls *calls)
 {
     struct kclient_item *first = s->open[at];
     if (first->node == -1)
@@ -249,31 +249,31 @@ static size_t add_request(struct asking *s, size_t at, struct kclient_errands *e
         s->open[at]->attempts++;
         extend_part(&part);
     }
-    struct kclient_errand *e =
-        kclient_errands_add(errands, first->node, s->question->api_key, s->question->build(&part));
-    e->version = s->question->version;
-    e->extra_wait_ms = s->question->extra_wait_ms;
-    e->data = arena_dup(&s->arena, &part, sizeof part);
+    struct kclient_node_call *call =
+        kclient_calls_add(calls, first->node, s->question->api_key, s->question->build(&part));
+    call->version = s->question->version;
+    call->extra_wait_ms = s->question->extra_wait_ms;
+    call->data = arena_dup(&s->arena, &part, sizeof part);
     return (size_t)part.count;
 }
 
-static void take_outcome(struct asking *s, const struct kclient_errand *e)
+static void take_outcome(struct asking *s, const struct kclient_node_call *call)
 {
-    const struct kclient_part *part = e->data;
-    if (e->err == ERR_UNSUPPORTED && s->question->older) {
+    const struct kclient_part *part = call->data;
+    if (call->err == ERR_UNSUPPORTED && s->question->older) {
         s->next_question = s->question->older;
         return;
     }
-    if (e->response)
-        s->question->take(part, e->response);
-    if (e->err != 0)
-        (void)err_set(&s->lost, e->err, "%s", e->failure);
-    if (e->err == ERR_TIMEOUT && s->patience != KCLIENT_INSIST)
-        (void)hmap_put_u64(&s->silent, (uint64_t)e->node, s);
+    if (call->response)
+        s->question->take(part, call->response);
+    if (call->err != 0)
+        (void)err_set(&s->lost, call->err, "%s", call->failure);
+    if (call->err == ERR_TIMEOUT && s->patience != KCLIENT_INSIST)
+        (void)hmap_put_u64(&s->silent, (uint64_t)call->node, s);
     bool may_split = s->question->route != KCLIENT_TO_LEADER && part->count > 1;
     for (int32_t i = 0; i < part->count; i++) {
-        if (e->err != 0)
-            fail_item(part->items[i], e->err);
+        if (call->err != 0)
+            fail_item(part->items[i], call->err);
         else if (!may_split || part->items[i]->error != KE_INVALID_REQUEST)
             judge_answer(s, part->items[i]);
         else if (s->items_max > part->count / 2)
@@ -283,13 +283,13 @@ static void take_outcome(struct asking *s, const struct kclient_errand *e)
 
 static void run_round(struct asking *s)
 {
-    struct kclient_errands errands = {.arena = &s->arena};
+    struct kclient_calls calls = {.arena = &s->arena};
     look_up(s);
     sort_items(s);
     for (size_t at = 0; at < s->count;)
-        at += add_request(s, at, &errands);
-    for (const struct kclient_errand *e = kclient_errands_run(s->client, &errands); e; e = e->next)
-        take_outcome(s, e);
+        at += add_request(s, at, &calls);
+    for (const struct kclient_node_call *call = kclient_calls_run(s->client, &calls); call; call = call->next)
+        take_outcome(s, call);
     size_t left = 0;
     for (size_t i = 0; i < s->count; i++)
         if (s->open[i]->state != KCLIENT_SETTLED)

@@ -142,7 +142,7 @@ struct kclient {
     // If not 0, kclient_node gives up on a broker that does not answer a new connection within this time, and
     // does not try it again before the next refresh. For requests whose answer is optional.
     int dial_ms;
-    int64_t deadline_ms; // if not 0, no errand begins after this time
+    int64_t deadline_ms; // if not 0, no call begins after this time
     int64_t gave_up_ms;  // when kclient_ask last ran out of patience; 0: never
 };
 

@@ -23,7 +23,7 @@ DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 def core(*names):
     return ['core/' + n for n in names]
 
-# One layer: a log commits to the journal of its directory and sets records aside there, and each of those reads or fills logs.
+# One layer: a log syncs through the journal of its directory and sets records aside there, and each of those reads or fills logs.
 LOG_LAYER = ['storage/log', 'storage/dir', 'storage/aside', 'storage/undo', 'storage/journal']
 STORAGE = ['storage', 'storage/format', *LOG_LAYER, 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/tier']
 
@@ -113,7 +113,7 @@ RAW_READS = {
     r'->pread\s*\(|\brope\.read\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/dir/log_foreign.c', 'storage/log/log_read.c',
         'storage/aside/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
-        'storage/log/log_presence.c',  # the same
+        'storage/log/log_deleted_files.c',  # the same
         'storage/aside/log_aside_fetch.c',  # hands out what is a log no more; kraft-admin checks each batch
         'storage/undo/kept_list.c', 'storage/undo/kept_segments.c',  # one time, for the age of what is a log no more
         'storage/tier/segment_upload.c',  # compares what it reads with the checksums of a verified pass

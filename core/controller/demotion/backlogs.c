@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Turns the backlog rows of the pace reports into bytes and times for each follower.
+// Turns the backlog rows of the latency reports into bytes and times for each follower.
 #include "core/controller/demotion/backlogs.h"
 
 #include <stdlib.h>
@@ -26,21 +26,21 @@ struct sum {
 };
 
 struct sums {
-    const struct paced_broker *brokers;
+    const struct measured_broker *brokers;
     struct sum *items; // for each of them
     int32_t count;
 };
 
 static int by_id(const void *key, const void *item)
 {
-    broker_id a = *(const broker_id *)key, b = ((const struct paced_broker *)item)->broker->id;
+    broker_id a = *(const broker_id *)key, b = ((const struct measured_broker *)item)->broker->id;
     return (a > b) - (a < b);
 }
 
 // NULL for a broker that is down.
 static struct sum *sum_of(struct sums sums, broker_id id)
 {
-    const struct paced_broker *b = bsearch(&id, sums.brokers, (size_t)sums.count, sizeof *b, by_id);
+    const struct measured_broker *b = bsearch(&id, sums.brokers, (size_t)sums.count, sizeof *b, by_id);
     return b ? &sums.items[b - sums.brokers] : NULL;
 }
 
@@ -107,9 +107,10 @@ static bool leads_any(const struct controller *c, broker_id id)
 
 static bool is_mute_leader(const struct controller *c, const struct image_broker *b)
 {
-    const struct pace *pace = pace_seen(c->sessions, b);
-    return leads_any(c, b->id) && (!pace_is_fresh(pace, c->now) || pace->report.lag_limit_ms == 0 ||
-                                   pace->report.backlogs_count == PACE_REPLICAS_MAX); // it has dropped rows
+    const struct broker_latency *latency = latency_seen(c->sessions, b);
+    return leads_any(c, b->id) &&
+           (!latency_is_fresh(latency, c->now) || latency->report.lag_limit_ms == 0 ||
+            latency->report.backlogs_count == LATENCY_REPLICAS_MAX); // it has dropped rows
 }
 
 // A follower that is cut off from an idle leader lacks nothing, but could not rejoin its ISRs either. Either
@@ -125,15 +126,16 @@ static void note_cuts(struct controller *c, const struct image_broker *b, struct
     }
 }
 
-void backlogs_add_up(struct controller *c, const struct paced_broker *brokers, int32_t count)
+void backlogs_add_up(struct controller *c, const struct measured_broker *brokers, int32_t count)
 {
     struct sums sums = {brokers, arena_zalloc(c->arena, ((size_t)count + 1) * sizeof *sums.items), count};
     for (int32_t i = 0; i < count; i++) {
-        const struct pace *pace = brokers[i].pace;
-        for (const row *r = pace->backlog_rows; r < pace->backlog_rows + pace->report.backlogs_count; r++) {
+        const struct broker_latency *latency = brokers[i].latency;
+        for (const row *r = latency->backlog_rows; r < latency->backlog_rows + latency->report.backlogs_count;
+             r++) {
             struct sum *follower = sum_of(sums, r->broker_id);
             if (follower)
-                add_row(follower, r, pace->report.lag_limit_ms);
+                add_row(follower, r, latency->report.lag_limit_ms);
         }
         note_cuts(c, brokers[i].broker, &sums.items[i], sums);
     }
@@ -141,7 +143,7 @@ void backlogs_add_up(struct controller *c, const struct paced_broker *brokers, i
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
         untold += is_mute_leader(c, b);
     for (int32_t i = 0; i < count; i++) {
-        struct broker_backlog *b = &brokers[i].pace->backlog;
+        struct broker_backlog *b = &brokers[i].latency->backlog;
         conclude(b, &sums.items[i], count);
         b->is_whole = !sums.items[i].all.is_partial && untold == is_mute_leader(c, brokers[i].broker);
         bool lacks_little = b->is_whole && b->catch_up_ms < CAUGHT_UP_MS;

@@ -7,8 +7,8 @@
 #include "core/controller/controller.h"
 #include "core/controller/demotion/outliers.h"
 
-// Once a second. Sets the `backlog` of each broker's pace. The brokers are sorted by id.
-void backlogs_add_up(struct controller *c, const struct paced_broker *brokers, int32_t count);
+// Once a second. Sets the `backlog` of each broker's broker_latency. The brokers are sorted by id.
+void backlogs_add_up(struct controller *c, const struct measured_broker *brokers, int32_t count);
 // Whether writes would stop for longer than Kafka's rules let a follower lag.
 bool backlog_is_critical(const struct broker_backlog *b);
 // Whether the broker needs longer than that for all that it lacks, or copies nothing.

@@ -5,7 +5,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/demotion/backlogs.h"
 #include "core/controller/demotion/outliers.h"
-#include "core/controller/leader_fitness.h"
+#include "core/controller/election_penalty.h"
 #include "core/metadata/release.h"
 
 #define REPORT_LIFE_US 4500000
@@ -42,29 +42,30 @@
 #define LATE_MS 500
 #define STUCK_MS 2000
 
-static struct pace *pace_of(struct controller *c, const struct image_broker *b)
+static struct broker_latency *latency_of(struct controller *c, const struct image_broker *b)
 {
-    return &controller_session_of(c->sessions, b->id, b->epoch)->pace;
+    return &controller_session_of(c->sessions, b->id, b->epoch)->latency;
 }
 
-const struct pace *pace_seen(const struct controller_sessions *sessions, const struct image_broker *b)
+const struct broker_latency *latency_seen(const struct controller_sessions *sessions,
+                                          const struct image_broker *b)
 {
-    static const struct pace none;
+    static const struct broker_latency none;
     const struct controller_session *session = hmap_get_u64(&sessions->by_id, (uint32_t)b->id);
-    return session && session->epoch == b->epoch ? &session->pace : &none;
+    return session && session->epoch == b->epoch ? &session->latency : &none;
 }
 
-bool pace_is_fresh(const struct pace *pace, mono_us now)
+bool latency_is_fresh(const struct broker_latency *latency, mono_us now)
 {
-    return pace->reported != 0 && now < pace->reported + REPORT_LIFE_US;
+    return latency->reported != 0 && now < latency->reported + REPORT_LIFE_US;
 }
 
-bool pace_track_is_slow(const struct pace_track *t)
+bool latency_track_is_slow(const struct latency_track *t)
 {
     return t->score >= RELAPSE_SCORE && t->calm_s < CALM_S;
 }
 
-int32_t pace_track_percent(const struct pace_track *t)
+int32_t latency_track_percent(const struct latency_track *t)
 {
     int32_t sum = 0;
     for (int i = 0; i < SHARE_SECONDS; i++)
@@ -73,25 +74,25 @@ int32_t pace_track_percent(const struct pace_track *t)
 }
 
 // ---- what brokers say ----
-static bool has_lapsed(const struct pace *pace, mono_us now)
+static bool has_lapsed(const struct broker_latency *latency, mono_us now)
 {
-    return pace->lapsed != 0 && now < pace->lapsed + LAPSE_LIFE_US;
+    return latency->lapsed != 0 && now < latency->lapsed + LAPSE_LIFE_US;
 }
 
 // A hang often ends in a fencing, and is one lapse all the same.
-static void note_lapse(struct pace *pace, int32_t weight, mono_us now)
+static void note_lapse(struct broker_latency *latency, int32_t weight, mono_us now)
 {
-    if (pace->lapsed != 0 && now < pace->lapsed + LAPSE_SETTLE_US + 1000000)
+    if (latency->lapsed != 0 && now < latency->lapsed + LAPSE_SETTLE_US + 1000000)
         return;
-    pace->lapses = (has_lapsed(pace, now) ? pace->lapses : 0) + weight;
-    pace->lapsed = now;
+    latency->lapses = (has_lapsed(latency, now) ? latency->lapses : 0) + weight;
+    latency->lapsed = now;
 }
 
 static bool is_valid(const struct kp_pace_report *report)
 {
-    bool valid = report->replicas_count >= 0 && report->replicas_count <= PACE_REPLICAS_MAX &&
+    bool valid = report->replicas_count >= 0 && report->replicas_count <= LATENCY_REPLICAS_MAX &&
                  report->disk_ms >= 0 && report->processor_ms >= 0 && report->stopped_percent <= 100 &&
-                 report->backlogs_count >= 0 && report->backlogs_count <= PACE_REPLICAS_MAX;
+                 report->backlogs_count >= 0 && report->backlogs_count <= LATENCY_REPLICAS_MAX;
     for (int32_t i = 0; valid && i < report->replicas_count; i++) {
         const struct kp_pace_report_replica *r = &report->replicas[i];
         const int32_t values[] = {r->partitions, r->slow,         r->quick,
@@ -113,29 +114,29 @@ static bool is_valid(const struct kp_pace_report *report)
 enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controller_session *session,
                                           const struct kp_unknown_tags *tags)
 {
-    struct pace *pace = &session->pace;
+    struct broker_latency *latency = &session->latency;
     struct kp_pace_report report;
     if (!kp_tag_get_pace(tags, &report, c->arena) || !is_valid(&report))
         return KP_DEMOTION_OFF;
     // A disk that blocks the heartbeats is reported only afterwards.
-    if (pace->reported != 0 && report.stalls > pace->report.stalls) {
-        note_lapse(pace, STALL_WEIGHT, c->now);
-        pace->stalled = c->now;
+    if (latency->reported != 0 && report.stalls > latency->report.stalls) {
+        note_lapse(latency, STALL_WEIGHT, c->now);
+        latency->stalled = c->now;
     }
-    if (report.hang > pace->report.hang)
-        c->sessions->pace.due = 0;
-    if (report.hot_partition != pace->report.hot_partition)
-        pace->well_s = 0;
+    if (report.hang > latency->report.hang)
+        c->sessions->latency.due = 0;
+    if (report.hot_partition != latency->report.hot_partition)
+        latency->well_s = 0;
     for (int32_t i = 0; i < report.replicas_count; i++)
-        pace->rows[i] = report.replicas[i];
+        latency->rows[i] = report.replicas[i];
     for (int32_t i = 0; i < report.backlogs_count; i++)
-        pace->backlog_rows[i] = report.backlogs[i];
-    pace->report = report;
-    pace->report.replicas = NULL;
-    pace->report.backlogs = NULL;
-    pace->reported = c->now;
+        latency->backlog_rows[i] = report.backlogs[i];
+    latency->report = report;
+    latency->report.replicas = NULL;
+    latency->report.backlogs = NULL;
+    latency->reported = c->now;
     // Unless a demotion can take it out of the ISRs, a broker that hangs must ask to be fenced.
-    if (c->sessions->pace.mode != DEMOTION_MODE_DEMOTE || image_broker_count(c->image) < 2)
+    if (c->sessions->latency.mode != DEMOTION_MODE_DEMOTE || image_broker_count(c->image) < 2)
         return KP_DEMOTION_OFF;
     return broker_is_demoted(c->image, session->id) ? KP_DEMOTION_YES : KP_DEMOTION_NO;
 }
@@ -143,17 +144,17 @@ enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controlle
 void demotions_note_unfencing(struct controller *c, const struct image_broker *b)
 {
     if (b->fence_reason == FENCE_SILENT || b->fence_reason == FENCE_SESSION_EXPIRED)
-        note_lapse(pace_of(c, b), SILENCE_WEIGHT, c->now);
+        note_lapse(latency_of(c, b), SILENCE_WEIGHT, c->now);
 }
 
 // ---- one second ----
-static void note_share(struct pace_track *t, int32_t percent)
+static void note_share(struct latency_track *t, int32_t percent)
 {
     memmove(t->held + 1, t->held, sizeof t->held - sizeof *t->held);
     t->held[0] = (uint8_t)percent;
 }
 
-static void count_calm_second(struct pace_track *t, enum pace_sign sign)
+static void count_calm_second(struct latency_track *t, enum latency_sign sign)
 {
     t->calm_s += t->calm_s < INT32_MAX;
     if (sign == SIGN_NONE && t->calm_s % IDLE_SECONDS != 0)
@@ -165,7 +166,7 @@ static void count_calm_second(struct pace_track *t, enum pace_sign sign)
 }
 
 // The resource that most slow seconds point to is named, since a background sync can take long on any disk.
-static void count_second(struct pace_track *t, const struct pace_finding *found, mono_us now)
+static void count_second(struct latency_track *t, const struct latency_finding *found, mono_us now)
 {
     t->light_s += t->light_s < INT32_MAX;
     if (found->sign != SIGN_SLOW) {
@@ -173,7 +174,7 @@ static void count_second(struct pace_track *t, const struct pace_finding *found,
         return;
     }
     note_share(t, found->held_percent);
-    if (pace_track_percent(t) >= CONSIDERABLE_PERCENT)
+    if (latency_track_percent(t) >= CONSIDERABLE_PERCENT)
         t->light_s = 0;
     t->began = t->score > 0 ? t->began : now;
     t->calm_s = 0;
@@ -195,28 +196,28 @@ static bool covers(const struct demotion *d, struct uuid dir)
 
 // These count at once. Commits wait for a hung disk all the time, but a silent follower soon leaves the ISRs
 // by itself, so silences call for the first step only.
-static void count_outages(struct controller *c, const struct paced_broker *b, const struct demotion *mark)
+static void count_outages(struct controller *c, const struct measured_broker *b, const struct demotion *mark)
 {
-    struct pace *pace = b->pace;
+    struct broker_latency *latency = b->latency;
     struct slowness cause = {.resource = SLOW_MACHINE, .usual_ms = -1};
-    bool settled = c->now >= pace->lapsed + LAPSE_SETTLE_US;
-    if (pace->report.hang != PACE_HANG_NONE) {
-        cause.resource = pace->report.disk_ms >= SLOW_FLOOR_MS ? SLOW_DISK : SLOW_MACHINE;
-        cause.took_ms = pace->report.disk_ms;
-        if (pace->report.hang == PACE_HANG_DIR)
-            cause.dir = pace->report.slow_dir;
-    } else if (b->own_part == PACE_DEMOTED ? pace->lapsed == 0 || settled
-                                           : pace->lapses < LAPSES_MAX || !settled) {
+    bool settled = c->now >= latency->lapsed + LAPSE_SETTLE_US;
+    if (latency->report.hang != LATENCY_HANG_NONE) {
+        cause.resource = latency->report.disk_ms >= SLOW_FLOOR_MS ? SLOW_DISK : SLOW_MACHINE;
+        cause.took_ms = latency->report.disk_ms;
+        if (latency->report.hang == LATENCY_HANG_DIR)
+            cause.dir = latency->report.slow_dir;
+    } else if (b->own_part == LATENCY_DEMOTED ? latency->lapsed == 0 || settled
+                                              : latency->lapses < LAPSES_MAX || !settled) {
         return;
     }
-    pace->lapses = pace->lapses < LAPSES_MAX ? pace->lapses : LAPSES_MAX - 1;
-    struct pace_track *t = &pace->tracks[covers(mark, cause.dir) ? PACE_DEMOTED : PACE_SERVING];
+    latency->lapses = latency->lapses < LAPSES_MAX ? latency->lapses : LAPSES_MAX - 1;
+    struct latency_track *t = &latency->tracks[covers(mark, cause.dir) ? LATENCY_DEMOTED : LATENCY_SERVING];
     t->score = OUTLIER_SCORE;
     t->calm_s = 0;
     t->cause = cause;
     memset(t->blame, 0, sizeof t->blame);
-    if (pace->report.hang != PACE_HANG_NONE ||
-        (pace->stalled != 0 && c->now < pace->stalled + LAPSE_LIFE_US)) {
+    if (latency->report.hang != LATENCY_HANG_NONE ||
+        (latency->stalled != 0 && c->now < latency->stalled + LAPSE_LIFE_US)) {
         memset(t->held, 100, sizeof t->held);
         t->light_s = 0;
     }
@@ -224,93 +225,96 @@ static void count_outages(struct controller *c, const struct paced_broker *b, co
 
 // What led to a demotion goes on counting, so that the second step can follow the first. Each stage of the
 // way back begins with a clean record.
-static void enter_state(struct pace *pace, const struct demotion *mark)
+static void enter_state(struct broker_latency *latency, const struct demotion *mark)
 {
-    struct pace_track *t = &pace->tracks[PACE_DEMOTED];
-    if (demotion_moves_leaders(mark->state) && !demotion_moves_leaders(pace->state)) {
-        *t = pace->tracks[PACE_SERVING];
-        pace->tracks[PACE_SERVING] = (struct pace_track){0};
+    struct latency_track *t = &latency->tracks[LATENCY_DEMOTED];
+    if (demotion_moves_leaders(mark->state) && !demotion_moves_leaders(latency->state)) {
+        *t = latency->tracks[LATENCY_SERVING];
+        latency->tracks[LATENCY_SERVING] = (struct latency_track){0};
     } else if (!demotion_has_fault(mark->state)) {
-        *t = (struct pace_track){0};
+        *t = (struct latency_track){0};
     }
     t->cause = mark->cause;
     t->light_s = 0;
     if (!demotion_leaves_isrs(mark->state))
-        pace->setbacks = 0;
-    else if (pace->state == DEMOTION_PROBATION && pace->setbacks < SETBACKS_MAX)
-        pace->setbacks++;
-    pace->was_on_probation = pace->state == DEMOTION_PROBATION;
-    pace->state = mark->state;
-    pace->state_s = 0;
+        latency->setbacks = 0;
+    else if (latency->state == DEMOTION_PROBATION && latency->setbacks < SETBACKS_MAX)
+        latency->setbacks++;
+    latency->was_on_probation = latency->state == DEMOTION_PROBATION;
+    latency->state = mark->state;
+    latency->state_s = 0;
 }
 
 // A broker that catches up fills its own link and disk, which delays the partitions that it has rejoined.
 // Nothing is broken then, and a demotion would only add to the partitions that lack it. One that has been
 // taken out of the ISRs for its slowness gets no such excuse while it is out.
-static struct pace_finding without_catch_up(const struct pace *pace, struct pace_finding found)
+static struct latency_finding without_catch_up(const struct broker_latency *latency,
+                                               struct latency_finding found)
 {
-    bool is_out = demotion_leaves_isrs(pace->state) && pace->state != DEMOTION_MAINTENANCE;
-    if (found.sign == SIGN_SLOW && found.cause.resource != SLOW_PROCESSOR && pace->backlog.loads_it &&
+    bool is_out = demotion_leaves_isrs(latency->state) && latency->state != DEMOTION_MAINTENANCE;
+    if (found.sign == SIGN_SLOW && found.cause.resource != SLOW_PROCESSOR && latency->backlog.loads_it &&
         !is_out)
-        return (struct pace_finding){.sign = SIGN_NONE};
+        return (struct latency_finding){.sign = SIGN_NONE};
     return found;
 }
 
-static void observe_broker(struct controller *c, const struct paced_broker *b)
+static void observe_broker(struct controller *c, const struct measured_broker *b)
 {
-    struct pace *pace = b->pace;
+    struct broker_latency *latency = b->latency;
     struct demotion mark = demotion_of(c->image, b->broker->id);
-    if (mark.state != pace->state)
-        enter_state(pace, &mark);
+    if (mark.state != latency->state)
+        enter_state(latency, &mark);
     int64_t leaders = image_set_count(c->image, IMAGE_SET_LEADER, b->broker->id);
-    if (leaders < pace->leaders && demotion_moves_leaders(mark.state))
-        pace->handed_over = c->now;
-    pace->leaders = leaders;
-    bool fresh = pace_is_fresh(pace, c->now);
-    pace->state_s += fresh;
-    for (enum pace_part part = 0; part < PACE_PARTS; part++) {
-        struct pace_finding found = without_catch_up(pace, b->found[part]);
+    if (leaders < latency->leaders && demotion_moves_leaders(mark.state))
+        latency->handed_over = c->now;
+    latency->leaders = leaders;
+    bool fresh = latency_is_fresh(latency, c->now);
+    latency->state_s += fresh;
+    for (enum latency_part part = 0; part < LATENCY_PARTS; part++) {
+        struct latency_finding found = without_catch_up(latency, b->found[part]);
         if (fresh || found.sign == SIGN_SLOW)
-            count_second(&pace->tracks[part], &found, c->now);
+            count_second(&latency->tracks[part], &found, c->now);
     }
-    if (b->own_part == PACE_DEMOTED) // the leaders have yet to learn of the mark
-        pace->tracks[PACE_SERVING] = (struct pace_track){0};
+    if (b->own_part == LATENCY_DEMOTED) // the leaders have yet to learn of the mark
+        latency->tracks[LATENCY_SERVING] = (struct latency_track){0};
     count_outages(c, b, &mark);
-    // The first step lasts as long as its cause. A broker can also keep pace in most partitions while it is
-    // far behind in a few. If its mark ended then, nothing would say any longer what the second step has
-    // cost.
-    bool owes_copies = pace->backlog.stop_ms > 0 && pace->backlog.copy_rate > 0;
-    if (mark.state == DEMOTION_REJOINED && (owes_copies || pace_track_is_slow(&pace->tracks[PACE_DEMOTED])))
-        pace->state_s = 0;
-    pace->well_s =
-        b->found[PACE_SERVING].sign == SIGN_WELL && pace->report.replicas_count > 0 ? pace->well_s + 1 : 0;
-    if (pace->well_s >= WELL_S && image_set_count(c->image, IMAGE_SET_NOT_PREFERRED, b->broker->id) == 0)
-        pace->overloaded = 0;
-    pace->late_s = pace->report.commit_ms >= LATE_MS ? pace->late_s + 1 : 0;
-    pace->stuck_s = pace->report.commit_ms >= STUCK_MS ? pace->stuck_s + 1 : 0;
+    // The first step lasts as long as its cause. A broker can also keep up in most partitions while it is far
+    // behind in a few. If its mark ended then, nothing would say any longer what the second step has cost.
+    bool owes_copies = latency->backlog.stop_ms > 0 && latency->backlog.copy_rate > 0;
+    if (mark.state == DEMOTION_REJOINED &&
+        (owes_copies || latency_track_is_slow(&latency->tracks[LATENCY_DEMOTED])))
+        latency->state_s = 0;
+    latency->well_s = b->found[LATENCY_SERVING].sign == SIGN_WELL && latency->report.replicas_count > 0
+                          ? latency->well_s + 1
+                          : 0;
+    if (latency->well_s >= WELL_S && image_set_count(c->image, IMAGE_SET_NOT_PREFERRED, b->broker->id) == 0)
+        latency->overloaded = 0;
+    latency->late_s = latency->report.commit_ms >= LATE_MS ? latency->late_s + 1 : 0;
+    latency->stuck_s = latency->report.commit_ms >= STUCK_MS ? latency->stuck_s + 1 : 0;
 }
 
-static bool is_unwell(const struct pace *pace, const struct pace *like, mono_us now)
+static bool is_unwell(const struct broker_latency *latency, const struct broker_latency *like, mono_us now)
 {
     // A broker with hiccups must not shield one that holds up every commit.
     int32_t least =
-        pace_track_percent(&like->tracks[PACE_SERVING]) >= LARGE_PERCENT ? CONSIDERABLE_PERCENT : 0;
-    for (enum pace_part part = 0; part < PACE_PARTS; part++)
-        if (pace_track_is_slow(&pace->tracks[part]) && pace_track_percent(&pace->tracks[part]) >= least)
+        latency_track_percent(&like->tracks[LATENCY_SERVING]) >= LARGE_PERCENT ? CONSIDERABLE_PERCENT : 0;
+    for (enum latency_part part = 0; part < LATENCY_PARTS; part++)
+        if (latency_track_is_slow(&latency->tracks[part]) &&
+            latency_track_percent(&latency->tracks[part]) >= least)
             return true;
-    if (like->report.hang != PACE_HANG_NONE)
-        return pace->report.disk_ms >= HANGING_MS && pace->report.disk_ms >= like->report.disk_ms / 2;
-    return like->tracks[PACE_SERVING].cause.resource == SLOW_MACHINE && has_lapsed(pace, now);
+    if (like->report.hang != LATENCY_HANG_NONE)
+        return latency->report.disk_ms >= HANGING_MS && latency->report.disk_ms >= like->report.disk_ms / 2;
+    return like->tracks[LATENCY_SERVING].cause.resource == SLOW_MACHINE && has_lapsed(latency, now);
 }
 
 // Whether `b` turned slow as it took over from `other`, which has been well since.
-static bool has_inherited(struct controller *c, const struct paced_broker *b,
-                          const struct paced_broker *other)
+static bool has_inherited(struct controller *c, const struct measured_broker *b,
+                          const struct measured_broker *other)
 {
-    mono_us moved = other->pace->handed_over, began = b->pace->tracks[PACE_SERVING].began;
+    mono_us moved = other->latency->handed_over, began = b->latency->tracks[LATENCY_SERVING].began;
     if (moved == 0 || began + INHERITED_US < moved || began > moved + INHERITED_US ||
-        !demotion_moves_leaders(other->pace->state) || other->pace->state == DEMOTION_MAINTENANCE ||
-        pace_track_is_slow(&other->pace->tracks[PACE_DEMOTED]))
+        !demotion_moves_leaders(other->latency->state) || other->latency->state == DEMOTION_MAINTENANCE ||
+        latency_track_is_slow(&other->latency->tracks[LATENCY_DEMOTED]))
         return false;
     for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_LEADER, b->broker->id, &w);)
         if (partition_has_replica(w.partition, other->broker->id))
@@ -320,64 +324,65 @@ static bool has_inherited(struct controller *c, const struct paced_broker *b,
 
 // A load that was too much for one leader would be chased from broker to broker. A leader's disk writes no
 // more than a follower's.
-static bool follows_load(struct controller *c, const struct paced_broker *b, const struct paced_broker *other)
+static bool follows_load(struct controller *c, const struct measured_broker *b,
+                         const struct measured_broker *other)
 {
-    enum slow_resource resource = b->pace->tracks[PACE_SERVING].cause.resource;
-    if (b == other || b->pace->report.hang != PACE_HANG_NONE || resource == SLOW_MACHINE)
+    enum slow_resource resource = b->latency->tracks[LATENCY_SERVING].cause.resource;
+    if (b == other || b->latency->report.hang != LATENCY_HANG_NONE || resource == SLOW_MACHINE)
         return false;
     if (resource != SLOW_DISK && has_inherited(c, b, other))
-        b->pace->overloaded = other->pace->overloaded = c->now;
-    return (b->pace->slow_under != 0 && b->pace->slow_under == other->pace->slow_under) ||
-           (resource != SLOW_DISK && b->pace->overloaded != 0 &&
-            c->now < b->pace->overloaded + (REMEMBERED_S * 1000000ULL));
+        b->latency->overloaded = other->latency->overloaded = c->now;
+    return (b->latency->slow_under != 0 && b->latency->slow_under == other->latency->slow_under) ||
+           (resource != SLOW_DISK && b->latency->overloaded != 0 &&
+            c->now < b->latency->overloaded + (REMEMBERED_S * 1000000ULL));
 }
 
-static void find_verdict(struct controller *c, const struct paced_broker *b, const struct paced_broker *all,
-                         int32_t count)
+static void find_verdict(struct controller *c, const struct measured_broker *b,
+                         const struct measured_broker *all, int32_t count)
 {
-    struct pace *pace = b->pace;
-    const struct pace_track *t = &pace->tracks[PACE_SERVING];
+    struct broker_latency *latency = b->latency;
+    const struct latency_track *t = &latency->tracks[LATENCY_SERVING];
     if (t->score < RELAPSE_SCORE || t->calm_s >= WELL_S)
-        pace->verdict = PACE_WELL;
-    for (int32_t i = 0; pace->well_s == WELL_S && i < count; i++)
-        if (all[i].pace->slow_under == pace->report.hot_partition)
-            all[i].pace->slow_under = 0;
+        latency->verdict = LATENCY_WELL;
+    for (int32_t i = 0; latency->well_s == WELL_S && i < count; i++)
+        if (all[i].latency->slow_under == latency->report.hot_partition)
+            all[i].latency->slow_under = 0;
     if (t->score < OUTLIER_SCORE || t->calm_s > 0)
         return;
-    if (pace->report.hot_partition != 0 || pace->verdict == PACE_WELL)
-        pace->slow_under = pace->report.hot_partition;
-    pace->verdict = PACE_OUTLIER;
+    if (latency->report.hot_partition != 0 || latency->verdict == LATENCY_WELL)
+        latency->slow_under = latency->report.hot_partition;
+    latency->verdict = LATENCY_OUTLIER;
     int32_t unwell = 0;
     for (int32_t i = 0; i < count; i++) {
-        unwell += is_unwell(all[i].pace, pace, c->now);
+        unwell += is_unwell(all[i].latency, latency, c->now);
         if (follows_load(c, b, &all[i]))
-            pace->verdict = PACE_LOAD_IS_HEAVY;
+            latency->verdict = LATENCY_LOAD_IS_HEAVY;
     }
     if (2 * unwell > count)
-        pace->verdict = PACE_MOST_ARE_SLOW;
+        latency->verdict = LATENCY_MOST_ARE_SLOW;
 }
 
 bool demotions_observe(struct controller *c)
 {
-    struct paced_broker *all =
+    struct measured_broker *all =
         arena_alloc(c->arena, ((size_t)image_broker_count(c->image) + 1) * sizeof *all);
     int32_t count = 0, late = 0, first = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
-        struct pace *pace = pace_of(c, b);
+        struct broker_latency *latency = latency_of(c, b);
         struct demotion mark = demotion_of(c->image, b->id);
         // A narrow link delays heartbeats too, and the leaders still tell of that broker.
-        if (!pace_is_fresh(pace, c->now))
-            pace->report.replicas_count = pace->report.backlogs_count = pace->report.processor_ms =
-                pace->report.commit_ms = 0;
-        if (pace->reported != 0 && image_broker_active(b)) {
-            all[count++] =
-                (struct paced_broker){.broker = b,
-                                      .pace = pace,
-                                      .own_part = covers(&mark, UUID_ZERO) ? PACE_DEMOTED : PACE_SERVING};
+        if (!latency_is_fresh(latency, c->now))
+            latency->report.replicas_count = latency->report.backlogs_count = latency->report.processor_ms =
+                latency->report.commit_ms = 0;
+        if (latency->reported != 0 && image_broker_active(b)) {
+            all[count++] = (struct measured_broker){.broker = b,
+                                                    .latency = latency,
+                                                    .own_part = covers(&mark, UUID_ZERO) ? LATENCY_DEMOTED
+                                                                                         : LATENCY_SERVING};
         } else {
-            pace->verdict = PACE_WELL;
-            pace->late_s = pace->stuck_s = 0;
-            pace->backlog = (struct broker_backlog){0};
+            latency->verdict = LATENCY_WELL;
+            latency->late_s = latency->stuck_s = 0;
+            latency->backlog = (struct broker_backlog){0};
         }
     }
     backlogs_add_up(c, all, count);
@@ -388,10 +393,10 @@ bool demotions_observe(struct controller *c)
     bool has_work = demotion_next(c->image, &first, &marked);
     for (int32_t i = 0; i < count; i++) {
         find_verdict(c, &all[i], all, count);
-        has_work |= all[i].pace->verdict == PACE_OUTLIER;
-        late += all[i].pace->late_s > 0;
+        has_work |= all[i].latency->verdict == LATENCY_OUTLIER;
+        late += all[i].latency->late_s > 0;
     }
-    c->sessions->pace.late_s = 2 * late > count ? c->sessions->pace.late_s + 1 : 0;
+    c->sessions->latency.late_s = 2 * late > count ? c->sessions->latency.late_s + 1 : 0;
     return has_work;
 }
 
@@ -410,24 +415,26 @@ int32_t demotion_stage_s(const struct demotion *d, const struct image_broker *b)
 }
 
 // The state that the share of time calls for.
-static enum demotion_state step_for(const struct pace *pace, enum pace_part part, enum demotion_mode mode)
+static enum demotion_state step_for(const struct broker_latency *latency, enum latency_part part,
+                                    enum demotion_mode mode)
 {
-    int32_t limit =
-        part == PACE_DEMOTED && demotion_leaves_isrs(pace->state) ? CONSIDERABLE_PERCENT : LARGE_PERCENT;
-    if (mode != DEMOTION_MODE_DEMOTE || pace_track_percent(&pace->tracks[part]) < limit)
+    int32_t limit = part == LATENCY_DEMOTED && demotion_leaves_isrs(latency->state) ? CONSIDERABLE_PERCENT
+                                                                                    : LARGE_PERCENT;
+    if (mode != DEMOTION_MODE_DEMOTE || latency_track_percent(&latency->tracks[part]) < limit)
         return DEMOTION_REJOINED;
-    return pace->report.hang != PACE_HANG_NONE ? DEMOTION_HUNG : DEMOTION_SLOW;
+    return latency->report.hang != LATENCY_HANG_NONE ? DEMOTION_HUNG : DEMOTION_SLOW;
 }
 
-static struct demotion demoted(const struct image_broker *b, const struct pace *pace, enum pace_part part,
-                               struct demotion d, enum demotion_state step)
+static struct demotion demoted(const struct image_broker *b, const struct broker_latency *latency,
+                               enum latency_part part, struct demotion d, enum demotion_state step)
 {
-    struct slowness cause = pace->tracks[part].cause;
-    if (part == PACE_DEMOTED)
+    struct slowness cause = latency->tracks[part].cause;
+    if (part == LATENCY_DEMOTED)
         cause.dir = d.cause.dir;
     else if (demotion_moves_leaders(d.state)) // one directory was not enough
         cause.dir = UUID_ZERO;
-    bool relapse = d.state == DEMOTION_RETURNED || (d.state == DEMOTION_REJOINED && pace->was_on_probation);
+    bool relapse =
+        d.state == DEMOTION_RETURNED || (d.state == DEMOTION_REJOINED && latency->was_on_probation);
     return (struct demotion){
         .state = step, .cause = cause, .relapses = d.relapses + relapse, .epoch = b->epoch};
 }
@@ -440,36 +447,36 @@ static enum demotion_state next_stage(enum demotion_state state)
     return state == DEMOTION_REJOINED ? DEMOTION_RETURNED : DEMOTION_NONE;
 }
 
-static struct demotion next_mark(const struct image_broker *b, const struct pace *pace, struct demotion d,
-                                 enum demotion_mode mode)
+static struct demotion next_mark(const struct image_broker *b, const struct broker_latency *latency,
+                                 struct demotion d, enum demotion_mode mode)
 {
-    const struct pace_track *t = &pace->tracks[PACE_DEMOTED];
+    const struct latency_track *t = &latency->tracks[LATENCY_DEMOTED];
     if (mode == DEMOTION_MODE_LEADERS && demotion_leaves_isrs(d.state))
         d.state = DEMOTION_REJOINED;
-    if (d.state != pace->state) // no second has been observed since the last change
+    if (d.state != latency->state) // no second has been observed since the last change
         return d;
     // A mark has one state, so a small share on the other disks does not widen the second step of one.
-    enum demotion_state step = step_for(pace, PACE_SERVING, mode);
-    if (pace->verdict == PACE_OUTLIER && pace->tracks[PACE_SERVING].calm_s == 0 &&
+    enum demotion_state step = step_for(latency, LATENCY_SERVING, mode);
+    if (latency->verdict == LATENCY_OUTLIER && latency->tracks[LATENCY_SERVING].calm_s == 0 &&
         (demotion_has_fault(step) || !demotion_leaves_isrs(d.state)))
-        return demoted(b, pace, PACE_SERVING, d, step);
-    step = step_for(pace, PACE_DEMOTED, mode);
+        return demoted(b, latency, LATENCY_SERVING, d, step);
+    step = step_for(latency, LATENCY_DEMOTED, mode);
     if (demotion_moves_leaders(d.state) && t->score >= RELAPSE_SCORE && t->calm_s == 0 &&
         demotion_has_fault(step))
-        return demoted(b, pace, PACE_DEMOTED, d, step);
-    if (demotion_has_fault(d.state) && t->light_s >= CALM_S << pace->setbacks)
+        return demoted(b, latency, LATENCY_DEMOTED, d, step);
+    if (demotion_has_fault(d.state) && t->light_s >= CALM_S << latency->setbacks)
         d.state = DEMOTION_PROBATION;
     else if (d.state != DEMOTION_NONE && !demotion_is_open_ended(d.state) &&
-             pace->state_s >= demotion_stage_s(&d, b))
+             latency->state_s >= demotion_stage_s(&d, b))
         d.state = next_stage(d.state);
     return d;
 }
 
 static bool has_caught_up(const struct controller *c, const struct image_broker *b, enum demotion_state state)
 {
-    const struct pace *pace = pace_seen(c->sessions, b);
-    return demotion_can_stand_in(state) && image_broker_active(b) && pace_is_fresh(pace, c->now) &&
-           pace->report.hang == PACE_HANG_NONE && backlog_is_caught_up(&pace->backlog);
+    const struct broker_latency *latency = latency_seen(c->sessions, b);
+    return demotion_can_stand_in(state) && image_broker_active(b) && latency_is_fresh(latency, c->now) &&
+           latency->report.hang == LATENCY_HANG_NONE && backlog_is_caught_up(&latency->backlog);
 }
 
 static void write_marks(struct controller *c, struct record_list *records)
@@ -480,24 +487,24 @@ static void write_marks(struct controller *c, struct record_list *records)
             demotion_write(records, id, &(struct demotion){.state = DEMOTION_NONE});
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         struct demotion before = demotion_of(c->image, b->id), after = {.state = DEMOTION_NONE};
-        enum demotion_mode mode = c->sessions->pace.mode;
+        enum demotion_mode mode = c->sessions->latency.mode;
         if (before.state == DEMOTION_MAINTENANCE)
             after = before;
         else if (mode != DEMOTION_MODE_ADVISE &&
                  (uuid_is_zero(before.cause.dir) || image_broker_dir_online(b, before.cause.dir)))
-            after = next_mark(b, pace_of(c, b), before, mode);
+            after = next_mark(b, latency_of(c, b), before, mode);
         bool changes = after.state != before.state || !uuid_equal(after.cause.dir, before.cause.dir);
         after = changes ? after : before;
-        if (pace_of(c, b)->reported != 0) // or else this controller knows no better than the last one
+        if (latency_of(c, b)->reported != 0) // or else this controller knows no better than the last one
             after.caught_up = has_caught_up(c, b, after.state) ? b->epoch : 0;
         if (changes || after.caught_up != before.caught_up)
             demotion_write(records, b->id, &after);
     }
 }
 
-bool demotion_may_hand_over(const struct pace *pace)
+bool demotion_may_hand_over(const struct broker_latency *latency)
 {
-    return pace->reported != 0 && !pace->report.acks_early;
+    return latency->reported != 0 && !latency->report.acks_early;
 }
 
 void demotions_decide(struct controller *c, struct record_list *records)
@@ -509,7 +516,7 @@ void demotions_decide(struct controller *c, struct record_list *records)
     broker_id id;
     for (int32_t at = 0; demotion_next(c->image, &at, &id);) {
         if (broker_is_demoted(c->image, id))
-            leader_fitness_hand_over(c, id, records);
+            election_penalty_hand_over(c, id, records);
     }
     controller__stage_end(c, &stage);
 }

@@ -13,7 +13,7 @@
 #include "core/protocol/gen/alter_demotion_response.h"
 #include "core/protocol/kraft_tags.h"
 
-// Takes the pace report from the tags of a heartbeat, and returns what the response says.
+// Takes the latency report from the tags of a heartbeat, and returns what the response says.
 enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controller_session *session,
                                           const struct kp_unknown_tags *tags);
 void demotions_note_unfencing(struct controller *c, const struct image_broker *b);
@@ -27,13 +27,14 @@ void demotions_decide(struct controller *c, struct record_list *records);
 int32_t demotion_stage_s(const struct demotion *d, const struct image_broker *b);
 // A successor would cut off the acks=1 records that it lacks. A leader that may have such records hands
 // over by itself, as each partition is ready.
-bool demotion_may_hand_over(const struct pace *pace);
+bool demotion_may_hand_over(const struct broker_latency *latency);
 // For readers, who must not start a session. Zeros if the broker has none.
-const struct pace *pace_seen(const struct controller_sessions *sessions, const struct image_broker *b);
-bool pace_track_is_slow(const struct pace_track *t);
-int32_t
-pace_track_percent(const struct pace_track *t); // of the time in which commits have lately waited for it
-bool pace_is_fresh(const struct pace *pace, mono_us now);
+const struct broker_latency *latency_seen(const struct controller_sessions *sessions,
+                                          const struct image_broker *b);
+bool latency_track_is_slow(const struct latency_track *t);
+// The share of the time in which commits have lately waited for it.
+int32_t latency_track_percent(const struct latency_track *t);
+bool latency_is_fresh(const struct broker_latency *latency, mono_us now);
 
 void controller_alter_demotion(struct controller *c, const struct kp_alter_demotion_request *in,
                                struct kp_alter_demotion_response *out, struct record_list *records);

@@ -26,11 +26,11 @@ struct log_sum {
 };
 
 struct subject {
-    struct paced_broker *of;
-    struct tally tallies[PACE_PARTS];
+    struct measured_broker *of;
+    struct tally tallies[LATENCY_PARTS];
     struct log_sum involved; // the waits of it and for it
     int64_t blame;           // slow partitions that it leads or follows
-    int64_t doubt;           // the same of those that are not quick
+    int64_t suspicion;       // the same of those that are not quick
     int32_t leader_ms;       // its shortest wait, if it is slow as a leader; else 0
     bool withdrawn;          // what it says against others
 };
@@ -72,12 +72,12 @@ static struct subject *subject_of(const struct inquiry *q, const row *r)
 
 static struct tally *tally_of(struct subject *s, const row *r)
 {
-    return &s->tallies[r->demoted ? PACE_DEMOTED : PACE_SERVING];
+    return &s->tallies[r->demoted ? LATENCY_DEMOTED : LATENCY_SERVING];
 }
 
 static const row *rows_end(const struct subject *s)
 {
-    return s->of->pace->rows + s->of->pace->report.replicas_count;
+    return s->of->latency->rows + s->of->latency->report.replicas_count;
 }
 
 // A broker before release 0.7.0 tells no share, so its slow seconds count in full, as they did there.
@@ -107,15 +107,15 @@ static void add_wait(struct log_sum *to, const row *r)
 
 static void hear(struct inquiry *q, struct subject *leader)
 {
-    for (const row *r = leader->of->pace->rows; r < rows_end(leader); r++) {
+    for (const row *r = leader->of->latency->rows; r < rows_end(leader); r++) {
         struct subject *follower = subject_of(q, r);
         if (!follower)
             continue;
         *tally_of(follower, r) = with_row(*tally_of(follower, r), r, 1);
         follower->blame += r->slow;
         leader->blame += r->slow;
-        follower->doubt += r->partitions - r->quick;
-        leader->doubt += r->partitions - r->quick;
+        follower->suspicion += r->partitions - r->quick;
+        leader->suspicion += r->partitions - r->quick;
         if ((r->demoted && r->slow > 0) || follower == leader)
             continue;
         add_wait(&q->waits, r);
@@ -126,7 +126,7 @@ static void hear(struct inquiry *q, struct subject *leader)
 
 static void withdraw(const struct inquiry *q, struct subject *leader)
 {
-    for (const row *r = leader->of->pace->rows; !leader->withdrawn && r < rows_end(leader); r++) {
+    for (const row *r = leader->of->latency->rows; !leader->withdrawn && r < rows_end(leader); r++) {
         struct subject *follower = subject_of(q, r);
         if (!follower || follower == leader)
             continue;
@@ -147,7 +147,7 @@ static bool accuses(struct tally t, int32_t shares)
 static int32_t wait_as_slow_leader(const struct inquiry *q, const struct subject *leader)
 {
     int32_t usual = usual_wait(q, leader), shortest = INT32_MAX, witnesses = 0, majority = 0;
-    for (const row *r = leader->of->pace->rows; r < rows_end(leader); r++) {
+    for (const row *r = leader->of->latency->rows; r < rows_end(leader); r++) {
         struct subject *follower = subject_of(q, r);
         if (!follower || follower == leader)
             continue;
@@ -155,7 +155,7 @@ static int32_t wait_as_slow_leader(const struct inquiry *q, const struct subject
         if (accuses(rest, 1))
             continue;
         // Only this leader's topics may be synced, or kept on slower disks.
-        const struct kp_pace_report *its = &follower->of->pace->report;
+        const struct kp_pace_report *its = &follower->of->latency->report;
         int64_t wait = r->wait_ms - (2 * ((int64_t)its->disk_ms + its->processor_ms));
         bool is_slow = wait >= (usual < 0 ? STUCK_MS : ONE_WITNESS_FLOOR_MS) &&
                        wait_is_outlier(wait, usual, r->distance_ms);
@@ -170,12 +170,12 @@ static int32_t wait_as_slow_leader(const struct inquiry *q, const struct subject
 
 static bool has_slow_processor(const struct inquiry *q, const struct subject *s)
 {
-    return wait_is_outlier(s->of->pace->report.processor_ms, q->processor_ms, 0);
+    return wait_is_outlier(s->of->latency->report.processor_ms, q->processor_ms, 0);
 }
 
 static bool has_slow_disk(const struct inquiry *q, const struct subject *s)
 {
-    int32_t ms = s->of->pace->report.disk_ms;
+    int32_t ms = s->of->latency->report.disk_ms;
     return ms >= DISK_FLOOR_MS && ms / SLOW_FACTOR >= q->disk_ms;
 }
 
@@ -183,14 +183,14 @@ static bool has_slow_disk(const struct inquiry *q, const struct subject *s)
 static bool is_held_up(const struct inquiry *q, const struct subject *s)
 {
     return has_slow_processor(q, s) ||
-           (has_slow_disk(q, s) && s->of->pace->report.disk_ms >= ONE_WITNESS_FLOOR_MS);
+           (has_slow_disk(q, s) && s->of->latency->report.disk_ms >= ONE_WITNESS_FLOOR_MS);
 }
 
 // A disk call takes long too while its thread does not run.
-static struct pace_finding slow_by(const struct inquiry *q, const struct subject *s, enum slow_resource link,
-                                   int32_t wait_ms)
+static struct latency_finding slow_by(const struct inquiry *q, const struct subject *s,
+                                      enum slow_resource link, int32_t wait_ms)
 {
-    const struct kp_pace_report *r = &s->of->pace->report;
+    const struct kp_pace_report *r = &s->of->latency->report;
     struct slowness cause = {.resource = link, .took_ms = wait_ms, .usual_ms = usual_wait(q, s)};
     if (has_slow_processor(q, s))
         cause = (struct slowness){
@@ -198,24 +198,24 @@ static struct pace_finding slow_by(const struct inquiry *q, const struct subject
     else if (has_slow_disk(q, s))
         cause = (struct slowness){SLOW_DISK, r->slow_dir, r->disk_ms, q->disk_ms};
     int32_t stopped = has_slow_processor(q, s) ? share_told(r->stopped_percent) : 0;
-    return (struct pace_finding){.sign = SIGN_SLOW, .cause = cause, .held_percent = stopped};
+    return (struct latency_finding){.sign = SIGN_SLOW, .cause = cause, .held_percent = stopped};
 }
 
-static struct pace_finding slow_follower(const struct inquiry *q, const struct subject *s, struct tally t,
-                                         int32_t wait_ms)
+static struct latency_finding slow_follower(const struct inquiry *q, const struct subject *s, struct tally t,
+                                            int32_t wait_ms)
 {
-    struct pace_finding found = slow_by(q, s, SLOW_NETWORK, wait_ms);
+    struct latency_finding found = slow_by(q, s, SLOW_NETWORK, wait_ms);
     int64_t held = t.partitions > t.quick ? t.held / (t.partitions - t.quick) : 0;
     if (held > found.held_percent)
         found.held_percent = held < 100 ? (int32_t)held : 100;
     return found;
 }
 
-static struct pace_finding judge_follower(const struct inquiry *q, const struct subject *s,
-                                          enum pace_part part)
+static struct latency_finding judge_follower(const struct inquiry *q, const struct subject *s,
+                                             enum latency_part part)
 {
     struct tally t = s->tallies[part];
-    bool one_dir = has_slow_disk(q, s) && !uuid_is_zero(s->of->pace->report.slow_dir) &&
+    bool one_dir = has_slow_disk(q, s) && !uuid_is_zero(s->of->latency->report.slow_dir) &&
                    s->of->broker->log_dirs_count > 1;
     if (t.slow > 0 && accuses(t, one_dir ? s->of->broker->log_dirs_count : 1)) {
         int32_t wait = (int32_t)(t.slow_ms / t.slow);
@@ -224,20 +224,20 @@ static struct pace_finding judge_follower(const struct inquiry *q, const struct 
             return slow_follower(q, s, t, wait);
     }
     // With no third broker to compare, a long wait needs a second sign.
-    if (q->count == 2 && 2 * t.quick < t.partitions && (part == PACE_DEMOTED || has_slow_disk(q, s)))
+    if (q->count == 2 && 2 * t.quick < t.partitions && (part == LATENCY_DEMOTED || has_slow_disk(q, s)))
         return slow_follower(q, s, t, (int32_t)(t.wait_ms / t.partitions));
-    return (struct pace_finding){.sign = t.partitions > 0 ? SIGN_WELL : SIGN_NONE};
+    return (struct latency_finding){.sign = t.partitions > 0 ? SIGN_WELL : SIGN_NONE};
 }
 
 static void judge(const struct inquiry *q, struct subject *s)
 {
-    for (enum pace_part part = 0; part < PACE_PARTS; part++)
+    for (enum latency_part part = 0; part < LATENCY_PARTS; part++)
         s->of->found[part] = judge_follower(q, s, part);
-    struct pace_finding *own = &s->of->found[s->of->own_part];
-    bool leads = s->of->pace->report.replicas_count > 0;
+    struct latency_finding *own = &s->of->found[s->of->own_part];
+    bool leads = s->of->latency->report.replicas_count > 0;
     // A starved follower answers probes late too, so its leaders can take it for a distant one.
     bool starves =
-        has_slow_processor(q, s) && (leads || own->sign != SIGN_NONE || s->of->own_part == PACE_DEMOTED);
+        has_slow_processor(q, s) && (leads || own->sign != SIGN_NONE || s->of->own_part == LATENCY_DEMOTED);
     if (own->sign != SIGN_SLOW && (s->leader_ms > 0 || starves))
         *own = slow_by(q, s, SLOW_OUTBOUND, s->leader_ms);
     else if (own->sign == SIGN_NONE && leads)
@@ -265,15 +265,15 @@ static int most_blamed_first(const void *left, const void *right)
 {
     const struct subject *a = *(struct subject *const *)left, *b = *(struct subject *const *)right;
     if (a->of->own_part != b->of->own_part)
-        return a->of->own_part == PACE_DEMOTED ? -1 : 1;
+        return a->of->own_part == LATENCY_DEMOTED ? -1 : 1;
     if (a->blame != b->blame)
         return a->blame > b->blame ? -1 : 1;
-    if (a->doubt != b->doubt)
-        return a->doubt > b->doubt ? -1 : 1;
+    if (a->suspicion != b->suspicion)
+        return a->suspicion > b->suspicion ? -1 : 1;
     return by_id(&b->of->broker->id, a);
 }
 
-void outliers_find(struct paced_broker *brokers, int32_t count, struct arena *arena)
+void outliers_find(struct measured_broker *brokers, int32_t count, struct arena *arena)
 {
     if (count == 0)
         return;
@@ -284,8 +284,8 @@ void outliers_find(struct paced_broker *brokers, int32_t count, struct arena *ar
     for (int32_t i = 0; i < count; i++) {
         order[i] = &q.subjects[i];
         q.subjects[i].of = &brokers[i];
-        disks[i] = brokers[i].pace->report.disk_ms;
-        processors[i] = brokers[i].pace->report.processor_ms;
+        disks[i] = brokers[i].latency->report.disk_ms;
+        processors[i] = brokers[i].latency->report.processor_ms;
     }
     q.disk_ms = lower_median(disks, count);
     q.processor_ms = lower_median(processors, count);

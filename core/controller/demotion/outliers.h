@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds, in one second's pace reports, the brokers that are far slower than their peers. Pure.
+// Finds, in one second's latency reports, the brokers that are far slower than their peers. Pure.
 //
 // - A leader is slow if it waits far longer than usual for all followers that other leaders find nothing
 // wrong with.
@@ -10,25 +10,25 @@
 #ifndef KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
 #define KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
 
-#include "core/controller/demotion/pace.h"
+#include "core/controller/demotion/latency.h"
 
-enum pace_sign { SIGN_NONE, SIGN_WELL, SIGN_SLOW };
+enum latency_sign { SIGN_NONE, SIGN_WELL, SIGN_SLOW };
 
-struct pace_finding {
-    enum pace_sign sign;
+struct latency_finding {
+    enum latency_sign sign;
     struct slowness cause; // if it is slow
     int32_t held_percent;  // of the second, in which commits waited for it as one of their replicas
     int32_t led_percent;   // in which they waited for it as their leader
 };
 
-struct paced_broker {
+struct measured_broker {
     const struct image_broker *broker;
-    struct pace *pace;       // without rows if its report is old
-    enum pace_part own_part; // that a fault of the whole broker counts for
-    struct pace_finding found[PACE_PARTS];
+    struct broker_latency *latency; // without rows if its report is old
+    enum latency_part own_part;     // that a fault of the whole broker counts for
+    struct latency_finding found[LATENCY_PARTS];
 };
 
 // Fills in `found`. The brokers are sorted by id.
-void outliers_find(struct paced_broker *brokers, int32_t count, struct arena *arena);
+void outliers_find(struct measured_broker *brokers, int32_t count, struct arena *arena);
 
 #endif

@@ -74,10 +74,10 @@ struct record_loss *losses_list(const struct image *image, struct arena *arena, 
     return list;
 }
 
-// A doubt from a clock that was far ahead must end too.
+// A possible loss with a time from a clock that was far ahead must end too.
 bool loss_has_lapsed(struct private_section s, struct image_config_entry e, time_ms now)
 {
     struct record_loss loss = parse(s, e.key, e.value);
-    return loss_is_doubt(loss.cause, loss.to) &&
-           (loss.time <= now - LOSS_DOUBT_MS || loss.time > now + LOSS_DOUBT_MS);
+    return loss_is_only_possible(loss.cause, loss.to) &&
+           (loss.time <= now - POSSIBLE_LOSS_MS || loss.time > now + POSSIBLE_LOSS_MS);
 }

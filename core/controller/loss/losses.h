@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The partitions that have lost committed records, until an operator confirms that. A crash that proves
-// nothing is stored in the same way, but is only a doubt, which ends by itself.
+// nothing is stored in the same way, but is only a possible loss, which ends by itself.
 //
 // A partition has at most one loss of each cause; a later one takes in the earlier. Losses are private state
 // (private_state.h), so nodes of every release keep them in their snapshots. Those of a deleted topic are
@@ -29,9 +29,9 @@ struct record_loss {
     log_offset to;    // the offset after the last one that is known to be lost; -1 not known
 };
 
-#define LOSS_DOUBT_MS (24LL * 3600 * 1000) // after which a doubt ends
+#define POSSIBLE_LOSS_MS (24LL * 3600 * 1000) // after which a possible loss ends
 
-static inline bool loss_is_doubt(struct slice cause, log_offset to)
+static inline bool loss_is_only_possible(struct slice cause, log_offset to)
 {
     return slice_equal_str(cause, LOSS_UNCLEAN_SHUTDOWN) && to < 0;
 }
@@ -48,7 +48,7 @@ bool loss_of_record(const struct kp_config_record *r, struct record_loss *out);
 
 // The losses of the partitions that exist, by topic name, partition and id. They point into the image.
 struct record_loss *losses_list(const struct image *image, struct arena *arena, int32_t *count);
-// Whether a stored loss is a doubt that has ended.
+// Whether a stored loss was only possible, and has ended.
 bool loss_has_lapsed(struct private_section s, struct image_config_entry e, time_ms now);
 
 #endif

@@ -31,7 +31,8 @@ struct log_loss lost_log_reported(const struct image *img, const struct image_to
                                   broker_id id);
 void lost_log_set_reported(struct record_list *records, const struct image_topic *t, partition_id index,
                            broker_id id, struct log_loss loss, leader_epoch epoch);
-// A restore of the metadata leaves a partition without an in-sync replica, although no log is in doubt.
+// A restore of the metadata leaves a partition without an in-sync replica, although no log is suspected of a
+// loss.
 void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
                        leader_epoch epoch);
 bool logs_are_restored(const struct image *img, const struct image_topic *t, partition_id index);

@@ -199,7 +199,7 @@ static void take_ranges(struct controller *c, const struct event *e,
     }
 }
 
-// Seeds begin where their ranges do, so they are built anew.
+// Rebuilt logs begin where their ranges do, so they are built anew.
 static void take_expiry(struct controller *c, const struct event *e,
                         const struct kp_report_history_request *in, struct record_list *records)
 {
@@ -231,7 +231,7 @@ static struct refusal report(struct controller *c, const struct kp_report_histor
     else if (!event_find(c->image, in->id, &e) || !uuid_equal(e.topic_id, in->topic_id) ||
              !removal_keeps(c->image, &e))
         return NO_REFUSAL;
-    else if (slice_equal_str(in->details[0].key, REMOVAL_SEED) ||
+    else if (slice_equal_str(in->details[0].key, REMOVAL_REBUILT) ||
              slice_equal_str(in->details[0].key, REMOVAL_ANSWERED))
         records_undo_take_report(c, &e, in, records);
     else if (slice_equal_str(in->details[0].key, REMOVAL_EXPIRED))

@@ -9,7 +9,7 @@
 // Adds an event for each topic whose retention is lowered by the records from number `first` on.
 void records_removed_store_events(struct controller *c, uint32_t first, struct record_list *records);
 
-// records_undo.c: the functions of struct event_kind, and the reports of seeds and answers.
+// records_undo.c: the functions of struct event_kind, and the reports of offers and answers.
 struct refusal records_undo_begin(struct controller *c, const struct event *e, struct undo *undo,
                                   struct record_list *records);
 void records_undo_begin_anew(struct controller *c, const struct event *e, struct record_list *records);

@@ -2,14 +2,15 @@
 // Undoes a removal (removal.h): a new topic gets the removed records.
 //
 // 1. The first batch puts a lowered retention back and names an attempt. The leaders close the open ranges.
-// 2. Each broker builds a log from what it has of a partition, and offers it. The best offer is the seed.
-// 3. Once every seed is whole and all have answered, the topic is created on the brokers that have it
-//    (topic_undo.h). Only a replica without that seed copies.
+// 2. Each broker builds a log from what it has of a partition, and offers it. The best offer is the
+//    partition's rebuilt log.
+// 3. Once every rebuilt log is whole and all have answered, the topic is created on the brokers that have it
+//    (topic_undo.h). Only a replica without that log copies.
 //
-// If a seed's broker leaves, a new attempt begins. If all running brokers have answered and records are
-// missing, the topic is created without them only if nobody can ever offer them. The event then names them,
-// and ends as EVENT_GONE. Otherwise it is EVENT_KEPT again, and says what stands in the way. So it is, with
-// the rest of its ranges, after the topic has got only one of several brokers' parts.
+// If the broker of a rebuilt log leaves, a new attempt begins. If all running brokers have answered and
+// records are missing, the topic is created without them only if nobody can ever offer them. The event then
+// names them, and ends as EVENT_GONE. Otherwise it is EVENT_KEPT again, and says what stands in the way. So
+// it is, with the rest of its ranges, after the topic has got only one of several brokers' parts.
 #include "core/controller/undo/records_removed.h"
 
 #include "core/base/strbuf.h"
@@ -27,7 +28,7 @@
 #define FAILED_KEY SLICE_LIT("failed")
 #define CLOCK_KEY SLICE_LIT("clock")
 #define NO_ROOM "has no room to copy the segments at the edges, so free space on it and try again"
-#define TWINS_WAIT_MS 15000     // plus as long as the first seeds took
+#define TWINS_WAIT_MS 15000     // plus as long as the first rebuilt logs took
 #define MISSING_BYTES_MAX 16000 // of the text; it counts the partitions beyond that
 #define OPERATION_DELETE 1      // of IncrementalAlterConfigs
 
@@ -185,32 +186,32 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
     return NO_REFUSAL;
 }
 
-static int64_t count_lacking(const struct removed_ranges *ranges, const struct seed *s)
+static int64_t count_lacking(const struct removed_ranges *ranges, const struct rebuilt_offer *s)
 {
     struct removed_ranges lacking = removed_ranges_without(ranges, &s->runs);
     return removed_ranges_size(&lacking);
 }
 
-static void take_seed(struct controller *c, const struct event *e, struct seed offer, struct slice text,
-                      struct record_list *records)
+static void take_offer(struct controller *c, const struct event *e, struct rebuilt_offer offer,
+                       struct slice text, struct record_list *records)
 {
     int64_t index = private_state_take_number(&text), attempt = private_state_take_number(&text);
-    seed_parse_offer(text, &offer);
+    rebuilt_offer_parse(text, &offer);
     if (attempt != removal_attempt(c->image, e) || index < 0 || index >= UNDO_PARTITIONS_MAX ||
         offer.first < 0 || offer.end < offer.first)
         return;
     struct removed_ranges ranges = removal_of_partition(c->image, e->id, (partition_id)index).ranges;
-    struct seed best = {0};
-    (void)seed_find(c->image, e->id, (partition_id)index, attempt, &best);
+    struct rebuilt_offer best = {0};
+    (void)rebuilt_offer_find(c->image, e->id, (partition_id)index, attempt, &best);
     bool is_better = count_lacking(&ranges, &offer) < count_lacking(&ranges, &best);
     if (is_better)
-        seed_store(records, e->id, (partition_id)index, attempt, &offer);
+        rebuilt_offer_store(records, e->id, (partition_id)index, attempt, &offer);
     else if (offer.digest > 0 && offer.digest == best.digest && offer.first == best.first &&
              offer.end == best.end)
-        seed_store_twin(records, c->image, e->id, (partition_id)index, attempt, &offer);
+        rebuilt_offer_store_twin(records, c->image, e->id, (partition_id)index, attempt, &offer);
     struct removed_ranges rest = removed_ranges_without(&ranges, is_better ? &offer.runs : &best.runs);
     if (count_lacking(&rest, is_better ? &best : &offer) < removed_ranges_size(&rest) &&
-        release_cluster_can(c->image, CAPABILITY_LINKED_SEEDS, NULL))
+        release_cluster_can(c->image, CAPABILITY_LINKED_REBUILDS, NULL))
         event_set_detail(records, e->id, REMOVAL_MORE_KEY,
                          slice_str(arena_printf(c->arena, "%lld", (long long)attempt)));
 }
@@ -222,27 +223,28 @@ void records_undo_take_report(struct controller *c, const struct event *e,
     log_offset attempt = removal_attempt(c->image, e);
     if (attempt < 0)
         return;
-    if (slice_equal_str(in->details[0].key, REMOVAL_SEED)) {
-        take_seed(c, e, (struct seed){.broker = in->broker_id, .epoch = in->broker_epoch}, text, records);
+    if (slice_equal_str(in->details[0].key, REMOVAL_REBUILT)) {
+        take_offer(c, e, (struct rebuilt_offer){.broker = in->broker_id, .epoch = in->broker_epoch}, text,
+                   records);
     } else if (private_state_take_number(&text) == attempt) {
         int64_t obstacle = private_state_take_number(&text);
         removal_answer_store(records, e->id, in->broker_id, attempt,
-                             obstacle >= 0 && obstacle < OBSTACLES ? (enum seed_obstacle)obstacle
+                             obstacle >= 0 && obstacle < OBSTACLES ? (enum rebuild_obstacle)obstacle
                                                                    : OBSTACLE_DISK);
     }
 }
 
-// What the seeds of an attempt amount to.
+// What the offers of an attempt amount to.
 struct survey {
     struct controller *c;
     const struct event *e;
     log_offset attempt;
     int32_t partitions_count;
-    int32_t seeds_count;
-    leader_epoch last_epoch; // of all seeds
+    int32_t offers_count;
+    leader_epoch last_epoch; // of all rebuilt logs
     bool is_open;            // a leader has yet to close a range
     partition_id unled;      // a partition with an open range and no leader; -1 none
-    bool has_stale_seed;     // its broker has left or started anew
+    bool has_stale_offer;    // its broker has left or started anew
     broker_id absent;        // a broker that is down and may have what is missing; LEADER_NONE none
     struct strbuf missing;   // as words
     int32_t unnamed;         // short partitions that found no room there
@@ -256,7 +258,7 @@ static void name_ranges(struct strbuf *text, struct removed_ranges r, const char
 }
 
 static void note_missing(struct survey *s, partition_id index, const struct removed_ranges *ranges,
-                         const struct seed *seed)
+                         const struct rebuilt_offer *offer)
 {
     const struct image *image = s->c->image;
     const struct image_partition *p = image_partition(image, s->e->topic_id, index);
@@ -269,7 +271,7 @@ static void note_missing(struct survey *s, partition_id index, const struct remo
         return;
     }
     const char *separator = s->missing.len > 0 ? ", offsets " : "offsets ";
-    name_ranges(&s->missing, removed_ranges_without(ranges, &seed->runs), &separator);
+    name_ranges(&s->missing, removed_ranges_without(ranges, &offer->runs), &separator);
     strbuf_printf(&s->missing, " of partition %d", index);
 }
 
@@ -277,21 +279,21 @@ static void survey_partition(struct survey *s, partition_id index)
 {
     const struct image *image = s->c->image;
     struct removed_ranges ranges = removal_of_partition(image, s->e->id, index).ranges;
-    struct seed seed = {.broker = LEADER_NONE};
+    struct rebuilt_offer offer = {.broker = LEADER_NONE};
     if (removed_ranges_are_open(&ranges)) {
         const struct image_partition *p = image_partition(image, s->e->topic_id, index);
         s->is_open = true;
         s->unled = !p || p->leader == LEADER_NONE ? index : s->unled;
     } else if (ranges.count > 0) {
-        if (seed_find(image, s->e->id, index, s->attempt, &seed)) {
-            const struct image_broker *b = image_broker(image, seed.broker);
-            s->has_stale_seed |= !image_broker_active(b) || b->epoch != seed.epoch;
-            s->seeds_count++;
+        if (rebuilt_offer_find(image, s->e->id, index, s->attempt, &offer)) {
+            const struct image_broker *b = image_broker(image, offer.broker);
+            s->has_stale_offer |= !image_broker_active(b) || b->epoch != offer.epoch;
+            s->offers_count++;
         }
-        if (!seed_is_whole(&seed, &ranges))
-            note_missing(s, index, &ranges, &seed);
+        if (!rebuilt_offer_is_whole(&offer, &ranges))
+            note_missing(s, index, &ranges, &offer);
     }
-    s->last_epoch = seed.last_epoch > s->last_epoch ? seed.last_epoch : s->last_epoch;
+    s->last_epoch = offer.last_epoch > s->last_epoch ? offer.last_epoch : s->last_epoch;
 }
 
 // False: a running broker has yet to answer. *obstacle becomes why more may be offered later, if it may.
@@ -304,7 +306,7 @@ static bool have_all_answered(const struct survey *s, const char **obstacle)
     struct controller *c = s->c;
     bool has_any = false;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b));) {
-        enum seed_obstacle found = OBSTACLE_NONE;
+        enum rebuild_obstacle found = OBSTACLE_NONE;
         if (!image_broker_active(b))
             continue;
         if (!removal_answer_find(c->image, s->e->id, b->id, s->attempt, &found))
@@ -344,7 +346,7 @@ static struct kept_partition place_partition(const struct survey *s, partition_i
     for (int32_t i = 0; stays && i < placed.count; i++)
         stays = image_broker_active(image_broker(c->image, partition_replicas(old)[i]));
     struct broker_list replicas = stays ? broker_list_copy(c->arena, PARTITION_LIST(old, replicas)) : placed;
-    struct broker_list holders = seed_holders(c->image, s->e->id, index, s->attempt, c->arena);
+    struct broker_list holders = rebuilt_offer_holders(c->image, s->e->id, index, s->attempt, c->arena);
     for (int32_t i = 0; i < holders.count; i++)
         make_replica(c->image, replicas, holders, holders.ids[i]);
     struct broker_list others = broker_list_minus(c->arena, replicas, holders);
@@ -392,35 +394,35 @@ static void fail(const struct survey *s, const char *reason, struct record_list 
     event_set_state(records, *s->e, EVENT_KEPT);
 }
 
-// A replica with a seed of its own needs no copy, but a stuck one must not hold up the undo.
+// A replica with a rebuilt log of its own needs no copy, but a stuck one must not hold up the undo.
 static bool waits_for_twins(const struct survey *s, struct record_list *records)
 {
     struct controller *c = s->c;
     const char *ignored = NULL;
     struct slice clock = event_detail(c->image, s->e->id, CLOCK_KEY);
-    time_ms began = private_state_take_number(&clock), seeded = private_state_take_number(&clock);
-    if (s->seeds_count == 0 || began < 0 || have_all_answered(s, &ignored))
+    time_ms began = private_state_take_number(&clock), whole_at = private_state_take_number(&clock);
+    if (s->offers_count == 0 || began < 0 || have_all_answered(s, &ignored))
         return false;
-    if (seeded >= 0)
-        return c->wall >= seeded && c->wall - seeded < TWINS_WAIT_MS + (seeded - began);
+    if (whole_at >= 0)
+        return c->wall >= whole_at && c->wall - whole_at < TWINS_WAIT_MS + (whole_at - began);
     event_set_detail(records, s->e->id, CLOCK_KEY,
                      slice_str(arena_printf(c->arena, "%lld %lld", (long long)began, (long long)c->wall)));
     return true;
 }
 
-// A replica that has had no room for a seed, of a partition with a single one. Without its copy the undo
-// could not finish. LEADER_NONE: there is none.
+// A replica that has had no room for a rebuilt log, of a partition with a single one. Without its copy the
+// undo could not finish. LEADER_NONE: there is none.
 static broker_id find_crowded_replica(const struct survey *s)
 {
     const struct image *image = s->c->image;
     for (partition_id i = 0; i < s->partitions_count; i++) {
         const struct image_partition *p = image_partition(image, s->e->topic_id, i);
-        struct broker_list holders = seed_holders(image, s->e->id, i, s->attempt, s->c->arena);
+        struct broker_list holders = rebuilt_offer_holders(image, s->e->id, i, s->attempt, s->c->arena);
         broker_id crowded = LEADER_NONE;
         int32_t roomy = 0;
         for (int32_t k = 0; p && holders.count == 1 && k < p->replicas_count; k++) {
             broker_id id = partition_replicas(p)[k];
-            enum seed_obstacle found = OBSTACLE_NONE;
+            enum rebuild_obstacle found = OBSTACLE_NONE;
             if (id == holders.ids[0] || !removal_answer_find(image, s->e->id, id, s->attempt, &found))
                 continue;
             crowded = found == OBSTACLE_ROOM ? id : crowded;
@@ -447,9 +449,9 @@ static void conclude(struct survey *s, struct slice name, struct record_list *re
         fail(s, arena_printf(c->arena, "%s yet; %s", missing, obstacle), records);
     } else if (crowded != LEADER_NONE) {
         fail(s, arena_printf(c->arena, "broker %d " NO_ROOM, crowded), records);
-    } else if (s->seeds_count == 0 && missing) {
+    } else if (s->offers_count == 0 && missing) {
         topic_undo_rule_out(records, s->e, missing);
-    } else if (s->seeds_count == 0) {
+    } else if (s->offers_count == 0) {
         event_set_state(records, *s->e, EVENT_UNDONE);
     } else {
         struct refusal no = create_topic(s, name, records);
@@ -462,7 +464,7 @@ static void conclude(struct survey *s, struct slice name, struct record_list *re
     }
 }
 
-static void await_seeds(struct controller *c, const struct event *e, struct record_list *records)
+static void await_rebuilt_logs(struct controller *c, const struct event *e, struct record_list *records)
 {
     struct slice name = event_detail(c->image, e->id, UNDO_KEY);
     struct survey s = {.c = c,
@@ -476,14 +478,14 @@ static void await_seeds(struct controller *c, const struct event *e, struct reco
     if (s.unled >= 0)
         fail(&s, arena_printf(c->arena, "partition %d has no leader that can tell what it removed", s.unled),
              records);
-    else if (s.has_stale_seed)
+    else if (s.has_stale_offer)
         begin_attempt(c, e, name, records);
     else if (!s.is_open)
         conclude(&s, name, records);
     strbuf_fini(&s.missing);
 }
 
-// Whether no seed is the only copy, unless no other replica runs.
+// Whether no rebuilt log is the only copy, unless no other replica runs.
 static bool is_replicated(const struct image *image, const struct image_topic *t)
 {
     for (partition_id i = 0; t && i < topic_partition_count(t); i++) {
@@ -504,10 +506,10 @@ static void keep_the_rest(struct controller *c, const struct event *e, struct re
     log_offset attempt = private_state_take_number(&name);
     for (partition_id i = 0, count = removal_partition_count(c->image, e); i < count; i++) {
         struct partition_removal p = removal_of_partition(c->image, e->id, i);
-        struct seed seed = {0};
-        if (!seed_find(c->image, e->id, i, attempt, &seed))
+        struct rebuilt_offer offer = {0};
+        if (!rebuilt_offer_find(c->image, e->id, i, attempt, &offer))
             continue;
-        p.ranges = removed_ranges_without(&p.ranges, &seed.runs);
+        p.ranges = removed_ranges_without(&p.ranges, &offer.runs);
         removal_store_partition(records, e->id, i, &p);
     }
     kept_topic_forget(records, c->image, e->id);
@@ -524,7 +526,7 @@ void records_undo_go_on(struct controller *c, const struct event *e, struct reco
     struct uuid topic = event_new_topic(c->image, e->id);
     if (uuid_is_zero(topic)) {
         if (records->count == 0) // a topic may need a whole batch, and its name must be free
-            await_seeds(c, e, records);
+            await_rebuilt_logs(c, e, records);
     } else if (topic_undo_is_through(c, e) && positions_are_restored(c->image, e) &&
                is_replicated(c->image, image_topic(c->image, topic))) {
         if (!removal_has_more(c->image, e->id) || slice_is_null(event_detail(c->image, e->id, KEPT_GONE_KEY)))

@@ -168,7 +168,7 @@ log_offset removal_attempt(const struct image *image, const struct event *e)
     return waits ? removal_last_attempt(image, e->id) : -1;
 }
 
-void seed_parse_offer(struct slice text, struct seed *out)
+void rebuilt_offer_parse(struct slice text, struct rebuilt_offer *out)
 {
     out->first = private_state_take_number(&text);
     out->reach = private_state_take_number(&text);
@@ -185,7 +185,7 @@ void seed_parse_offer(struct slice text, struct seed *out)
     }
 }
 
-const char *seed_format_offer(const struct seed *s, struct arena *arena)
+const char *rebuilt_offer_format(const struct rebuilt_offer *s, struct arena *arena)
 {
     const char *text = arena_printf(arena, "%lld %lld %lld %d %lld", (long long)s->first, (long long)s->reach,
                                     (long long)s->end, s->last_epoch, (long long)s->digest);
@@ -194,8 +194,8 @@ const char *seed_format_offer(const struct seed *s, struct arena *arena)
     return text;
 }
 
-bool seed_find(const struct image *image, log_offset id, partition_id index, log_offset attempt,
-               struct seed *out)
+bool rebuilt_offer_find(const struct image *image, log_offset id, partition_id index, log_offset attempt,
+                        struct rebuilt_offer *out)
 {
     char key[KEY_BYTES];
     struct slice text = event_detail(image, id, key_of("seed", index, key));
@@ -203,17 +203,17 @@ bool seed_find(const struct image *image, log_offset id, partition_id index, log
         return false;
     out->broker = (broker_id)private_state_take_number(&text);
     out->epoch = private_state_take_number(&text);
-    seed_parse_offer(text, out);
+    rebuilt_offer_parse(text, out);
     return true;
 }
 
-void seed_store(struct record_list *records, log_offset id, partition_id index, log_offset attempt,
-                const struct seed *s)
+void rebuilt_offer_store(struct record_list *records, log_offset id, partition_id index, log_offset attempt,
+                         const struct rebuilt_offer *s)
 {
     char key[KEY_BYTES];
     const char *by =
         arena_printf(records->arena, "%lld %d %lld", (long long)attempt, s->broker, (long long)s->epoch);
-    const char *value = arena_printf(records->arena, "%s %s", by, seed_format_offer(s, records->arena));
+    const char *value = arena_printf(records->arena, "%s %s", by, rebuilt_offer_format(s, records->arena));
     event_set_detail(records, id, key_of("seed", index, key), slice_str(value));
     event_set_detail(records, id, key_of("twins", index, key), SLICE_NULL);
 }
@@ -225,8 +225,8 @@ static struct slice twins_of(const struct image *image, log_offset id, partition
     return private_state_take_number(&text) == attempt ? text : SLICE_LIT("");
 }
 
-void seed_store_twin(struct record_list *records, const struct image *image, log_offset id,
-                     partition_id index, log_offset attempt, const struct seed *twin)
+void rebuilt_offer_store_twin(struct record_list *records, const struct image *image, log_offset id,
+                              partition_id index, log_offset attempt, const struct rebuilt_offer *twin)
 {
     char key[KEY_BYTES];
     struct slice others = twins_of(image, id, index, attempt);
@@ -236,13 +236,13 @@ void seed_store_twin(struct record_list *records, const struct image *image, log
         event_set_detail(records, id, key_of("twins", index, key), slice_str(value));
 }
 
-struct broker_list seed_holders(const struct image *image, log_offset id, partition_id index,
-                                log_offset attempt, struct arena *arena)
+struct broker_list rebuilt_offer_holders(const struct image *image, log_offset id, partition_id index,
+                                         log_offset attempt, struct arena *arena)
 {
     struct slice twins = twins_of(image, id, index, attempt);
     struct broker_list holders = broker_list_create(arena, 1 + (int32_t)twins.len);
-    struct seed s;
-    for (bool has_next = seed_find(image, id, index, attempt, &s); has_next;) {
+    struct rebuilt_offer s;
+    for (bool has_next = rebuilt_offer_find(image, id, index, attempt, &s); has_next;) {
         const struct image_broker *b = image_broker(image, s.broker);
         if (image_broker_active(b) && b->epoch == s.epoch && !broker_list_has(holders, s.broker))
             holders.ids[holders.count++] = s.broker;
@@ -253,15 +253,16 @@ struct broker_list seed_holders(const struct image *image, log_offset id, partit
     return holders;
 }
 
-bool seed_is_whole(const struct seed *s, const struct removed_ranges *ranges)
+bool rebuilt_offer_is_whole(const struct rebuilt_offer *s, const struct removed_ranges *ranges)
 {
     return s->first <= removed_ranges_next(ranges, 0) && s->reach >= removed_ranges_end(ranges);
 }
 
-log_offset seed_position(const struct image *image, log_offset id, partition_id index, log_offset position)
+log_offset rebuilt_offer_position(const struct image *image, log_offset id, partition_id index,
+                                  log_offset position)
 {
-    struct seed s;
-    if (!seed_find(image, id, index, removal_last_attempt(image, id), &s))
+    struct rebuilt_offer s;
+    if (!rebuilt_offer_find(image, id, index, removal_last_attempt(image, id), &s))
         return 0;
     if (position >= removed_ranges_end(&s.runs) || position > s.end)
         return s.end;
@@ -269,19 +270,19 @@ log_offset seed_position(const struct image *image, log_offset id, partition_id 
 }
 
 bool removal_answer_find(const struct image *image, log_offset id, broker_id broker, log_offset attempt,
-                         enum seed_obstacle *out)
+                         enum rebuild_obstacle *out)
 {
     char key[KEY_BYTES];
     struct slice text = event_detail(image, id, key_of("answered", broker, key));
     if (text.len == 0 || private_state_take_number(&text) != attempt)
         return false;
     int64_t obstacle = private_state_take_number(&text);
-    *out = obstacle >= 0 && obstacle < OBSTACLES ? (enum seed_obstacle)obstacle : OBSTACLE_DISK;
+    *out = obstacle >= 0 && obstacle < OBSTACLES ? (enum rebuild_obstacle)obstacle : OBSTACLE_DISK;
     return true;
 }
 
 void removal_answer_store(struct record_list *records, log_offset id, broker_id broker, log_offset attempt,
-                          enum seed_obstacle obstacle)
+                          enum rebuild_obstacle obstacle)
 {
     char key[KEY_BYTES];
     event_set_detail(records, id, key_of("answered", broker, key),

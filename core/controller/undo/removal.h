@@ -9,7 +9,7 @@
 //   range PARTITION = TRIMS [FROM TO]...              TO is `open` for RANGE_OPEN
 //   joined = TIME                                     of the last later trim that has changed a range
 //   undo = ATTEMPT NAME                               the undo that is under way
-//   clock = BEGAN [SEEDED]                            when that attempt began, and when its seeds were whole
+//   clock = BEGAN [WHOLE]                             when that attempt began, and when its logs were whole
 //   expired = yes                                     an undo has taken expired offsets off the ranges
 //   seed PARTITION = ATTEMPT BROKER EPOCH OFFER       the best offer
 //   twins PARTITION = ATTEMPT [BROKER EPOCH]...       others that have offered the same batches
@@ -26,11 +26,11 @@
 #include "core/metadata/undo/undo_rule.h"
 
 // The keys of a report's details. The first three make, extend or end ranges, and the others belong to an
-// undo. An OFFER is FIRST REACH END [LAST-EPOCH DIGEST [FROM TO]...], as in storage/undo/kept_seed.h.
+// undo. An OFFER is FIRST REACH END [LAST-EPOCH DIGEST [FROM TO]...], as in storage/undo/rebuilt_log.h.
 #define REMOVAL_TRIM "trim"         // PARTITION FROM TO
 #define REMOVAL_OPEN "open"         // PARTITION FROM
 #define REMOVAL_CLOSE "close"       // PARTITION TO
-#define REMOVAL_SEED "seed"         // PARTITION ATTEMPT OFFER
+#define REMOVAL_REBUILT "seed"      // PARTITION ATTEMPT OFFER
 #define REMOVAL_EXPIRED "expired"   // PARTITION TO
 #define REMOVAL_ANSWERED "answered" // ATTEMPT OBSTACLE
 
@@ -89,11 +89,11 @@ void removal_mark_evicted(struct record_list *records, log_offset id, broker_id 
 
 // ---- the undo
 
-// Identifies the undo that waits for seeds; -1 none.
+// Identifies the undo that waits for rebuilt logs; -1 none.
 log_offset removal_attempt(const struct image *image, const struct event *e);
 
 // A log that one broker has built from what it has kept of a partition.
-struct seed {
+struct rebuilt_offer {
     broker_id broker;
     broker_epoch epoch;
     log_offset first, reach;    // it has the removed records of [first, reach)
@@ -102,31 +102,33 @@ struct seed {
     int64_t digest;             // of those; below 1: not known
     struct removed_ranges runs; // all that it has
 };
-void seed_parse_offer(struct slice text, struct seed *out); // sets all but the broker and its epoch
-const char *seed_format_offer(const struct seed *s, struct arena *arena);
+void rebuilt_offer_parse(struct slice text,
+                         struct rebuilt_offer *out); // sets all but the broker and its epoch
+const char *rebuilt_offer_format(const struct rebuilt_offer *s, struct arena *arena);
 // The best one of this attempt. False: there is none.
-bool seed_find(const struct image *image, log_offset id, partition_id index, log_offset attempt,
-               struct seed *out);
-void seed_store(struct record_list *records, log_offset id, partition_id index, log_offset attempt,
-                const struct seed *s);
+bool rebuilt_offer_find(const struct image *image, log_offset id, partition_id index, log_offset attempt,
+                        struct rebuilt_offer *out);
+void rebuilt_offer_store(struct record_list *records, log_offset id, partition_id index, log_offset attempt,
+                         const struct rebuilt_offer *s);
 // The brokers that have the best one and still run in the registration that has offered it.
-struct broker_list seed_holders(const struct image *image, log_offset id, partition_id index,
-                                log_offset attempt, struct arena *arena);
-void seed_store_twin(struct record_list *records, const struct image *image, log_offset id,
-                     partition_id index, log_offset attempt, const struct seed *twin);
+struct broker_list rebuilt_offer_holders(const struct image *image, log_offset id, partition_id index,
+                                         log_offset attempt, struct arena *arena);
+void rebuilt_offer_store_twin(struct record_list *records, const struct image *image, log_offset id,
+                              partition_id index, log_offset attempt, const struct rebuilt_offer *twin);
 log_offset removal_last_attempt(const struct image *image, log_offset id);
 #define REMOVAL_MORE_KEY SLICE_LIT("more")
-bool removal_has_more(const struct image *image, log_offset id); // than the best seeds of its last attempt
-bool seed_is_whole(const struct seed *s, const struct removed_ranges *ranges);
+bool removal_has_more(const struct image *image, log_offset id); // than the best offers of its last attempt
+bool rebuilt_offer_is_whole(const struct rebuilt_offer *s, const struct removed_ranges *ranges);
 // Where a group goes on in the new topic that had this position in the old one.
-log_offset seed_position(const struct image *image, log_offset id, partition_id index, log_offset position);
+log_offset rebuilt_offer_position(const struct image *image, log_offset id, partition_id index,
+                                  log_offset position);
 
 // Why a broker may be able to offer more later.
-enum seed_obstacle { OBSTACLE_NONE, OBSTACLE_ROOM, OBSTACLE_DISK, OBSTACLE_TRANSACTION, OBSTACLES };
+enum rebuild_obstacle { OBSTACLE_NONE, OBSTACLE_ROOM, OBSTACLE_DISK, OBSTACLE_TRANSACTION, OBSTACLES };
 // False: the broker has not answered this attempt.
 bool removal_answer_find(const struct image *image, log_offset id, broker_id broker, log_offset attempt,
-                         enum seed_obstacle *out);
+                         enum rebuild_obstacle *out);
 void removal_answer_store(struct record_list *records, log_offset id, broker_id broker, log_offset attempt,
-                          enum seed_obstacle obstacle);
+                          enum rebuild_obstacle obstacle);
 
 #endif

@@ -275,7 +275,8 @@ bool topic_undo_is_stalled(struct controller *c, const struct event *e)
 static bool note_loss(struct controller *c, const struct event *e, const struct record_loss *loss,
                       struct record_list *records)
 {
-    if (!uuid_equal(loss->topic_id, event_new_topic(c->image, e->id)) || loss_is_doubt(loss->cause, loss->to))
+    if (!uuid_equal(loss->topic_id, event_new_topic(c->image, e->id)) ||
+        loss_is_only_possible(loss->cause, loss->to))
         return false;
     if (slice_is_null(event_detail(c->image, e->id, KEPT_GONE_KEY)))
         event_set_detail(records, e->id, KEPT_GONE_KEY,

@@ -166,7 +166,7 @@ static void restore(struct shard *s, const struct event *e, struct topic_event *
     }
     for (struct position *p = list.items; p && p < list.items + list.count; p++) {
         if (e->type == EVENT_RECORDS_REMOVED) { // the new topic has only a part of the offsets
-            p->offset = seed_position(s->image, e->id, p->partition, p->offset);
+            p->offset = rebuilt_offer_position(s->image, e->id, p->partition, p->offset);
             p->epoch = -1;
         }
         const struct group *g = group_find(s, p->group);

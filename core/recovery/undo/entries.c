@@ -33,9 +33,9 @@ static int compare_numbers(int64_t a, int64_t b)
     return (a > b) - (a < b);
 }
 
-static bool is_doubt(const listed_loss *loss)
+static bool is_only_possible(const listed_loss *loss)
 {
-    return loss_is_doubt(loss->cause, loss->to_offset);
+    return loss_is_only_possible(loss->cause, loss->to_offset);
 }
 
 static bool follows_closely(time_ms earlier, time_ms later)
@@ -77,11 +77,11 @@ static struct entry_part *listed_part(struct sorter *s, struct slice topic, part
                    (struct entry_part){.type = ENTRY_LOSS, .topic = topic, .index = index, .time = time});
 }
 
-// The first loss that is no doubt says what the part is about. Those of a partition are adjacent.
+// The first loss that is certain says what the part is about. Those of a partition are adjacent.
 static void add_loss(struct sorter *s, const listed_loss *loss)
 {
     struct entry_part *p = listed_part(s, loss->topic, loss->partition_index, loss->time_ms);
-    if (!is_doubt(loss) && !entry_part_has_loss(p)) {
+    if (!is_only_possible(loss) && !entry_part_has_loss(p)) {
         p->time = p->last_time = loss->time_ms;
         p->type = slice_equal_str(loss->cause, LOSS_GIVEN_UP) ? ENTRY_GIVEN_UP : ENTRY_LOSS;
     }
@@ -276,14 +276,14 @@ static uint64_t digest_of(const struct entry_part *p)
     return sum;
 }
 
-// A doubt ends by itself, so it names only an entry that has nothing else.
+// A possible loss ends by itself, so it names only an entry that has nothing else.
 static int64_t lowest_id(const struct entry_part *parts, int32_t count)
 {
-    int64_t lowest[2] = {INT64_MAX, INT64_MAX}; // of the others, and of doubts
+    int64_t lowest[2] = {INT64_MAX, INT64_MAX}; // of certain losses, and of possible ones
     for (const struct entry_part *p = parts; p < parts + count; p++) {
         for (int32_t i = 0; i < p->losses_count; i++)
-            if (p->losses[i].id < lowest[is_doubt(&p->losses[i])])
-                lowest[is_doubt(&p->losses[i])] = p->losses[i].id;
+            if (p->losses[i].id < lowest[is_only_possible(&p->losses[i])])
+                lowest[is_only_possible(&p->losses[i])] = p->losses[i].id;
         for (int32_t i = 0; i < p->restores_count; i++)
             if (p->restores[i].id < lowest[0])
                 lowest[0] = p->restores[i].id;
@@ -445,7 +445,7 @@ const struct entry *entries_find(const struct entry *entries, int32_t count, con
 bool entry_part_has_loss(const struct entry_part *p)
 {
     for (int32_t i = 0; i < p->losses_count; i++)
-        if (!is_doubt(&p->losses[i]))
+        if (!is_only_possible(&p->losses[i]))
             return true;
     return false;
 }
@@ -455,7 +455,7 @@ void entry_part_offsets(const struct entry_part *p, log_offset *from, log_offset
     *from = *to = -1;
     for (int32_t i = 0; i < p->losses_count; i++) {
         const listed_loss *loss = &p->losses[i];
-        if (!is_doubt(loss) && loss->from_offset >= 0 && (*from < 0 || loss->from_offset < *from))
+        if (!is_only_possible(loss) && loss->from_offset >= 0 && (*from < 0 || loss->from_offset < *from))
             *from = loss->from_offset;
         if (loss->to_offset > *to)
             *to = loss->to_offset;

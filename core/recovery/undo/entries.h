@@ -89,7 +89,7 @@ struct entry *entries_of(const struct entry_facts *facts, struct arena *arena, i
 // The entry with this name, whatever letters follow it; NULL if there is none.
 const struct entry *entries_find(const struct entry *entries, int32_t count, const char *id);
 
-bool entry_part_has_loss(const struct entry_part *p); // and not only a doubt
+bool entry_part_has_loss(const struct entry_part *p); // and not only a possible one
 // The offsets that the partition is known to lack, without *to. Each is -1 if it is not known.
 void entry_part_offsets(const struct entry_part *p, log_offset *from, log_offset *to);
 // Whether an undo could send records of this file.

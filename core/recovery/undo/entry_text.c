@@ -75,14 +75,14 @@ static bool has_committed_files(const struct entry *e)
     return false;
 }
 
-// The first that is no doubt; NULL if there is none.
+// The first loss that is certain; NULL if there is none.
 static const listed_loss *first_loss(const struct entry *e)
 {
     const listed_loss *first = NULL;
     for (int32_t i = 0; i < e->parts_count; i++) {
         for (int32_t k = 0; k < e->parts[i].losses_count; k++) {
             const listed_loss *loss = &e->parts[i].losses[k];
-            if (!loss_is_doubt(loss->cause, loss->to_offset) && (!first || loss->id < first->id))
+            if (!loss_is_only_possible(loss->cause, loss->to_offset) && (!first || loss->id < first->id))
                 first = loss;
         }
     }
@@ -283,12 +283,12 @@ static const char *advise_on_event(const struct entry *e, struct arena *arena)
     return "There is nothing more to bring back, and the entry goes by itself.";
 }
 
-static time_ms end_of_doubts(const struct entry *e)
+static time_ms end_of_possible_losses(const struct entry *e)
 {
     time_ms last = 0;
     for (int32_t i = 0; i < e->parts_count; i++)
         last = e->parts[i].time > last ? e->parts[i].time : last;
-    return last < INT64_MAX - LOSS_DOUBT_MS ? last + LOSS_DOUBT_MS : -1;
+    return last < INT64_MAX - POSSIBLE_LOSS_MS ? last + POSSIBLE_LOSS_MS : -1;
 }
 
 struct entry_text entry_text_of(const struct entry *e, struct arena *arena)
@@ -298,17 +298,17 @@ struct entry_text entry_text_of(const struct entry *e, struct arena *arena)
         return (struct entry_text){event->type,      event->state, event->subject,
                                    event->principal, event->what,  advise_on_event(e, arena),
                                    event->until_ms};
-    bool is_doubt = e->type == ENTRY_LOSS && !first_loss(e);
+    bool is_only_possible = e->type == ENTRY_LOSS && !first_loss(e);
     bool has_one_topic =
         e->parts_count > 0 && slice_equal(e->parts->topic, e->parts[e->parts_count - 1].topic);
-    return (struct entry_text){.type = slice_str(is_doubt ? "crash" : type_names[e->type]),
+    return (struct entry_text){.type = slice_str(is_only_possible ? "crash" : type_names[e->type]),
                                .state =
                                    slice_str(entry_can_be_undone(e) ? event_state_name(EVENT_KEPT) : "final"),
                                .subject = has_one_topic ? e->parts->topic : SLICE_NULL,
                                .by = SLICE_LIT(""),
                                .what = slice_str(tell(e, arena)),
                                .next = advise(e, arena),
-                               .until = is_doubt && e->files == 0 ? end_of_doubts(e) : -1};
+                               .until = is_only_possible && e->files == 0 ? end_of_possible_losses(e) : -1};
 }
 
 const char *entry_part_text(const struct entry_part *p, struct arena *arena)

@@ -44,7 +44,7 @@ static struct lost sum_up(const struct record_loss *losses, size_t count, log_of
             lost.has_given_up = true;
             continue;
         }
-        if (loss_is_doubt(l->cause, l->to) || slice_equal_str(l->cause, LOSS_UNKNOWN_OUTCOME))
+        if (loss_is_only_possible(l->cause, l->to) || slice_equal_str(l->cause, LOSS_UNKNOWN_OUTCOME))
             continue;
         lost.since = l->time < lost.since ? l->time : lost.since;
         lost.last_from = higher(lost.last_from, l->from);

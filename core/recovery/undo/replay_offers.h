@@ -26,8 +26,8 @@ typedef bool replay_ask_leader(void *data, leader_epoch epoch, struct aside_epoc
 // is only a bound.
 log_offset replay_find_fork(const struct replay_source *s, replay_ask_leader *ask, void *data);
 
-// For one partition, whose leader's log begins at `log_start` (-1 not known). Doubts get no offer: nothing
-// says that their records were acknowledged, so producers may have sent them again.
+// For one partition, whose leader's log begins at `log_start` (-1 not known). Possible losses get no offer:
+// nothing says that their records were acknowledged, so producers may have sent them again.
 void replay_offers_make(const struct record_loss *losses, size_t losses_count, log_offset log_start,
                         struct replay_source *sources, size_t count);
 

@@ -151,7 +151,7 @@ static enum mirror_step take_batches(struct mirror_position *at, const struct mi
     return MIRROR_STEP_APPEND;
 }
 
-// A time that lies far ahead comes from a wrong clock, and vouches for nothing.
+// A time that lies far ahead comes from a wrong clock, and proves nothing.
 static bool is_recent(time_ms then, time_ms now, int64_t span_ms)
 {
     return (then > now ? then - now : now - then) < span_ms;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Has the pace reports observed once a second, and queues and logs what core/controller/demotion/ decides.
+// Has the latency reports observed once a second, and queues and logs what core/controller/demotion/ decides.
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/config/server_config.h"
@@ -87,7 +87,7 @@ static void publish_backlogs(const struct controller *c, struct controller_stats
         const struct image_broker *b = image_broker(c->image, id);
         if (!image_broker_active(b) || !broker_is_demoted(c->image, id))
             continue;
-        const struct broker_backlog *backlog = &pace_seen(c->sessions, b)->backlog;
+        const struct broker_backlog *backlog = &latency_seen(c->sessions, b)->backlog;
         struct demoted_stats *row = &stats->demoted[count++];
         row->broker = id;
         row->behind_bytes = backlog->bytes;
@@ -96,14 +96,14 @@ static void publish_backlogs(const struct controller *c, struct controller_stats
     stats->demoted_count = count;
 }
 
-void controller_node_review_pace(struct controller_node *cn)
+void controller_node_review_latency(struct controller_node *cn)
 {
     static const struct controller_op_type type = {
         .name = "demote brokers", .decide = decide, .reply = reply, .unconfirmed = true};
-    if (node_now(cn->opts.loop) < cn->sessions.pace.due)
+    if (node_now(cn->opts.loop) < cn->sessions.latency.due)
         return;
-    cn->sessions.pace.due = node_now(cn->opts.loop) + OBSERVE_US;
-    cn->sessions.pace.mode = mode_of(cn);
+    cn->sessions.latency.due = node_now(cn->opts.loop) + OBSERVE_US;
+    cn->sessions.latency.mode = mode_of(cn);
     if (cn->state != CONTROLLER_SERVING)
         return;
     struct arena arena;

@@ -3,7 +3,7 @@
 //
 // Four more timers run only while a fault is suspected: for a broker that refuses connections
 // (controller_watch.c), a silent one (controller_silence.c), a leader that cannot commit
-// (controller_fitness.c), and nodes that cannot reach this controller (controller_roll_call.c).
+// (controller_penalties.c), and nodes that cannot reach this controller (controller_liveness_check.c).
 #include "core/config/server_config.h"
 #include "core/controller/controller_defaults.h"
 #include "core/controller/security/controller_tokens.h"
@@ -117,7 +117,7 @@ static const struct controller_job jobs[] = {
     {"sweep the history", IF_IDLE, .decide_with_node = sweep_history},
     {"note changes of the quorum", IF_IDLE, .decide_with_node = controller_node_watch_voters},
     {"switch mirrors, or move replicas, or grow topics", EACH_TICK, .run = controller_node_move_replicas},
-    {"demote slow brokers", EACH_TICK, .run = controller_node_review_pace},
+    {"demote slow brokers", EACH_TICK, .run = controller_node_review_latency},
     {"run the autopilot, and replace voters", EACH_TICK, .run = autopilot_host_tick},
     {"retry the activation", EACH_TICK, .run = retry_activation},
     {"keep an idle log moving", EACH_PERIOD, .run = propose_noop, .period_ms = noop_period_ms},

@@ -82,7 +82,7 @@ struct controller_node_opts {
     uint32_t idle_noop_ms;                    // metadata.max.idle.interval.ms; 0 = none
     uint32_t balance_interval_ms; // leader.imbalance.check.interval.seconds; 0 = no automatic balance
     uint32_t unclean_interval_ms; // how often leaderless partitions are looked at for unclean election
-    uint32_t quick_fencing_ms;    // for a suspected broker to answer the roll call; 0 = sessions only
+    uint32_t quick_fencing_ms;    // for a suspected broker to answer the liveness check; 0 = sessions only
     // A newer committed image. On the controller loop; takes its own reference. May be NULL.
     void (*on_image)(void *data, struct image *image);
     // Another leader is known (never -1). On the controller loop; may be NULL.

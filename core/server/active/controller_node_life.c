@@ -7,8 +7,8 @@
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/active/autopilot_host.h"
-#include "core/server/active/controller_roll_call.h"
-#include "core/server/liveness/broker_presence.h"
+#include "core/server/active/controller_liveness_check.h"
+#include "core/server/liveness/connection_watch.h"
 #include "core/server/liveness/reach.h"
 
 #define OF(ptr, field)                                                                                       \
@@ -67,7 +67,7 @@ static void leadership_hook(void *data, bool active, node_id leader, leader_epoc
         cn->opts.on_leader(cn->opts.data, leader, term);
     if (leader >= 0) {
         cn->followed_leader = -1; // the quorum reaches this node again, and knows better
-        controller_roll_call_release(cn);
+        controller_liveness_check_release(cn);
     }
     if (!active) {
         resign(cn);
@@ -87,7 +87,7 @@ static void leadership_hook(void *data, bool active, node_id leader, leader_epoc
 static bool is_missing_hook(void *data, node_id leader)
 {
     struct controller_node *cn = data;
-    return controller_roll_call_poll(cn, leader, NULL, cn->quick_election_ms) == ATTENDANCE_MISSING;
+    return controller_liveness_check_poll(cn, leader, NULL, cn->quick_election_ms) == NODE_LIVENESS_MISSING;
 }
 
 static bool is_demoted_for_its_network(void *data, node_id id)
@@ -98,14 +98,14 @@ static bool is_demoted_for_its_network(void *data, node_id id)
            (d.cause.resource == SLOW_NETWORK || d.cause.resource == SLOW_OUTBOUND);
 }
 
-static uint32_t handicap_hook(void *data, node_id voter)
+static uint32_t penalty_hook(void *data, node_id voter)
 {
     struct controller_node *cn = data;
     if (cn->committed && voter == cn->opts.controller->id)
         reach_note_networks(cn->opts.reach, is_demoted_for_its_network, cn);
     bool demoted = cn->committed && broker_is_demoted(cn->committed, voter);
-    return reach_handicap(cn->opts.reach, voter, node_now(cn->opts.loop)) +
-           (demoted ? QUORUM_HANDICAP_DEMOTED : 0);
+    return reach_penalty(cn->opts.reach, voter, node_now(cn->opts.loop)) +
+           (demoted ? QUORUM_PENALTY_DEMOTED : 0);
 }
 
 static void cut_off_hook(void *data, bool cut_off)
@@ -191,8 +191,8 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
         struct autopilot_host *pilot = autopilot_host_of(cn);
         autopilot_observe(&pilot->watch, image, &pilot->settings, node_now(cn->opts.loop));
     }
-    if (cn->presence)
-        broker_presence_update(cn->presence, image);
+    if (cn->connection_watch)
+        connection_watch_update(cn->connection_watch, image);
     if (cn->opts.on_image)
         cn->opts.on_image(cn->opts.data, image);
 }
@@ -339,7 +339,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
     list_init(&cn->watches);
     list_init(&cn->waiters);
     list_init(&cn->held_calls);
-    roll_call_init(&cn->roll_call);
+    liveness_check_init(&cn->liveness_check);
     cn->quick_election_ms = opts->quorum->silence_ms;
     controller_sessions_init(&cn->sessions, node_now(opts->loop));
     struct quorum_opts q = *opts->quorum;
@@ -348,7 +348,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
                                     .on_high_watermark = high_watermark_hook,
                                     .on_leadership = leadership_hook,
                                     .is_missing = is_missing_hook,
-                                    .handicap = handicap_hook,
+                                    .penalty = penalty_hook,
                                     .on_cut_off = opts->on_cut_off ? cut_off_hook : NULL,
                                     .on_clone = opts->on_clone ? clone_hook : NULL,
                                     .on_voters = opts->on_voters ? voters_hook : NULL,
@@ -369,7 +369,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
     node_loop_add_turn_end(opts->loop, &cn->turn_end);
     controller_jobs_start(cn);
     controller_node_start_watching(cn);
-    controller_roll_call_start(cn);
+    controller_liveness_check_start(cn);
     *out = cn;
     return 0;
 }
@@ -380,10 +380,10 @@ void controller_node_shutdown(struct controller_node *cn)
     cn->stopping = true;
     controller_node_stop_watching(cn);
     controller_jobs_stop(cn);
-    node_timer_stop(cn->opts.loop, &cn->fitness_timer);
+    node_timer_stop(cn->opts.loop, &cn->penalty_timer);
     node_timer_stop(cn->opts.loop, &cn->silence_timer);
     node_timer_stop(cn->opts.loop, &cn->reach_timer);
-    controller_roll_call_release(cn);
+    controller_liveness_check_release(cn);
     wake_waiters(cn);
     quorum_shutdown(cn->quorum);
 }
@@ -394,7 +394,7 @@ void controller_node_destroy(struct controller_node *cn)
     wake_waiters(cn);
     quorum_destroy(cn->quorum);
     cn->quorum = NULL;
-    roll_call_fini(&cn->roll_call);
+    liveness_check_fini(&cn->liveness_check);
     for (; cn->observers_count > 0; cn->observers_count--)
         mem_free(cn->observers[cn->observers_count - 1].listener);
     controller_sessions_fini(&cn->sessions);

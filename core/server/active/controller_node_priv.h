@@ -72,28 +72,28 @@ struct controller_node {
     struct node_hook turn_end;           // works the queue off
     struct node_timer tick;              // runs most of the periodic jobs
     struct job_timer job_timers[CONTROLLER_JOBS]; // of those with a period of their own
-    mono_us tokens_swept;             // when expired delegation tokens were last removed; 0: never
-    mono_us history_due;              // when the history is swept next
-    bool mover_queued;                // a step of the move plan is queued or in flight
-    uint32_t mover_cursor;            // where the next one continues
-    struct autopilot_host *autopilot; // moves that nobody has asked for
-    struct list watches;              // heartbeat connections
-    struct broker_presence *presence; // connections to the brokers; NULL once stopping
-    struct node_timer gone_timer;     // looks at refused brokers again
-    struct roll_call roll_call;       // who answers
-    uint32_t quick_election_ms;       // for a quiet leader to answer it
-    struct list held_calls;           // their RollCall requests
-    struct node_timer fitness_timer;  // reviews the leaders while a broker reports a handicap
-    unsigned fitness_ops;             // hand-overs that are queued or in flight
-    bool demoting;                    // an operation for demotions is queued or in flight
-    struct node_timer silence_timer;  // polls the roll call while a broker is suspected
-    unsigned silence_ops;             // fencings of silent brokers that are queued or in flight
-    mono_us silence_next;             // no further ones before
-    struct node_timer reach_timer;    // reviews who can connect
-    mono_us ticked;                   // when `tick` last fired
-    struct list waiters;              // parked fetches
-    struct controller_stats *stats;   // NULL: nothing is counted
-    log_offset high_watermark;        // as last told to them
+    mono_us tokens_swept;                      // when expired delegation tokens were last removed; 0: never
+    mono_us history_due;                       // when the history is swept next
+    bool mover_queued;                         // a step of the move plan is queued or in flight
+    uint32_t mover_cursor;                     // where the next one continues
+    struct autopilot_host *autopilot;          // moves that nobody has asked for
+    struct list watches;                       // heartbeat connections
+    struct connection_watch *connection_watch; // connections to the brokers; NULL once stopping
+    struct node_timer gone_timer;              // looks at refused brokers again
+    struct liveness_check liveness_check;      // who answers
+    uint32_t quick_election_ms;                // for a quiet leader to answer it
+    struct list held_calls;                    // their RollCall requests
+    struct node_timer penalty_timer;           // reviews the leaders while a broker may have a penalty
+    unsigned penalty_ops;                      // hand-overs that are queued or in flight
+    bool demoting;                             // an operation for demotions is queued or in flight
+    struct node_timer silence_timer;           // polls the liveness check while a broker is suspected
+    unsigned silence_ops;                      // fencings of silent brokers that are queued or in flight
+    mono_us silence_next;                      // no further ones before
+    struct node_timer reach_timer;             // reviews who can connect
+    mono_us ticked;                            // when `tick` last fired
+    struct list waiters;                       // parked fetches
+    struct controller_stats *stats;            // NULL: nothing is counted
+    log_offset high_watermark;                 // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use
     struct standby_reports standby_reports;
@@ -139,9 +139,10 @@ void controller_audit_write(struct list *ops, bool committed);
 void controller_node_start_watching(struct controller_node *cn);
 void controller_node_stop_watching(struct controller_node *cn);
 void controller_node_fence_gone_brokers(struct controller_node *cn);
-void controller_node_check_fitness(struct controller_node *cn); // a heartbeat has reported a handicap
-void controller_node_review_pace(struct controller_node *cn);   // at every tick and heartbeat
-void controller_node_check_silence(struct controller_node *cn); // a heartbeat has named a silent broker
+// Call it when a heartbeat has reported a cause of an election penalty.
+void controller_node_check_penalties(struct controller_node *cn);
+void controller_node_review_latency(struct controller_node *cn); // at every tick and heartbeat
+void controller_node_check_silence(struct controller_node *cn);  // a heartbeat has named a silent broker
 void controller_node_drop_watches(struct controller_node *cn);
 
 #endif

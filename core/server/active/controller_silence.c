@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Holds a roll call of the brokers for as long as one of them names another as silent, and queues the fencing
-// of those that it confirms. core/controller/silent_brokers.h has the rules.
+// Checks the liveness of the brokers for as long as one of them names another as silent, and queues the
+// fencing of those that it confirms. core/controller/silent_brokers.h has the rules.
 #include "core/config/server_config.h"
 #include "core/controller/silent_brokers.h"
 #include "core/server/active/controller_node_priv.h"
-#include "core/server/active/controller_roll_call.h"
+#include "core/server/active/controller_liveness_check.h"
 
 struct silence_op {
     struct controller_op op; // first member
@@ -74,22 +74,22 @@ static bool submit_batch(struct controller_node *cn, broker_id after)
     return records > 0;
 }
 
-static enum attendance call_broker(struct controller_node *cn, const struct image_broker *b)
+static enum node_liveness call_broker(struct controller_node *cn, const struct image_broker *b)
 {
     if (uuid_equal(b->incarnation, cn->opts.controller->local_broker))
-        return ATTENDANCE_PRESENT;
-    return controller_roll_call_poll(cn, b->id, &b->incarnation, cn->opts.quick_fencing_ms);
+        return NODE_LIVENESS_ALIVE;
+    return controller_liveness_check_poll(cn, b->id, &b->incarnation, cn->opts.quick_fencing_ms);
 }
 
-static void take_attendance(struct controller_node *cn, bool suspected, mono_us now)
+static void check_liveness(struct controller_node *cn, bool suspected, mono_us now)
 {
     uint32_t pause_ms = cn->opts.quick_fencing_ms + cn->opts.config->pause_grace_ms;
     for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
         struct controller_session *s = controller_session_of(&cn->sessions, b->id, b->epoch);
         bool was_spared = s->may_be_paused;
-        s->attendance = suspected && !b->fenced ? call_broker(cn, b) : ATTENDANCE_UNKNOWN;
-        s->may_be_paused = s->attendance == ATTENDANCE_MISSING &&
-                           roll_call_may_be_paused(&cn->roll_call, b->id, pause_ms, now);
+        s->liveness = suspected && !b->fenced ? call_broker(cn, b) : NODE_LIVENESS_UNKNOWN;
+        s->may_be_paused = s->liveness == NODE_LIVENESS_MISSING &&
+                           liveness_check_may_be_paused(&cn->liveness_check, b->id, pause_ms, now);
         if (was_spared && !s->may_be_paused)
             cn->silence_next = now;
     }
@@ -104,10 +104,10 @@ static void poll_cb(struct node_timer *t)
     controller_node_context(cn, NULL, &c);
     c.image = cn->latest;
     bool suspected = silent_brokers_suspected(&c);
-    take_attendance(cn, suspected, c.now);
+    check_liveness(cn, suspected, c.now);
     if (!suspected)
         return;
-    node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / ROLL_CALL_POLLS_PER_TIMEOUT);
+    node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / LIVENESS_CHECK_POLLS_PER_TIMEOUT);
     if (cn->silence_ops > 0 || c.now < cn->silence_next)
         return;
     if (submit_batch(cn, -1)) // a broker that has to stay unfenced costs a walk over its partitions each time

@@ -3,14 +3,14 @@
 //
 // All of these must hold:
 //  - an address at which this controller had reached the broker has just begun to refuse connections
-//    (broker_presence.h; standby controllers watch too, so that a newly active one can decide at once);
+//    (connection_watch.h; standby controllers watch too, so that a newly active one can decide at once);
 //  - no heartbeat or quorum connection with that node is open;
 //  - a grace time has passed, in which a live broker would have connected again.
 // Anything else (a hang, a cut link, a firewall) is left to the session timeout.
 #include "core/server/active/controller_node_priv.h"
 
 #include "core/base/mem.h"
-#include "core/server/liveness/broker_presence.h"
+#include "core/server/liveness/connection_watch.h"
 
 #define RECONNECT_GRACE_US 20000 // for a node that knows this controller to connect again
 #define SEARCH_GRACE_US 300000   // for a broker to find a newly active controller
@@ -54,11 +54,11 @@ static bool is_gone(struct controller_node *cn, const struct image_broker *b,
 
 void controller_node_fence_gone_brokers(struct controller_node *cn)
 {
-    if (cn->state != CONTROLLER_SERVING || !cn->presence)
+    if (cn->state != CONTROLLER_SERVING || !cn->connection_watch)
         return;
     for (const struct image_broker *b = NULL; (b = image_broker_next(cn->latest, b)) != NULL;) {
-        const struct presence *p = broker_presence_of(cn->presence, b->id);
-        if (b->fenced || !p || p->epoch != b->epoch || p->state != PRESENCE_REFUSED ||
+        const struct watched_broker *p = connection_watch_broker(cn->connection_watch, b->id);
+        if (b->fenced || !p || p->epoch != b->epoch || p->state != CONNECTION_REFUSED ||
             node_now(cn->opts.loop) > p->since + REFUSAL_LIFE_US)
             continue;
         struct controller_session *session = controller_session_of(&cn->sessions, b->id, b->epoch);
@@ -80,30 +80,30 @@ static void gone_timer_cb(struct node_timer *t)
     controller_node_fence_gone_brokers(LIST_ENTRY(t, struct controller_node, gone_timer));
 }
 
-static void presence_cb(void *data, const struct presence *p)
+static void connection_cb(void *data, const struct watched_broker *p)
 {
-    if (p->state == PRESENCE_REFUSED)
+    if (p->state == CONNECTION_REFUSED)
         controller_node_fence_gone_brokers(data);
 }
 
 void controller_node_start_watching(struct controller_node *cn)
 {
     cn->gone_timer.fire = gone_timer_cb;
-    cn->presence =
-        broker_presence_create(&(struct broker_presence_opts){.loop = cn->opts.loop,
-                                                              .security = cn->opts.to_brokers,
-                                                              .self = cn->opts.controller->id,
-                                                              .cluster_id = cn->opts.controller->cluster_id,
-                                                              .changed = presence_cb,
-                                                              .data = cn});
-    broker_presence_update(cn->presence, cn->committed);
+    cn->connection_watch =
+        connection_watch_create(&(struct connection_watch_opts){.loop = cn->opts.loop,
+                                                                .security = cn->opts.to_brokers,
+                                                                .self = cn->opts.controller->id,
+                                                                .cluster_id = cn->opts.controller->cluster_id,
+                                                                .changed = connection_cb,
+                                                                .data = cn});
+    connection_watch_update(cn->connection_watch, cn->committed);
 }
 
 void controller_node_stop_watching(struct controller_node *cn)
 {
     node_timer_stop(cn->opts.loop, &cn->gone_timer);
-    broker_presence_free(cn->presence);
-    cn->presence = NULL;
+    connection_watch_free(cn->connection_watch);
+    cn->connection_watch = NULL;
 }
 
 static void closed_cb(struct request_watch *watch)

@@ -47,7 +47,7 @@ static bool lists_a_loss(const struct image *before, const struct image *after,
     struct record_loss loss;
     for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
         if (loss_find(after, r->topic_id, r->partition_id, slice_str(causes[i]), &loss) &&
-            loss.id > image_offset(before) && !loss_is_doubt(loss.cause, loss.to))
+            loss.id > image_offset(before) && !loss_is_only_possible(loss.cause, loss.to))
             return true;
     return false;
 }
@@ -85,13 +85,13 @@ static void log_mark(struct controller_node *cn, const struct image *after, cons
 }
 
 static void log_loss(struct controller_node *cn, const struct image *after, const struct kp_config_record *r,
-                     unsigned *count, unsigned *doubts)
+                     unsigned *count, unsigned *possible)
 {
     struct record_loss loss;
     if (slice_is_null(r->value) || !loss_of_record(r, &loss))
         return;
-    if (loss_is_doubt(loss.cause, loss.to)) {
-        ++*doubts;
+    if (loss_is_only_possible(loss.cause, loss.to)) {
+        ++*possible;
         return;
     }
     if ((*count)++ >= LINES_MAX)
@@ -105,11 +105,11 @@ static void log_loss(struct controller_node *cn, const struct image *after, cons
 void controller_node_log_elections(struct controller_node *cn, const struct image *after,
                                    const struct record_list *records)
 {
-    unsigned count = 0, losses = 0, doubts = 0;
+    unsigned count = 0, losses = 0, possible = 0;
     for (uint32_t i = 0; i < records->count; i++) {
         if (records->items[i].type == METADATA_CONFIG) {
             log_mark(cn, after, &records->items[i].body.config, &count);
-            log_loss(cn, after, &records->items[i].body.config, &losses, &doubts);
+            log_loss(cn, after, &records->items[i].body.config, &losses, &possible);
         }
         if (records->items[i].type != METADATA_PARTITION_CHANGE)
             continue;
@@ -127,10 +127,10 @@ void controller_node_log_elections(struct controller_node *cn, const struct imag
             log_warn(cn->opts.log, "controller", warning, "topic=" SLICE_FMT " partition=%d leader=%d",
                      SLICE_ARG(topic_name(t)), r->partition_id, topic_partition(t, r->partition_id)->leader);
     }
-    if (doubts > 0)
+    if (possible > 0)
         log_warn(cn->opts.log, "controller",
                  "a crash may have cost unsynced records; none is known to be missing", "partitions=%u",
-                 doubts);
+                 possible);
     count = losses > count ? losses : count;
     if (count > LINES_MAX)
         log_warn(cn->opts.log, "controller", "more partitions are affected", "partitions=%u",

@@ -12,8 +12,8 @@
 #include "core/protocol/gen/quorum_standing.h"
 #include "core/server/active/controller_node_priv.h"
 
-#define DOUBT_ELECTIONS 3 // timeouts for which a disagreement must last
-#define FORGET_US 8000000 // after the last sighting; a suspect is asked every second
+#define SUSPICION_ELECTIONS 3 // timeouts for which a disagreement must last
+#define FORGET_US 8000000     // after the last sighting; a suspect is asked every second
 
 static struct kp_quorum_standing own_standing(struct controller_node *cn, struct arena *arena)
 {
@@ -118,8 +118,8 @@ static void compare_leaders(struct controller_node *cn, const struct kp_quorum_s
     d->own_epoch = own->leader_epoch;
     d->seen = now;
     bool disjoint = own->voters_count > 0 && peer->voters_count > 0 && count_common_voters(own, peer) == 0;
-    mono_us doubt_us = DOUBT_ELECTIONS * 1000ULL * cn->opts.config->election_timeout_ms;
-    d->is_foreign |= disjoint || now - d->since >= doubt_us;
+    mono_us suspicion_us = SUSPICION_ELECTIONS * 1000ULL * cn->opts.config->election_timeout_ms;
+    d->is_foreign |= disjoint || now - d->since >= suspicion_us;
 }
 
 static void compare_lists(struct other_quorums *o, const struct kp_quorum_standing *own,

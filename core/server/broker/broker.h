@@ -108,8 +108,8 @@ struct broker {
     struct tier *tier;                     // its write side (core/server/tier); NULL without a store
     struct node_pool *pool_stats;          // of DescribeBrokerStats
     atomic_int stats_collections;          // such requests in progress
-    _Atomic(struct plot_source *) plots;   // for them; NULL without an HTTP listener
-    _Atomic(struct pace_meter *) pace;     // for them; NULL until it runs
+    _Atomic(struct time_series_source *) time_series; // for them; NULL without an HTTP listener
+    _Atomic(struct latency_meter *) latency_meter;    // for them; NULL until it runs
     mono_us started;
 };
 #define BROKER_MAGIC 0x42524f4bu

@@ -28,7 +28,7 @@ struct check {
     const struct image *image; // one reference
     char cluster[REMOTE_CLUSTER_BYTES];
     unsigned witnesses; // asked so far
-    bool vouched;       // the store has objects of one
+    bool confirmed;     // the store has objects of one
 };
 
 static int refuse(const struct store_identity *s, struct errmsg *msg)
@@ -65,9 +65,9 @@ static int lowest_id_cb(void *data, const struct store_entry *entry)
     return 0;
 }
 
-static int vouch_cb(void *data, const struct store_entry *entry)
+static int confirm_cb(void *data, const struct store_entry *entry)
 {
-    ((struct check *)data)->vouched = true;
+    ((struct check *)data)->confirmed = true;
     return ERR_EXISTS;
 }
 
@@ -82,7 +82,7 @@ static int ask_witness(struct check *c, struct uuid topic, partition_id index)
     if (++c->witnesses > WITNESSES_MAX)
         return ERR_EXISTS;
     return store_list(c->identity->inner, remote_branch_directory(&head.manifest.place, index, directory),
-                      STORE_ALL, vouch_cb, c, c->call, c->msg);
+                      STORE_ALL, confirm_cb, c, c->call, c->msg);
 }
 
 // For a cluster without an id. *id stays 0 for a store that may be read and has none, unless the call
@@ -97,7 +97,7 @@ static int choose_id(struct check *c, bool writes, uint64_t *id)
         for (struct private_walk w = {0}; err == 0 && private_state_next(c->image, PRIVATE_TIER, &w);)
             err = ask_witness(c, w.at.section.topic, w.at.section.index);
         if (err == 0 || err == ERR_EXISTS)
-            err = c->witnesses > 0 && !c->vouched ? ERR_NOTFOUND : 0;
+            err = c->witnesses > 0 && !c->confirmed ? ERR_NOTFOUND : 0;
         if (err == 0 && writes) {
             *id = s->spare;
             err = put_id(c, *id);

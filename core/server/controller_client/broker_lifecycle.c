@@ -260,7 +260,7 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct a
         q.cordoned_log_dirs = lc->cordoned;
         q.cordoned_log_dirs_count = (int32_t)lc->cordoned_count;
     }
-    lc->opts.tag_pace(lc->opts.data, &q.unknown_tags, arena);
+    lc->opts.tag_latency(lc->opts.data, &q.unknown_tags, arena);
     name_full_dirs(lc, &q.unknown_tags, arena);
     name_silent_brokers(lc, &q.unknown_tags, arena);
     return kp_broker_heartbeat_request_encode(&q, out, version);

@@ -69,7 +69,7 @@ struct broker_lifecycle_opts {
     uint32_t (*list_missed)(void *data, broker_id *ids, uint32_t max);
     uint32_t (*list_full_dirs)(void *data, struct uuid *ids, uint32_t max); // likewise
     // Adds KP_TAG_PACE to a heartbeat, and is given the tags of each accepted one's response.
-    void (*tag_pace)(void *data, struct kp_unknown_tags *tags, struct arena *arena);
+    void (*tag_latency)(void *data, struct kp_unknown_tags *tags, struct arena *arena);
     void (*answered)(void *data, const struct kp_unknown_tags *tags);
     void *data; // first argument
 };

@@ -132,7 +132,7 @@ static void add_to_request(struct kp_report_logs_request *out, const struct log_
             .truncated = report->cause == REPORT_TRUNCATED,
             .unknown_outcome = report->cause == REPORT_UNKNOWN_OUTCOME,
             .from_offset = f->start_offset,
-            .to_offset = report->cause == REPORT_DOUBT ? f->start_offset : to};
+            .to_offset = report->cause == REPORT_POSSIBLE_LOSS ? f->start_offset : to};
 }
 
 // Like the other gather functions, returns false if the job was abandoned.

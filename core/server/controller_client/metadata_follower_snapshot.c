@@ -319,7 +319,7 @@ static void snapshot_done(struct node_job *j)
     } else if (s->err != 0) {
         log_warn(mf->opts.log, "metadata", "a snapshot could not be written", "reason=%s", s->msg.text);
     } else {
-        struct plog_doomed doomed = {.count = 0};
+        struct plog_pending_deletion pending = {.count = 0};
         struct older o = {mf, s->info.end_offset};
         log_info(mf->opts.log, "metadata", "snapshot written", "end_offset=%lld",
                  (long long)s->info.end_offset);
@@ -327,9 +327,9 @@ static void snapshot_done(struct node_job *j)
         if (err == 0)
             err = plog_advance_start(mf->plog, s->info.end_offset, &msg);
         if (err == 0)
-            err = plog_drop_below_start(mf->plog, &doomed, &msg);
-        if (err == 0 && doomed.count > 0)
-            plog_doomed_remove(&doomed);
+            err = plog_drop_below_start(mf->plog, &pending, &msg);
+        if (err == 0 && pending.count > 0)
+            plog_pending_deletion_remove(&pending);
         if (err == 0)
             (void)mf->opts.fs->ops->list(mf->opts.fs, mf->path, remove_older, &o);
         else

@@ -41,7 +41,7 @@ void metadata_history_free(struct metadata_history *h); // after the loops have 
 
 // Applies the fence to a channel that the broker has just opened.
 void metadata_history_guard(const struct metadata_history *h, struct controller_channel *channel);
-// The broker's copy of the metadata log was not there at the start, so nothing vouches for the controllers'.
+// The broker's copy of the metadata log was not there at the start, so nothing confirms the controllers'.
 void metadata_history_note_no_copy(struct metadata_history *h);
 
 // Whether the broker may go on to this image.

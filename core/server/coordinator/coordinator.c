@@ -4,7 +4,7 @@
 #include "core/config/resolve.h"
 #include "core/server/coordinator/host.h"
 #include "core/server/coordinator/shared_deltas.h"
-#include "core/shard/families.h"
+#include "core/shard/name_patterns.h"
 #include "core/server/replicas/replica_manager.h"
 
 static void resign_lost(struct coordinator_loop *l)
@@ -101,9 +101,9 @@ int64_t coordinator_timeouts(const struct coordinator *c)
     return c->timeouts;
 }
 
-struct families *coordinator_families(const struct coordinator *c)
+struct pattern_table *coordinator_pattern_table(const struct coordinator *c)
 {
-    return c ? c->families : NULL;
+    return c ? c->pattern_table : NULL;
 }
 
 static void follow_cb(struct node_task *t)
@@ -137,7 +137,7 @@ struct coordinator *coordinator_create(struct broker *b, const struct shard_type
     c->broker = b;
     c->type = type;
     c->perform = perform;
-    c->families = type->judge_leftover ? families_create(b->budget[type->use]) : NULL;
+    c->pattern_table = type->judge_leftover ? pattern_table_create(b->budget[type->use]) : NULL;
     c->deltas = shared_deltas_create(b->loops_count);
     c->pool = pool_create(b->node, pool);
     c->commit_timeout_ms = config_resolve_long(&(struct config_chain){.file = b->settings.config},
@@ -187,6 +187,6 @@ void coordinator_free(struct coordinator *c)
     }
     if (c)
         shared_deltas_free(c->deltas);
-    families_free(coordinator_families(c));
+    pattern_table_free(coordinator_pattern_table(c));
     mem_free(c);
 }

@@ -79,6 +79,6 @@ void coordinator_call(struct coordinator *c, struct node_loop *loop, partition_i
                       const struct coordinator_op *op, void *state, void (*done)(void *state, int16_t error));
 
 int64_t coordinator_timeouts(const struct coordinator *c); // transactions that it has timed out; any thread
-struct families *coordinator_families(const struct coordinator *c); // both may be NULL
+struct pattern_table *coordinator_pattern_table(const struct coordinator *c); // both may be NULL
 
 #endif

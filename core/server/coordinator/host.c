@@ -274,7 +274,7 @@ void host_activate(struct host *h, struct shard *loaded, log_offset log_end)
     loaded->config = b->settings.config;
     loaded->log = b->log;
     loaded->budget = b->budget[h->loop->coordinator->type->use];
-    loaded->families = h->loop->coordinator->families;
+    loaded->pattern_table = h->loop->coordinator->pattern_table;
     loaded->broker = b->settings.id;
     loaded->partition = h->index;
     node_random(b->node, loaded->random, sizeof loaded->random);

@@ -31,10 +31,10 @@ struct coordinator {
     struct node_pool *pool; // for the shards' jobs
     coordinator_perform *perform;
     int64_t commit_timeout_ms;
-    _Atomic int64_t timeouts;        // of transactions, in all its shards
-    struct families *families;       // of its shards; NULL if they have no leftovers or no limit
-    struct shared_deltas *deltas;    // between the images of its loops
-    struct coordinator_loop loops[]; // partition P lives on loop P modulo their number
+    _Atomic int64_t timeouts;            // of transactions, in all its shards
+    struct pattern_table *pattern_table; // of its shards; NULL if they have no leftovers or no limit
+    struct shared_deltas *deltas;        // between the images of its loops
+    struct coordinator_loop loops[];     // partition P lives on loop P modulo their number
 };
 
 // The items of a request that belong to one shard.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Collects the traffic, disks, replicas, groups and transactions of this broker, and the problems in them.
 //
-// A collection visits the plots and the mirror service, then the coordinators' shards on their loops, one per
-// turn, then the loops for their clients, and does the rest on a pool.
+// A collection visits the time series and the mirror service, then the coordinators' shards on their loops,
+// one per turn, then the loops for their clients, and does the rest on a pool.
 #include "core/base/disk_room.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
@@ -422,11 +422,11 @@ static void start(struct collection *c)
     }
 }
 
-static void visit_plots_cb(struct node_task *t)
+static void visit_time_series_cb(struct node_task *t)
 {
     struct collection *c = LIST_ENTRY(t, struct collection, visit);
-    struct plot_source *plots = c->broker->plots;
-    plots->describe(plots, &c->in, &c->arena, &c->out);
+    struct time_series_source *source = c->broker->time_series;
+    source->describe(source, &c->in, &c->arena, &c->out);
     c->visit.run = visit_cb;
     start(c);
 }
@@ -439,10 +439,10 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
     struct collection *c = create(b, in, data);
     c->job = (struct node_job){.work = read_replicas, .done = read_replicas_cb, .loop = loop};
     c->done = done;
-    const struct plot_source *plots = b->plots;
-    if (plots && (in->plots_limit > 0 || in->days_count > 0)) {
-        c->visit.run = visit_plots_cb;
-        node_loop_post(plots->loop, &c->visit);
+    const struct time_series_source *source = b->time_series;
+    if (source && (in->plots_limit > 0 || in->days_count > 0)) {
+        c->visit.run = visit_time_series_cb;
+        node_loop_post(source->loop, &c->visit);
     } else {
         start(c);
     }

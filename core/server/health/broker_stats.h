@@ -9,11 +9,11 @@
 #include "core/protocol/gen/describe_broker_stats_response.h"
 #include "core/server/broker/broker.h"
 
-// The keeper of the broker's plots.
-struct plot_source {
+// The keeper of the broker's time series.
+struct time_series_source {
     struct node_loop *loop;
-    // On `loop`: adds the plots that `in` asks for.
-    void (*describe)(struct plot_source *source, const struct kp_describe_broker_stats_request *in,
+    // On `loop`: adds the time series that `in` asks for.
+    void (*describe)(struct time_series_source *source, const struct kp_describe_broker_stats_request *in,
                      struct arena *arena, struct kp_describe_broker_stats_response *out);
 };
 

@@ -6,7 +6,7 @@
 #include "core/metadata/held_topics.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_manager.h"
-#include "core/server/replication/pace_meter.h"
+#include "core/server/replication/latency_meter.h"
 #include "core/server/request/client_usage.h"
 
 static void visit_cb(struct node_task *t)
@@ -62,8 +62,8 @@ void client_census_add_activity(struct client_census *c)
     struct broker *b = c->broker;
     c->report.uptime_ms = (int64_t)(node_clock(b->node) - b->started) / 1000;
     c->report.load_percent = (int8_t)(c->load * 100);
-    if (b->pace)
-        pace_meter_list_waits(b->pace, c->arena, &c->report);
+    if (b->latency_meter)
+        latency_meter_list_waits(b->latency_meter, c->arena, &c->report);
     const struct image *image = broker_image(b);
     struct held_topics held = held_topics_of(image, IMAGE_SET_REPLICA, b->settings.id, c->arena);
     size_t replicas = (size_t)image_set_count(image, IMAGE_SET_REPLICA, b->settings.id);

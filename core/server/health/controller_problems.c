@@ -16,7 +16,7 @@
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_replicas.h"
 #include "core/server/active/quorum_size.h"
-#include "core/server/health/pace_problems.h"
+#include "core/server/health/latency_problems.h"
 #include "core/server/liveness/reach.h"
 
 void problems_of_links(struct problems *list, struct reach *reach, mono_us now)
@@ -32,9 +32,10 @@ static bool is_slow_itself(struct controller_node *cn)
 {
     const struct image_broker *b =
         controller_node_is_serving(cn) ? image_broker(cn->latest, cn->opts.controller->id) : NULL;
-    const struct pace *pace = b ? pace_seen(&cn->sessions, b) : NULL;
-    return pace && (pace_track_is_slow(&pace->tracks[PACE_SERVING]) ||
-                    pace_track_is_slow(&pace->tracks[PACE_DEMOTED]) || demotion_has_fault(pace->state));
+    const struct broker_latency *latency = b ? latency_seen(&cn->sessions, b) : NULL;
+    return latency &&
+           (latency_track_is_slow(&latency->tracks[LATENCY_SERVING]) ||
+            latency_track_is_slow(&latency->tracks[LATENCY_DEMOTED]) || demotion_has_fault(latency->state));
 }
 
 // Returns the voters.
@@ -115,11 +116,11 @@ static void examine_logins(struct problems *list, const struct controller *c)
     }
 }
 
-static void examine_pace(struct problems *list, struct controller_node *cn)
+static void examine_latency(struct problems *list, struct controller_node *cn)
 {
     struct controller c;
     controller_node_context(cn, list->arena, &c);
-    problems_of_pace(list, &c);
+    problems_of_latency(list, &c);
 }
 
 static void examine_moves(struct problems *list, struct controller_node *cn)
@@ -178,7 +179,7 @@ static struct cluster_state examine_on_loop(struct problems *list, struct contro
     if (state.serving) {
         examine_autopilot(list, cn);
         examine_moves(list, cn);
-        examine_pace(list, cn);
+        examine_latency(list, cn);
     }
     return state;
 }

@@ -3,7 +3,7 @@
 #include "core/server/health/node_problems.h"
 
 #include "core/server/coordinator/coordinator.h"
-#include "core/shard/families.h"
+#include "core/shard/name_patterns.h"
 
 #define PEAK_MS 300000 // for which requests and fetch sessions may fill their shares without a warning
 
@@ -33,8 +33,8 @@ static const char *span_text(struct arena *arena, long long seconds)
 static void add_notices(struct problems *list, struct broker *b, const struct coordinator *c,
                         const char *what)
 {
-    struct family_notice notices[FAMILY_NOTICES_MAX];
-    int count = families_notices(coordinator_families(c), node_wall(b->node), notices);
+    struct pattern_notice notices[PATTERN_NOTICES_MAX];
+    int count = pattern_table_notices(coordinator_pattern_table(c), node_wall(b->node), notices);
     for (int i = 0; i < count; i++)
         problems_add(list, PROBLEM_FORGOTTEN_EARLY, OF_NODE(b->settings.id), "%s %s%s%s last %s", what,
                      notices[i].label, *notices[i].user_name ? " of user " : "", notices[i].user_name,

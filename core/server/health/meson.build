@@ -5,7 +5,7 @@ server_sources += files(
   'client_census.c',
   'controller_problems.c',
   'memory_problems.c',
-  'pace_problems.c',
+  'latency_problems.c',
   'problem_watch.c',
   'setup_problems.c',
   'standby_reporter.c',

@@ -31,7 +31,7 @@ void problems_of_links(struct problems *list, struct reach *reach, mono_us now);
 // Adds that the node's password does not open that SCRAM credential.
 void problem_of_login(struct problems *list, const struct image *image, node_id node, int8_t mechanism,
                       struct slice user);
-// The families of names that the broker's coordinators forget early. Any thread.
+// The name patterns that the broker's coordinators forget early. Any thread.
 void problems_of_leftovers(struct problems *list, struct broker *b);
 // That of one share of the node's memory budget, which may be NULL. Any thread.
 void problems_of_memory(struct problems *list, struct budget_share *share, enum budget_use use, node_id self,

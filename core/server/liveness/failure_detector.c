@@ -129,10 +129,10 @@ struct peer_view failure_detector_peer(struct failure_detector *d, broker_id id)
 }
 
 // Under the lock.
-static int64_t doubt_us(struct peer *p, mono_us now)
+static int64_t suspicion_us(struct peer *p, mono_us now)
 {
     const struct failure_detector *d = p->owner;
-    return liveness_doubt_us(&p->liveness, now < d->settled_at || now > d->ticked + periods(d, 1), now);
+    return liveness_suspicion_us(&p->liveness, now < d->settled_at || now > d->ticked + periods(d, 1), now);
 }
 
 struct follower_standing failure_detector_standing(struct failure_detector *d, broker_id id)
@@ -144,10 +144,10 @@ struct follower_standing failure_detector_standing(struct failure_detector *d, b
     standing.silent = peer_is_missed(state_of(p));
     mono_us now = clock_of(d);
     standing.barred = p->backoff.removals > 0 && rejoin_backoff_bars(&p->backoff, now);
-    int64_t doubt = doubt_us(p, now);
+    int64_t suspicion = suspicion_us(p, now);
     mono_us session = (mono_us)d->opts.session_ms * 1000;
-    bool waited_out = doubt >= (int64_t)session;
-    standing.doubtful = doubt >= 0 && !waited_out;
+    bool waited_out = suspicion >= (int64_t)session;
+    standing.suspected = suspicion >= 0 && !waited_out;
     standing.absent = waited_out && (standing.silent || now >= p->liveness.reached + session);
     mutex_unlock(&d->lock);
     return standing;
@@ -387,7 +387,7 @@ static void tick_cb(struct node_timer *t)
         struct peer *p = LIST_ENTRY(n, struct peer, link);
         any_barred |= p->reported_barred || p->backoff.pending;
         if (p->epoch >= 0) {
-            (void)doubt_us(p, now); // it begins and ends whether or not a partition asks
+            (void)suspicion_us(p, now); // it begins and ends whether or not a partition asks
             post_visit(p, now);
         } else if (!p->visiting) {
             list_remove(&p->link);

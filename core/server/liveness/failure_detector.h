@@ -32,13 +32,13 @@ struct peer_view {
 };
 
 struct failure_detector_opts {
-    struct node_loop *loop;               // the broker loop
-    struct node_loop *accept_loop;        // the data loop that accepts connections
-    struct log_sink *log;                 // may be NULL
-    broker_id self;                       // not watched
-    struct slice cluster_id;              // must outlive the detector
-    uint32_t period_ms;                   // kraft.failover.silence.ms, not 0
-    uint32_t session_ms;                  // broker.session.timeout.ms: for how long a doubt holds up acks=1
+    struct node_loop *loop;        // the broker loop
+    struct node_loop *accept_loop; // the data loop that accepts connections
+    struct log_sink *log;          // may be NULL
+    broker_id self;                // not watched
+    struct slice cluster_id;       // must outlive the detector
+    uint32_t period_ms;            // kraft.failover.silence.ms, not 0
+    uint32_t session_ms;           // broker.session.timeout.ms: for how long a suspicion holds up acks=1
     const struct dial_security *security; // of the inter-broker listener
     // On `loop`: the peer's state has changed, or its wait before it rejoins the ISRs is over.
     void (*changed)(void *data, broker_id id, enum peer_state state);

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
-  'broker_presence.c',
+  'connection_watch.c',
   'failure_detector.c',
   'probe_line.c',
   'reach.c',
-  'roll_call_client.c',
+  'liveness_check_client.c',
   'suspects.c',
 )

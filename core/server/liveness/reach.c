@@ -8,17 +8,17 @@
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
-#include "core/controller/roll_call.h"
+#include "core/controller/liveness_check.h"
 #include "core/protocol/gen/reach_report.h"
 #include "raft/quorum.h"
 
-#define WAIT_US ((mono_us)ROLL_CALL_WAIT_MS * 1000)
+#define WAIT_US ((mono_us)LIVENESS_CHECK_WAIT_MS * 1000)
 #define REPORT_LIFE_US (WAIT_US + 1000000)   // the next one is due before this
 #define SIGN_LIFE_US (2 * WAIT_US + 1000000) // a sign of life may be held twice on its way here
 #define RETURN_US 5000000                    // for a node that was away to dial all controllers again
 #define ABSENCE_PERIODS 4   // without any sign of life, after which a node was away; also the longest delay
 #define RECONNECT_PERIODS 2 // more patience for a node that has to connect and log in
-#define DOUBT_PERIODS 8     // for which an overdue answer speeds up the roll call
+#define SUSPICION_PERIODS 8 // for which an overdue answer speeds up the liveness check
 #define DELAY_DECAY 256     // each review forgets this part of the longest delay
 #define IDLE_REVIEW_MS 1000 // while no other node is known
 #define REPORT_BYTES_MAX (1u << 20) // decoded
@@ -50,8 +50,8 @@ struct contact {
 
     // Its last report.
     mono_us reported;    // when it came; 0 never
-    int32_t handicap;    // -1: it is no controller
-    bool doubts;         // see the schema
+    int32_t penalty;     // -1: it is no controller
+    bool suspects;       // see the schema
     report_link *links;  // NULL if there are none
     int32_t links_count; // of them
     bool undialable;     // it says that this node cannot connect to it
@@ -68,9 +68,9 @@ struct reach {
     uint64_t answers;     // so far
     mono_us reviewed;     // time of the last review
     bool disk_hangs;      // see reach_note_disk
-    bool doubts;          // an answer to this controller is overdue
-    bool hurried;         // that, or another controller has doubts
-    bool calm;            // no contact adds a link or a handicap, so a report need not visit them
+    bool suspects;        // an answer to this controller is overdue
+    bool hurried;         // that, or another controller suspects a node
+    bool calm;            // no contact adds a link or a penalty, so a report need not visit them
 };
 
 static mono_us age(mono_us since, mono_us now)
@@ -98,10 +98,10 @@ static struct contact *find_contact(const struct reach *r, node_id id)
 static struct contact *get_contact(struct reach *r, node_id id, mono_us now)
 {
     struct contact *c = find_contact(r, id);
-    if (c || id == r->self || hmap_count(&r->contacts) >= ROLL_CALL_NODES_MAX)
+    if (c || id == r->self || hmap_count(&r->contacts) >= LIVENESS_CHECK_NODES_MAX)
         return c;
     c = mem_alloc(sizeof *c);
-    *c = (struct contact){.id = id, .asked = now, .handicap = -1};
+    *c = (struct contact){.id = id, .asked = now, .penalty = -1};
     (void)hmap_put_u64(&r->contacts, (uint32_t)id, c);
     return c;
 }
@@ -114,23 +114,23 @@ static bool has_report(const struct contact *c, mono_us now)
 static bool is_overdue(const struct reach *r, const struct contact *c)
 {
     return c->asked != 0 && c->answer != 0 && !c->cut && c->listened > r->period / 4 + c->delay &&
-           c->listened < DOUBT_PERIODS * r->period + c->delay;
+           c->listened < SUSPICION_PERIODS * r->period + c->delay;
 }
 
 // `at_worst` is for the others, which should not choose this controller while a verdict is pending.
-static uint32_t own_handicap(const struct reach *r, bool at_worst, mono_us now)
+static uint32_t own_penalty(const struct reach *r, bool at_worst, mono_us now)
 {
-    uint32_t handicap = r->disk_hangs ? QUORUM_HANDICAP_DISK : 0;
+    uint32_t penalty = r->disk_hangs ? QUORUM_PENALTY_DISK : 0;
     size_t at = 0;
     for (const struct contact *c; (c = next_to_report(r, &at)) != NULL;) {
         if (c->has_bad_network)
             continue;
         if (c->cut || (at_worst && is_overdue(r, c)))
-            handicap += r->must_dial ? LIGHT_END : HEAVY_END;
+            penalty += r->must_dial ? LIGHT_END : HEAVY_END;
         if (c->undialable && has_report(c, now))
-            handicap += r->must_dial ? HEAVY_END : LIGHT_END;
+            penalty += r->must_dial ? HEAVY_END : LIGHT_END;
     }
-    return handicap;
+    return penalty;
 }
 
 // ---- reports ----
@@ -197,9 +197,9 @@ struct slice reach_report(struct reach *r, node_id to, mono_us now, struct arena
     const struct contact *receiver = find_contact(r, to);
     begin_report(r, r->is_controller ? HOPS_ONE : HOPS_NONE, now, &out, arena);
     if (r->is_controller) {
-        out.handicap = (int32_t)own_handicap(r, true, now);
-        out.doubts = r->doubts;
-        if (receiver && receiver->handicap >= 0)
+        out.handicap = (int32_t)own_penalty(r, true, now);
+        out.doubts = r->suspects;
+        if (receiver && receiver->penalty >= 0)
             list_heard(r, now, &out, arena);
     }
     mutex_unlock(&r->lock);
@@ -218,8 +218,8 @@ static void note_sign(struct contact *c, mono_us when)
 static void store_report(struct reach *r, struct contact *c, const struct kp_reach_report *in, mono_us now)
 {
     c->reported = now;
-    c->handicap = in->handicap;
-    c->doubts = in->doubts;
+    c->penalty = in->handicap;
+    c->suspects = in->doubts;
     c->links_count = in->links_count < REACH_LINKS_MAX ? in->links_count : REACH_LINKS_MAX;
     mem_free(c->links);
     c->links = c->links_count > 0 ? mem_dup(in->links, (size_t)c->links_count * sizeof *c->links) : NULL;
@@ -325,7 +325,7 @@ void reach_note_disk(struct reach *r, bool hangs)
     mutex_unlock(&r->lock);
 }
 
-// ---- the roll call ----
+// ---- the liveness check ----
 static void restart_wait(struct contact *c, mono_us asked)
 {
     c->asked = asked;
@@ -366,7 +366,7 @@ uint32_t reach_hold_ms(struct reach *r, node_id id, node_id leader)
     mutex_lock(&r->lock);
     mono_us hold = r->hurried ? r->period / 3 : leader == id || leader == r->self ? r->period : WAIT_US;
     mutex_unlock(&r->lock);
-    return hold < WAIT_US ? (uint32_t)(hold / 1000) : ROLL_CALL_WAIT_MS;
+    return hold < WAIT_US ? (uint32_t)(hold / 1000) : LIVENESS_CHECK_WAIT_MS;
 }
 
 // For how long a node must have been alive elsewhere without answering here.
@@ -412,14 +412,14 @@ struct reach_review reach_review(struct reach *r, struct log_sink *log, mono_us 
     mono_us gap = age(r->reviewed, now);
     bool was_hurried = r->hurried;
     r->reviewed = now;
-    r->doubts = r->hurried = false;
+    r->suspects = r->hurried = false;
     r->calm = true;
     size_t at = 0;
     for (struct contact *c; (c = next_contact(r, &at)) != NULL;) {
         judge(r, c, gap, now, log);
-        r->doubts |= is_overdue(r, c);
-        r->calm &= !r->doubts && !c->cut && !c->unlinked && c->silent_since == 0 && c->links_count <= 0;
-        r->hurried |= r->doubts || (c->doubts && age(c->reported, now) < ABSENCE_PERIODS * r->period);
+        r->suspects |= is_overdue(r, c);
+        r->calm &= !r->suspects && !c->cut && !c->unlinked && c->silent_since == 0 && c->links_count <= 0;
+        r->hurried |= r->suspects || (c->suspects && age(c->reported, now) < ABSENCE_PERIODS * r->period);
         if (c->undialable && !c->told && review.undialable < 0) {
             review.undialable = c->id;
             c->told = true;
@@ -433,14 +433,14 @@ struct reach_review reach_review(struct reach *r, struct log_sink *log, mono_us 
     return review;
 }
 
-uint32_t reach_handicap(struct reach *r, node_id id, mono_us now)
+uint32_t reach_penalty(struct reach *r, node_id id, mono_us now)
 {
     mutex_lock(&r->lock);
     const struct contact *c = find_contact(r, id);
-    uint32_t reported = has_report(c, now) && c->handicap > 0 ? (uint32_t)c->handicap : 0;
-    uint32_t handicap = id == r->self ? own_handicap(r, false, now) : reported;
+    uint32_t reported = has_report(c, now) && c->penalty > 0 ? (uint32_t)c->penalty : 0;
+    uint32_t penalty = id == r->self ? own_penalty(r, false, now) : reported;
     mutex_unlock(&r->lock);
-    return handicap;
+    return penalty;
 }
 
 bool reach_has_lived_since(struct reach *r, node_id id, mono_us since)

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which running nodes cannot connect to which, and what that makes of this node as the active controller.
 //
-// Every node answers the roll call of every controller, over a connection that it has dialled. Requests and
-// responses both carry a report, so two controllers hear from each other while either can dial.
+// Every node answers the liveness check of every controller, over a connection that it has dialled. Requests
+// and responses both carry a report, so two controllers hear from each other while either can dial.
 //
 // A controller concludes that a node cannot connect to it when that node owes it an answer and meanwhile
 // keeps answering another controller. All answers of a node leave from one loop, so a dead, frozen or
 // overloaded node never looks like that. Time in which this controller did not listen does not count, and its
 // patience grows with the delays that it has recently seen.
 //
-// Each controller sums up its own faults in a handicap and publishes it; raft/hand_over.c compares them. An
-// idle roll call is frequent only to and from the leader. While an answer is overdue, all of it speeds up.
-// Any thread. `period` is kraft.failover.silence.ms.
+// Each controller sums up its own faults in an election penalty and publishes it; raft/hand_over.c compares
+// them. An idle liveness check is frequent only to and from the leader. While an answer is overdue, all of it
+// speeds up. Any thread. `period` is kraft.failover.silence.ms.
 #ifndef KRAFT_SERVER_REACH_H
 #define KRAFT_SERVER_REACH_H
 
@@ -47,11 +47,11 @@ void reach_note_broker_link(struct reach *r, node_id from, enum broker_link link
 // The links that have been silent since this time or longer count as broken.
 void reach_blame_silent_links(struct reach *r, mono_us since);
 // A node that loses packets fails to connect now here, now there. Each controller in turn would hand its role
-// over for that, so the links of a node that is known for its bad network add nothing to the handicap.
+// over for that, so the links of a node that is known for its bad network add nothing to the penalty.
 void reach_note_networks(struct reach *r, bool (*is_bad)(void *data, node_id id), void *data);
 void reach_note_disk(struct reach *r, bool hangs); // of the metadata log
 
-// ---- a controller's roll call ----
+// ---- a controller's liveness check ----
 // The result names this answer to reach_asked, which ignores all but a node's newest.
 uint64_t reach_answered(struct reach *r, node_id id, mono_us now);
 // The node owes the next answer. `closed`: it has to connect again first.
@@ -61,13 +61,13 @@ uint32_t reach_hold_ms(struct reach *r, node_id id, node_id leader);
 
 struct reach_review {
     uint32_t next_ms;   // when to review again
-    bool call_all;      // a doubt has come up: release every held request
+    bool call_all;      // a suspicion has come up: release every held request
     node_id undialable; // a controller that has just told this one that its connections fail; -1 none
 };
 struct reach_review reach_review(struct reach *r, struct log_sink *log, mono_us now);
 
-// For quorum_hooks.handicap; 0 if the node has not reported.
-uint32_t reach_handicap(struct reach *r, node_id id, mono_us now);
+// For quorum_hooks.penalty; 0 if the node has not reported.
+uint32_t reach_penalty(struct reach *r, node_id id, mono_us now);
 // Whether this controller or another node has heard from the node at that time or later.
 bool reach_has_lived_since(struct reach *r, node_id id, mono_us since);
 // Whether the node runs but cannot connect to this controller, like most others.

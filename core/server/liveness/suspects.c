@@ -28,7 +28,7 @@ void suspects_fini(struct suspects *s)
     mutex_fini(&s->lock);
 }
 
-static void add(struct suspects *s, const struct presence *p, mono_us now)
+static void add(struct suspects *s, const struct watched_broker *p, mono_us now)
 {
     mono_us until = p->since + (mono_us)(s->hold_ms > s->linger_ms ? s->hold_ms : s->linger_ms) * 1000;
     mutex_lock(&s->lock);
@@ -41,12 +41,12 @@ static void add(struct suspects *s, const struct presence *p, mono_us now)
     mutex_unlock(&s->lock);
 }
 
-void suspects_note(void *suspects, const struct presence *p)
+void suspects_note(void *suspects, const struct watched_broker *p)
 {
     struct suspects *s = suspects;
-    if (p->state == PRESENCE_BROKEN) {
+    if (p->state == CONNECTION_BROKEN) {
         add(s, p, p->since);
-    } else if (p->state == PRESENCE_REACHED) {
+    } else if (p->state == CONNECTION_REACHED) {
         mutex_lock(&s->lock);
         mem_free(hmap_remove_u64(&s->lost, (uint32_t)p->id));
         mutex_unlock(&s->lock);
@@ -55,7 +55,9 @@ void suspects_note(void *suspects, const struct presence *p)
 
 void suspects_note_silence(struct suspects *s, broker_id id, uint32_t wait_ms, mono_us now)
 {
-    add(s, &(struct presence){.id = id, .state = PRESENCE_BROKEN, .since = now + (mono_us)wait_ms * 1000},
+    add(s,
+        &(struct watched_broker){
+            .id = id, .state = CONNECTION_BROKEN, .since = now + (mono_us)wait_ms * 1000},
         now);
 }
 
@@ -65,7 +67,7 @@ struct suspect suspects_find(struct suspects *s, mono_us now, broker_id id)
     if (!s || now >= atomic_load(&s->until))
         return found;
     mutex_lock(&s->lock);
-    const struct presence *entry = hmap_get_u64(&s->lost, (uint32_t)id);
+    const struct watched_broker *entry = hmap_get_u64(&s->lost, (uint32_t)id);
     if (entry) {
         mono_us age_ms = now > entry->since ? (now - entry->since) / 1000 : 0;
         bool has_begun = now + CLOCK_SKEW_US >= entry->since;

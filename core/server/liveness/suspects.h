@@ -10,14 +10,14 @@
 
 #include "core/base/hmap.h"
 #include "core/base/mutex.h"
-#include "core/server/liveness/broker_presence.h"
+#include "core/server/liveness/connection_watch.h"
 
 struct suspects {
     uint32_t hold_ms;      // kraft.failover.metadata.hold.ms
     uint32_t linger_ms;    // kraft.failover.broker.linger.ms
     _Atomic mono_us until; // no entry has an effect from then on; spares readers the lock
     struct mutex lock;     // guards the rest
-    struct hmap lost;      // broker id -> struct presence, whose `since` begins the hold
+    struct hmap lost;      // broker id -> struct watched_broker, whose `since` begins the hold
 };
 
 struct suspect {
@@ -27,7 +27,7 @@ struct suspect {
 
 void suspects_init(struct suspects *s, uint32_t hold_ms, uint32_t linger_ms);
 void suspects_fini(struct suspects *s);
-void suspects_note(void *suspects, const struct presence *p); // the `changed` of broker_presence_opts
+void suspects_note(void *suspects, const struct watched_broker *p); // the `changed` of connection_watch_opts
 // The broker has fallen silent, and keeps its leaders for at least `wait_ms`. The hold begins only then.
 void suspects_note_silence(struct suspects *s, broker_id id, uint32_t wait_ms, mono_us now);
 struct suspect suspects_find(struct suspects *s, mono_us now, broker_id id); // `s` may be NULL

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copies the offsets of a source's groups, and lowers those of local groups before a failback's cut.
 //
-// A group's offset vouches for records in other partitions: what a job has written for the input that it has
+// A group's offset depends on records in other partitions: what a job has written for the input that it has
 // consumed. So a round reads the offsets of all groups, then the ends of all partitions, and holds that
 // snapshot until the copies have reached those ends. The next one is taken when it has been written.
 //

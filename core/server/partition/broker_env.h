@@ -125,7 +125,7 @@ struct replica_dir {
     _Atomic mono_us move_waited;       // when a move last found no room; 0 never
     _Atomic int64_t releasing;         // bytes of removed replicas that wait for their deletion
     struct flusher *flusher;           // NULL without `dir`
-    struct committer *committer;       // the same
+    struct group_sync *group_sync;     // the same
     struct write_behind *write_behind; // the same
     struct node_pool *files_pool;      // creates the files that appends wait for
 };
@@ -164,7 +164,7 @@ struct broker_env {
     struct replica_removed *removed_records; // what trims and lowered retentions need kept
     // A log is about to lose its segments, and the leader's starts at `log_start`. With both of its locks
     // held.
-    void (*keep_removed)(struct partition *p, log_offset log_start);
+    void (*keep_for_undo)(struct partition *p, log_offset log_start);
 
     // From upkeep.
     struct scheduler *scheduler; // of background work, on the first data loop

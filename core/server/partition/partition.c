@@ -83,7 +83,7 @@ void partition_unref(struct partition *p)
         plog_drop(p->log);
     }
     log_tail_drop(&p->tail);
-    plog_presence_fini(&p->presence);
+    plog_deleted_files_fini(&p->deleted_files);
     topic_rules_unref(p->rules);
     traffic_release(p->hot.traffic);
     partition_state_fini(&p->state);
@@ -536,7 +536,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
         }
         partition_note_damage_locked(p);
         partition_tier_review_locked(p, wl);
-        partition_want_commit_locked(p);
+        partition_want_sync_locked(p);
     }
     mutex_unlock(&p->lock);
     return change;
@@ -553,7 +553,7 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
         if (partition_state_set_min_isr(&p->state, rules->min_isr, now)) {
             partition_high_watermark_moved_locked(p, 0, wl);
         }
-        partition_want_commit_locked(p);
+        partition_want_sync_locked(p);
     }
     // An idle log would otherwise keep unsynced what it acknowledged under the old setting.
     bool is_due =

@@ -127,7 +127,7 @@ void partition_want_flush(struct partition *p); // starts a flush that nobody wa
 void partition_forget_ack(struct partition *p,
                           struct partition_ack *ack); // takes it out again, if it is still in
 bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack); // ack->error is final
-// Answers the waiting appends that a commit has made durable, or all with `error`. True: some still wait.
+// Answers the waiting appends that a sync has made durable, or all with `error`. True: some still wait.
 bool partition_flush_done_locked(struct partition *p, int16_t error, struct wake_list *wl);
 
 // ---- fetch ----------------------------------------------------------------------------------------------

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The one way to cut a replica's log: for a follower, a mirror's failback and a resync from the remote tier.
 //
-// 1. The records that are to be kept are saved and synced, without the partition's lock. So is the caller's
-//    report of their removal (partition_report.h).
+// 1. The records that go into cutoff files are saved and synced, without the partition's lock. So is the
+//    caller's report of their removal (partition_report.h).
 // 2. The caller checks again that the cut is still wanted.
 // 3. The log is cut, and the partition's state, its waiting requests and a move between directories follow
 // it.
@@ -11,7 +11,7 @@
 #define KRAFT_SERVER_PARTITION_CUT_H
 
 #include "core/server/partition/partition.h"
-#include "storage/aside/log_keep.h"
+#include "storage/aside/log_cutoff.h"
 
 struct plog_anchor;
 
@@ -22,10 +22,10 @@ enum cut_checkpoint {
 };
 
 struct partition_cut {
-    struct plog_keep keep;            // `now`, `offset` and `restart`; with `keeps` its other inputs too
-    bool keeps;                       // the removed records go into cutoff files
+    struct plog_cutoff cutoff;        // `now`, `offset` and `restart`; with `saves_cutoff` all inputs
+    bool saves_cutoff;                // the removed records go into cutoff files
     const struct plog_anchor *anchor; // the log then restarts at this end of the remote tier; may be NULL
-    partition_recheck *recheck;       // needed with `keeps`
+    partition_recheck *recheck;       // needed with `saves_cutoff`
     void *data;                       // for `recheck`
 
     bool was_tried;                                    // out: step 3 was reached, so the log may have changed
@@ -35,7 +35,7 @@ struct partition_cut {
 };
 
 // Steps 1 to 3, with the io_lock and the lock held. The log is loaded. The errors are those of `recheck` and
-// of plog_keep_cut; after a failure the state still matches the log.
+// of plog_truncate_to_cutoff; after a failure the state still matches the log.
 int partition_cut_locked(struct partition *p, struct partition_cut *cut, struct wake_list *wl,
                          struct errmsg *why);
 // Step 4, with no lock held, once the caller has reported what the cut has removed. Does nothing for a zeroed

@@ -13,7 +13,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_report.h"
 #include "storage/dir/log_dir.h"
-#include "storage/log/log_presence.h"
+#include "storage/log/log_deleted_files.h"
 
 // What the controller has yet to learn about the log (partition_report.h).
 struct partition_report {
@@ -64,7 +64,7 @@ struct partition_meter {
     _Atomic int64_t read;                        // the same to consumers
     int64_t rate_in, rate_out;                   // bytes per second
     _Atomic mono_us moved;                       // when the partition was last seen moving; 0 never
-    int64_t paced;                               // `written` and `read` when the copy timers were last read
+    int64_t sampled;                             // `written` and `read` when the copy timers were last read
     int64_t unpaced_bytes;                       // written since then
     bool timed;                                  // broker_ops.time_copies has it
     struct partition_counters *_Atomic counters; // NULL until a client has written or read
@@ -113,16 +113,16 @@ struct partition {
     struct list flushes;          // partition_ack: appends that wait for the disk, by offset
     struct list_node flush_link;  // in the flusher's list of partitions
     atomic_uint flushes_asked;    // and not served yet; while it is not 0, a flusher holds the partition
-    unsigned flushes_served;      // of those, by the commit under way
-    struct write_behind_state behind; // what the disk has not been given yet
-    struct move_progress *move;       // to another log directory; NULL none. Owned by the log mover
-    int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
-    struct partition_meter meter;     // its traffic
-    struct damage_state damage;       // see partition_damage.h
-    struct partition_outages outages; // as leader
-    struct plog_presence presence;    // belongs to the thread of upkeep/file_watch.h
-    _Atomic enum plog_files files;    // what that has found; read without the lock
-    struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
+    unsigned flushes_served;      // of those, by the sync under way
+    struct write_behind_state behind;        // what the disk has not been given yet
+    struct move_progress *move;              // to another log directory; NULL none. Owned by the log mover
+    int64_t follower_lag;                    // offsets below the leader's high watermark after the last fetch
+    struct partition_meter meter;            // its traffic
+    struct damage_state damage;              // see partition_damage.h
+    struct partition_outages outages;        // as leader
+    struct plog_deleted_files deleted_files; // belongs to the thread of upkeep/file_watch.h
+    _Atomic enum plog_files files;           // what that has found; read without the lock
+    struct partition_tier *tier;             // see partition_tier.h; NULL unless it is tiered
     struct partition_reassignment *reassignment; // see partition_throttle.h; NULL unless it gains a replica
     struct partition_mirror *mirror;             // see partition_mirror.h; NULL unless it is or was mirrored
 };
@@ -219,8 +219,8 @@ static inline log_offset partition_unsynced_from(const struct partition *p)
     return waits ? plog_durable_offset(p->log) : INT64_MAX;
 }
 
-// Asks for the commit that the high watermark waits for, where no producer does. So does the flusher's sweep.
-static inline void partition_want_commit_locked(struct partition *p)
+// Asks for the sync that the high watermark waits for, where no producer does. So does the flusher's sweep.
+static inline void partition_want_sync_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     if (p->env != NULL && p->state.role == REPLICA_LEADER && p->state.unsynced_from != INT64_MAX)

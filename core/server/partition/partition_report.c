@@ -15,7 +15,7 @@ static const struct {
     const char *removal; // its name in the file of losses; NULL: it has no stored range
 } causes[REPORT_CAUSES] = {
     [REPORT_MISSING] = {IN_REMOVALS, "missing"},
-    [REPORT_DOUBT] = {IN_REMOVALS, "doubt"},
+    [REPORT_POSSIBLE_LOSS] = {IN_REMOVALS, "doubt"},
     [REPORT_TRUNCATED] = {IN_REMOVALS, "truncated"},
     [REPORT_UNKNOWN_OUTCOME] = {IN_REMOVALS, "unknown-outcome"},
     [REPORT_EMPTIED] = {IN_ADOPTIONS, "emptied"},

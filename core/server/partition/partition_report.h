@@ -13,9 +13,9 @@
 // The first five are removals: they have a stored range of offsets, which a further event widens. The epochs
 // precede a loss, because a comparison of logs takes an epoch above the partition's for damage.
 enum report_cause {
-    REPORT_MISSING,   // the last copy of committed records is gone
-    REPORT_DOUBT,     // the only replica may have lost records at its end, but none is known to be missing
-    REPORT_TRUNCATED, // a follower has cut off committed records that its leader lacks
+    REPORT_MISSING,         // the last copy of committed records is gone
+    REPORT_POSSIBLE_LOSS,   // the only replica may have lost records at its end, but nothing proves it
+    REPORT_TRUNCATED,       // a follower has cut off committed records that its leader lacks
     REPORT_UNKNOWN_OUTCOME, // the leader has aborted a transaction that may have been committed
     REPORT_EMPTIED,         // a diverged follower has set its whole log aside
     REPORT_COPY,            // the log is a restored copy

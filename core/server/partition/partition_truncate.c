@@ -51,15 +51,15 @@ static void describe_cut(struct partition *p, const struct truncation_plan *plan
     static const enum aside_reason reasons[] = {[TRUNCATION_SAVES_REPLACED] = ASIDE_REPLACED,
                                                 [TRUNCATION_SAVES_UNCONFIRMED] = ASIDE_UNCONFIRMED,
                                                 [TRUNCATION_SAVES_COMMITTED] = ASIDE_COMMITTED};
-    cut->keep = (struct plog_keep){.now = now,
-                                   .offset = plan->offset,
-                                   .restart = plan->step != TRUNCATION_CUT,
-                                   .whole = plan->step == TRUNCATION_SET_ASIDE};
-    cut->keeps = plan->cutoff != TRUNCATION_DROPS;
+    cut->cutoff = (struct plog_cutoff){.now = now,
+                                       .offset = plan->offset,
+                                       .restart = plan->step != TRUNCATION_CUT,
+                                       .whole = plan->step == TRUNCATION_SET_ASIDE};
+    cut->saves_cutoff = plan->cutoff != TRUNCATION_DROPS;
     if (plan->cutoff == TRUNCATION_SAVES_FOR_MIRROR)
-        partition_mirror_name_cutoff_locked(p, &cut->keep);
+        partition_mirror_name_cutoff_locked(p, &cut->cutoff);
     else
-        cut->keep.reason = reasons[plan->cutoff];
+        cut->cutoff.reason = reasons[plan->cutoff];
 }
 
 // The lock was released while the records were saved, and a failed cut may have ended anywhere. So this goes

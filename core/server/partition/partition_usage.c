@@ -120,7 +120,7 @@ bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partiti
 {
     struct partition_meter *meter = &p->meter;
     mutex_lock(&p->lock);
-    meter->paced -= meter->written + atomic_load(&meter->read);
+    meter->sampled -= meter->written + atomic_load(&meter->read);
     meter->rate_in = smoothed(meter->rate_in, meter->written, elapsed);
     meter->rate_out = smoothed(meter->rate_out, atomic_exchange(&meter->read, 0), elapsed);
     meter->written = 0;

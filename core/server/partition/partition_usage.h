@@ -20,7 +20,7 @@ struct partition_rates {
 
 struct partition_rates partition_usage_rates(struct partition *p); // negative while its lock is stuck
 void partition_usage_count_write_locked(struct partition *p, int64_t bytes, int64_t records, time_ms now);
-void partition_usage_time_copies_locked(struct partition *p); // has the pace meter visit it
+void partition_usage_time_copies_locked(struct partition *p); // has the latency meter visit it
 void partition_usage_fini(struct partition *p);
 void partition_usage_count_read(struct partition *p, int64_t bytes); // to a consumer; `p` may be NULL
 void partition_usage_note_move(struct partition *p);

@@ -64,7 +64,7 @@ int partition_append_marker_locked(struct partition *p, const struct txn_marker 
         return err;
     batch_set_base_offset(batch, p->state.log_end); // clients may have appended meanwhile
     err = partition_lead_batches_locked(p, slice_of(batch, sizeof batch), now, wl, why);
-    partition_want_commit_locked(p);
+    partition_want_sync_locked(p);
     return err;
 }
 

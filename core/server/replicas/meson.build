@@ -5,7 +5,7 @@ server_sources += files(
   'partition_cache.c',
   'replica_apply.c',
   'replica_aside.c',
-  'replica_commit.c',
+  'replica_group_sync.c',
   'replica_create.c',
   'replica_dir_choice.c',
   'replica_dismiss.c',

@@ -141,7 +141,7 @@ static bool is_copying(const struct image_partition *p, broker_id self)
 
 static leader_epoch whole_since(const struct image_partition *p)
 {
-    return p->unclean_epoch > p->vouched_after ? p->unclean_epoch : p->vouched_after;
+    return p->unclean_epoch > p->clean_after ? p->unclean_epoch : p->clean_after;
 }
 
 void replica_postpone(struct replica_manager *m, const struct delta_partition *d)

@@ -157,7 +157,7 @@ static struct partition *open_partition(const struct creation *c)
     const struct image *image = c->a->image;
     struct uuid topic = topic_id(c->d->topic);
     if (c->log != NULL && c->rules->log->flush_messages == 1) // so that the first write need not wait for it
-        committer_ask(replica_dir_of(m->env, plog_dir(c->log))->committer, COMMITTER_CREATE);
+        group_sync_ask(replica_dir_of(m->env, plog_dir(c->log))->group_sync, GROUP_SYNC_CREATE);
     struct partition *p = partition_new(m->env, topic, c->d->index, m->env->settings->id, c->log, c->rules);
     struct remote_head head;
     mutex_lock(&p->lock);

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Syncs the files of a directory's logs: for the commits that bypass the journal, and in the background.
+// Syncs the files of a directory's logs: for the syncs that bypass the journal, and in the background.
 //
 // Lanes. Up to POOL_FLUSH_LANES jobs work on a queue of partitions with waiting appends. Each first starts
 // the writes of all of them, so that the disk sees them together, and then syncs one log's files.
 //
-// Sweep. One more job flushes rolled segments, and asks for a commit of the logs whose flush.ms has passed.
+// Sweep. One more job flushes rolled segments, and asks for a sync of the logs whose flush.ms has passed.
 //
-// Freeing. Another flushes every log that relies on the journal. It syncs one file after another, on
-// a few threads, so that commits find a short queue at the disk. For thousands of logs that takes too long,
-// and it syncs the file system, which also writes what others have left in the page cache.
+// Freeing. Another flushes every log that relies on the journal. It syncs one file after another, on a few
+// threads, so that group syncs find a short queue at the disk. For thousands of logs that takes too long, and
+// it syncs the file system, which also writes what others have left in the page cache.
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
@@ -20,7 +20,7 @@
 #include "storage/log/log_write_back.h"
 
 #define FREE_RETRY_US 1000000              // after a log could not be flushed
-#define LOGS_PER_THREAD 150                // more threads free it sooner, and slow the commits down
+#define LOGS_PER_THREAD 150                // more threads free it sooner, and slow the group syncs down
 #define JOURNAL_BYTES_PER_SYNC (32U << 10) // a smaller journal has no time for that many syncs
 
 struct lane {
@@ -100,7 +100,7 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
     mutex_unlock(&p->io_lock);
     // A flush takes so many files and no more: those whose records are not among them go on waiting.
     if ((more_wait || is_due) && begun && err == 0)
-        committer_want(p);
+        group_sync_want(p);
     return flush_error(err);
 }
 
@@ -184,7 +184,7 @@ static void sync_next(struct flusher *f)
     p->flushes_served = atomic_load(&p->flushes_asked);
     (void)flush(p, false, &wl);
     wake_list_send(&wl);
-    committer_release(p);
+    group_sync_release(p);
     mutex_lock(&f->lock);
 }
 
@@ -210,14 +210,14 @@ static void flush_if_wanted(void *data, struct partition *p)
     mutex_lock(&p->lock);
     if (p->rules->log->flush_ms != INT64_MAX)
         atomic_store(&f->manager->timed_flush, true);
-    partition_want_commit_locked(p);
+    partition_want_sync_locked(p);
     bool is_due = p->log != NULL && plog_flush_due_at(p->log, node_wall(node));
     bool rolled = p->log != NULL && plog_has_unflushed_segment(p->log);
     log_offset end = rolled ? plog_end_offset(p->log) : -1;
     log_offset flushed = rolled ? plog_recovery_point(p->log) : -1;
     mutex_unlock(&p->lock);
     if (is_due)
-        committer_want(p);
+        group_sync_want(p);
     while (rolled) { // one flush takes only a few segments
         struct wake_list wl = {.count = 0};
         log_offset before = flushed;
@@ -335,7 +335,7 @@ static void run_freeing(struct node_job *j)
     for (size_t i = 0; i < r.count; i++)
         partition_unref(r.partitions[i]);
     mem_free((void *)r.partitions);
-    committer_ask(replica_dir_of(env, f->dir)->committer, COMMITTER_REVIEW);
+    group_sync_ask(replica_dir_of(env, f->dir)->group_sync, GROUP_SYNC_REVIEW);
 }
 
 bool flusher_free_journal(struct flusher *f)

@@ -30,20 +30,20 @@ struct stored_log {
 };
 
 // Something that was taken out of a log and is removed from the disk once its delay is over.
-struct doomed {
-    struct doomed *next; // list
-    mono_us due;         // when
-    bool has_failed;     // so `due` holds on a full disk too
+struct pending_deletion {
+    struct pending_deletion *next; // list
+    mono_us due;                   // when
+    bool has_failed;               // so `due` holds on a full disk too
 
-    struct plog_doomed files;        // segments; count 0: a partition's directory instead
-    struct doomed_segments segments; // the same, for an undo
-    int64_t grace_ms;                // after which an undo looks at them again; 0 never
-    int64_t rest_ms;                 // of their delay, once that is over
-    struct log_dir *dir;             // where that is; NULL for segments
-    char *topic;                     // whose; own copy
-    partition_id partition;          // "
-    int64_t bytes;                   // of that directory
-    char uuid_text[33];              // as plog_delete was given it
+    struct plog_pending_deletion files; // segments; count 0: a partition's directory instead
+    struct pending_segments segments;   // the same, for an undo
+    int64_t grace_ms;                   // after which an undo looks at them again; 0 never
+    int64_t rest_ms;                    // of their delay, once that is over
+    struct log_dir *dir;                // where that is; NULL for segments
+    char *topic;                        // whose; own copy
+    partition_id partition;             // "
+    int64_t bytes;                      // of that directory
+    char uuid_text[33];                 // as plog_delete was given it
 };
 
 // A partition of a stalled directory that is no longer in the table.
@@ -64,7 +64,7 @@ struct replica_manager {
     struct file_cache *files; // descriptors of all logs
     struct replica_dir *dirs; // as in settings.log_dirs
     unsigned dirs_count;
-    struct mutex lock;                  // guards `topics` and `doomed`
+    struct mutex lock;                  // guards `topics` and `pending_deletions`
     struct hmap topics;                 // topic id -> topic_replicas
     struct hmap stored;                 // name -> stored_log; used by the applying thread only
     struct replica_observer *observers; // constant from the first image on
@@ -75,10 +75,10 @@ struct replica_manager {
     struct list postponed;       // of struct postponed_replica; belongs to the thread that applies images
     _Atomic mono_us retry_at;    // when those are tried again; 0: there are none
     atomic_bool has_freed_names; // since they last were
-    struct retirement_queue *retirements; // for each directory
-    bool seen_image;                      // the first image was applied
-    struct doomed *doomed;                // to be removed later
-    atomic_bool timed_flush;              // some topic has flush.ms: look every second
+    struct retirement_queue *retirements;       // for each directory
+    bool seen_image;                            // the first image was applied
+    struct pending_deletion *pending_deletions; // to be removed later
+    atomic_bool timed_flush;                    // some topic has flush.ms: look every second
 
     struct replica_aside *aside;         // sums of what is set aside
     struct replica_kept *kept;           // what is kept for an undo
@@ -90,14 +90,18 @@ struct replica_manager {
     struct hmap preferences_by_name; // the same
 };
 
-// ---- replica_commit.c ----
-enum committer_chore { COMMITTER_CREATE = 1, COMMITTER_REVIEW = 2, COMMITTER_CHECK = 4 }; // see log_journal.h
-struct committer *committer_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher);
-void committer_destroy(struct committer *c); // after the pools have stopped; NULL allowed
-void committer_want(struct partition *p);    // broker_env.want_flush: joins the directory's group commit
+// ---- replica_group_sync.c ----
+enum group_sync_chore {
+    GROUP_SYNC_CREATE = 1,
+    GROUP_SYNC_REVIEW = 2,
+    GROUP_SYNC_CHECK = 4
+}; // see log_journal.h
+struct group_sync *group_sync_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher);
+void group_sync_destroy(struct group_sync *c); // after the pools have stopped; NULL allowed
+void group_sync_want(struct partition *p);     // broker_env.want_flush: joins the directory's group sync
 // p->flushes_served are done. Gives up the queue's reference, unless more were asked for meanwhile.
-void committer_release(struct partition *p);
-void committer_ask(struct committer *c, enum committer_chore chore); // any thread
+void group_sync_release(struct partition *p);
+void group_sync_ask(struct group_sync *c, enum group_sync_chore chore); // any thread
 
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
@@ -108,8 +112,8 @@ struct partition *replica_table_put(struct hmap *topics, struct partition *p);
 int16_t flush_error(int err);
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
 void flusher_destroy(struct flusher *f);                   // after the pools have stopped; NULL allowed
-void flusher_take(struct flusher *f, struct partition *p); // from the committer, which gets it back
-// From the committer, which gets COMMITTER_REVIEW at the end. False: not begun, so soon after a failure.
+void flusher_take(struct flusher *f, struct partition *p); // from the group sync, which gets it back
+// From the group sync, which gets GROUP_SYNC_REVIEW at the end. False: not begun, so soon after a failure.
 bool flusher_free_journal(struct flusher *f);
 void flusher_sweep(struct flusher *f); // flushes what nobody waits for, on its pool. Any thread
 void flusher_stop(struct flusher *f); // ends the freeing of the journal, which would delay a stop. Any thread
@@ -120,16 +124,17 @@ bool replica_flush_to_end(struct partition *p);
 bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count);
 // replica_removal.c
 bool replica_removal_due(struct replica_manager *m);
-void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks
-void replica_doomed_free(struct doomed *d);          // not its segments
+void replica_removal_run(struct replica_manager *m);            // removes what has waited long enough; blocks
+void replica_pending_deletion_free(struct pending_deletion *d); // not its segments
 // The first takes over the lists of `files`. It needs p->lock, and the io_lock under which they left the log.
 // The second must follow, with no lock held, and blocks.
-struct doomed *replica_doom_begin_locked(struct partition *p, const struct plog_doomed *files);
-void replica_doom_finish(struct replica_manager *m, struct doomed *d);
+struct pending_deletion *replica_defer_deletion_begin_locked(struct partition *p,
+                                                             const struct plog_pending_deletion *files);
+void replica_defer_deletion_finish(struct replica_manager *m, struct pending_deletion *d);
 // What plog_delete has left of a partition.
-void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
-                            partition_id partition, const char uuid_text[33], int64_t delay_ms,
-                            int64_t bytes);
+void replica_defer_deletion_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
+                                      partition_id partition, const char uuid_text[33], int64_t delay_ms,
+                                      int64_t bytes);
 // replica_placement.c
 void replica_placements_init(struct replica_manager *m);
 void replica_placements_fini(struct replica_manager *m);

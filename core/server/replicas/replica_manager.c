@@ -23,7 +23,7 @@ static void start_writers(struct replica_manager *m)
     for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
         if (d->dir != NULL) {
             d->flusher = flusher_create(m, d->dir);
-            d->committer = committer_create(m, d->dir, d->flusher);
+            d->group_sync = group_sync_create(m, d->dir, d->flusher);
             d->write_behind = write_behind_create(m->env, d->dir);
         }
     }
@@ -62,7 +62,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
 {
     struct replica_manager *m = mem_zalloc(sizeof *m);
     m->env = env;
-    env->want_flush = committer_want;
+    env->want_flush = group_sync_want;
     m->env->traffic = traffic_create(env->loops_count);
     log_tails_init(&m->env->tails, env->loops_count, env->tails_budget);
     m->aside = replica_aside_create(env->settings->log_dirs_count);
@@ -244,7 +244,7 @@ static int close_logs(struct replica_manager *m, struct closing *c)
 // a rolling restart would leave no copy for the undo. The segments therefore get their last look now.
 static void keep_removed_segments(struct replica_manager *m)
 {
-    for (struct doomed *d = m->doomed; d != NULL; d = d->next) {
+    for (struct pending_deletion *d = m->pending_deletions; d != NULL; d = d->next) {
         const struct segments_owner *owner = &d->segments.owner;
         struct partition *p = d->dir == NULL ? replica_manager_find(m, &owner->topic, owner->index) : NULL;
         if (p != NULL && p->dir == owner->dir) {
@@ -261,7 +261,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     replica_placements_fini(m);
     remote_cache_destroy(m->env->remote);
     for (unsigned i = 0; i < m->dirs_count; i++) {
-        committer_destroy(m->dirs[i].committer);
+        group_sync_destroy(m->dirs[i].group_sync);
         flusher_destroy(m->dirs[i].flusher);
         write_behind_destroy(m->dirs[i].write_behind);
     }
@@ -295,12 +295,12 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
         mem_free(s);
     }
     int first_error = close_logs(m, &closing);
-    while (m->doomed != NULL) { // what is left is removed at the next start
-        struct doomed *d = m->doomed;
-        m->doomed = d->next;
+    while (m->pending_deletions != NULL) { // what is left is removed at the next start
+        struct pending_deletion *d = m->pending_deletions;
+        m->pending_deletions = d->next;
         replica_removed_unwatch(m->env, &d->segments);
-        plog_doomed_fini(&d->files);
-        replica_doomed_free(d);
+        plog_pending_deletion_fini(&d->files);
+        replica_pending_deletion_free(d);
     }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (m->dirs[i].dir != NULL) {

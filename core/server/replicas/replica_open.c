@@ -97,7 +97,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
             "the disk is full; released the reserve, and refusing produce requests until space is freed",
             "dir=%s", s->log_dirs[i]);
     }
-    (void)log_dir_remove_doomed(m->dirs[i].dir, NULL, NULL);
+    (void)log_dir_remove_pending(m->dirs[i].dir, NULL, NULL);
     return 0;
 }
 

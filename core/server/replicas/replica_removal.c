@@ -8,23 +8,24 @@
 #define REMOVAL_THREADS_MAX 32 // freeing blocks mostly waits for the disk
 #define REMOVALS_PER_THREAD 64 // fewer are not worth a thread
 
-static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)
+static void defer_deletion(struct replica_manager *m, struct pending_deletion *d, int64_t delay_ms)
 {
     d->due = node_clock(m->env->node) + (mono_us)(delay_ms > 0 ? delay_ms : 0) * 1000;
     mutex_lock(&m->lock);
-    d->next = m->doomed;
-    m->doomed = d;
+    d->next = m->pending_deletions;
+    m->pending_deletions = d;
     mutex_unlock(&m->lock);
 }
 
-struct doomed *replica_doom_begin_locked(struct partition *p, const struct plog_doomed *files)
+struct pending_deletion *replica_defer_deletion_begin_locked(struct partition *p,
+                                                             const struct plog_pending_deletion *files)
 {
     MUST_HOLD(&p->io_lock);
     MUST_HOLD(&p->lock);
-    struct doomed *d = mem_zalloc(sizeof *d);
+    struct pending_deletion *d = mem_zalloc(sizeof *d);
     d->files = *files;
-    d->segments = (struct doomed_segments){.owner = {p->topic_id, p->index, p->dir, p->state.log_start},
-                                           .files = &d->files};
+    d->segments = (struct pending_segments){.owner = {p->topic_id, p->index, p->dir, p->state.log_start},
+                                            .files = &d->files};
     if (!p->rules->tier.enabled && replica_removed_undo_ms(p->env) > 0) {
         d->grace_ms = REMOVED_GRACE_MS;
         d->rest_ms = files->delay_ms - REMOVED_GRACE_MS;
@@ -33,38 +34,39 @@ struct doomed *replica_doom_begin_locked(struct partition *p, const struct plog_
     return d;
 }
 
-void replica_doom_finish(struct replica_manager *m, struct doomed *d)
+void replica_defer_deletion_finish(struct replica_manager *m, struct pending_deletion *d)
 {
     (void)replica_removed_keep(m->env, &d->segments);
-    doom(m, d, d->grace_ms > 0 ? d->grace_ms : d->files.delay_ms);
+    defer_deletion(m, d, d->grace_ms > 0 ? d->grace_ms : d->files.delay_ms);
 }
 
-void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
-                            partition_id partition, const char uuid_text[33], int64_t delay_ms, int64_t bytes)
+void replica_defer_deletion_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
+                                      partition_id partition, const char uuid_text[33], int64_t delay_ms,
+                                      int64_t bytes)
 {
-    struct doomed *d = mem_zalloc(sizeof *d);
+    struct pending_deletion *d = mem_zalloc(sizeof *d);
     d->dir = dir;
     d->bytes = bytes;
     replica_dir_of(m->env, dir)->releasing += bytes;
     d->topic = mem_strdup(topic);
     d->partition = partition;
     memcpy(d->uuid_text, uuid_text, sizeof d->uuid_text);
-    doom(m, d, delay_ms);
+    defer_deletion(m, d, delay_ms);
 }
 
 // False: it has to be tried again.
-static bool remove_doomed(struct replica_manager *m, struct doomed *d)
+static bool remove_pending(struct replica_manager *m, struct pending_deletion *d)
 {
     if (d->dir == NULL) {
         replica_removed_unwatch(m->env, &d->segments);
-        plog_doomed_remove(&d->files);
+        plog_pending_deletion_remove(&d->files);
         return true;
     }
     int err = log_dir_remove_deleted(d->dir, d->topic, d->partition, d->uuid_text, NULL);
     return err == 0 || err == ERR_NOTFOUND || log_dir_is_offline(d->dir);
 }
 
-void replica_doomed_free(struct doomed *d)
+void replica_pending_deletion_free(struct pending_deletion *d)
 {
     mem_free(d->topic);
     mem_free(d);
@@ -72,12 +74,12 @@ void replica_doomed_free(struct doomed *d)
 
 struct removal {
     struct replica_manager *manager;
-    struct doomed *due; // under the manager's lock
+    struct pending_deletion *due; // under the manager's lock
 };
 
 // An event may have arrived since. If the replica has left, the path may be another log's by now. True: the
 // segments have yet to wait.
-static bool review_segments(struct replica_manager *m, struct doomed *d)
+static bool review_segments(struct replica_manager *m, struct pending_deletion *d)
 {
     const struct segments_owner *owner = &d->segments.owner;
     struct partition *p = replica_manager_find(m, &owner->topic, owner->index);
@@ -94,7 +96,7 @@ static void remove_cb(void *data, unsigned thread)
     struct removal *r = data;
     for (;;) {
         mutex_lock(&r->manager->lock);
-        struct doomed *d = r->due;
+        struct pending_deletion *d = r->due;
         r->due = d != NULL ? d->next : NULL;
         mutex_unlock(&r->manager->lock);
         if (d == NULL) {
@@ -103,20 +105,20 @@ static void remove_cb(void *data, unsigned thread)
         if (d->dir == NULL && review_segments(r->manager, d)) {
             int64_t rest_ms = d->rest_ms;
             d->rest_ms = 0;
-            doom(r->manager, d, rest_ms);
-        } else if (remove_doomed(r->manager, d)) {
+            defer_deletion(r->manager, d, rest_ms);
+        } else if (remove_pending(r->manager, d)) {
             if (d->dir != NULL) {
                 replica_dir_of(r->manager->env, d->dir)->releasing -= d->bytes;
             }
-            replica_doomed_free(d);
+            replica_pending_deletion_free(d);
         } else {
             d->has_failed = true;
-            doom(r->manager, d, REMOVAL_AGAIN_MS);
+            defer_deletion(r->manager, d, REMOVAL_AGAIN_MS);
         }
     }
 }
 
-static bool lies_in(const struct doomed *d, const struct log_dir *dir)
+static bool lies_in(const struct pending_deletion *d, const struct log_dir *dir)
 {
     if (d->dir != NULL) {
         return d->dir == dir;
@@ -125,7 +127,7 @@ static bool lies_in(const struct doomed *d, const struct log_dir *dir)
     return strncmp(d->files.dir_path, log_dir_path(dir), len) == 0 && d->files.dir_path[len] == '/';
 }
 
-static bool is_on_full_disk(struct replica_manager *m, const struct doomed *d)
+static bool is_on_full_disk(struct replica_manager *m, const struct pending_deletion *d)
 {
     for (unsigned i = 0; i < m->dirs_count; i++) {
         const struct log_dir *dir = m->dirs[i].dir;
@@ -136,7 +138,7 @@ static bool is_on_full_disk(struct replica_manager *m, const struct doomed *d)
     return false;
 }
 
-static bool holds_up_a_move(struct replica_manager *m, const struct doomed *d)
+static bool holds_up_a_move(struct replica_manager *m, const struct pending_deletion *d)
 {
     return d->dir != NULL && copy_room_is_lacking(m->env, replica_dir_of(m->env, d->dir));
 }
@@ -147,8 +149,8 @@ void replica_removal_run(struct replica_manager *m)
     struct removal r = {.manager = m};
     unsigned count = 0;
     mutex_lock(&m->lock);
-    for (struct doomed **at = &m->doomed; *at != NULL;) {
-        struct doomed *d = *at;
+    for (struct pending_deletion **at = &m->pending_deletions; *at != NULL;) {
+        struct pending_deletion *d = *at;
         if (d->due > now && (d->has_failed || !(is_on_full_disk(m, d) || holds_up_a_move(m, d)))) {
             at = &d->next;
         } else {
@@ -167,7 +169,7 @@ void replica_removal_run(struct replica_manager *m)
 bool replica_removal_due(struct replica_manager *m)
 {
     mutex_lock(&m->lock);
-    bool any = m->doomed != NULL;
+    bool any = m->pending_deletions != NULL;
     mutex_unlock(&m->lock);
     return any;
 }

@@ -104,8 +104,8 @@ void replica_retention_note_kept_locked(struct replica_manager *m, const struct 
                  "log=%s-%d ahead_ms=%lld", plog_topic(p->log), p->index, (long long)(newest - now));
 }
 
-int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
-                                  struct wake_list *wl)
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p,
+                                  struct plog_pending_deletion *out, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
     time_ms now = node_wall(m->env->node), kept_for = -1;

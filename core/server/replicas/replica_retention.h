@@ -6,7 +6,7 @@
 #include "core/replica/retention_clock.h"
 
 struct partition;
-struct plog_doomed;
+struct plog_pending_deletion;
 struct replica_manager;
 struct wake_list;
 
@@ -28,7 +28,7 @@ void replica_retention_note_kept_locked(struct replica_manager *m, const struct 
 
 // One step of retention, with the errors of log_retain.h; moves the partition's log start. With both of the
 // partition's locks held; `lock` is released for the disk.
-int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
-                                  struct wake_list *wl);
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p,
+                                  struct plog_pending_deletion *out, struct wake_list *wl);
 
 #endif

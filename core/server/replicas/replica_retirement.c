@@ -51,7 +51,7 @@ static void delete_log(struct replica_manager *m, const struct retirement *r, st
         log_warn(m->env->log, "log", why_stray, "log=%s-%d dir=%s", topic, r->index, log_dir_path(dir));
         replica_aside_changed(m);
     } else {
-        replica_doom_directory(m, dir, topic, r->index, hex, delay_ms, bytes);
+        replica_defer_deletion_directory(m, dir, topic, r->index, hex, delay_ms, bytes);
     }
 }
 
@@ -63,7 +63,7 @@ static struct log_dir *retire(struct replica_manager *m, const struct retirement
     mutex_lock(&p->io_lock);
     replica_removed_hand_over(p);
     mutex_lock(&p->lock);
-    m->env->keep_removed(p, p->state.log_start);
+    m->env->keep_for_undo(p, p->state.log_start);
     struct partition_log *log = p->log;
     struct log_dir *dir = log != NULL ? plog_dir(log) : NULL;
     p->log = NULL;

@@ -136,7 +136,7 @@ static void report_of_only_replica(struct replica_manager *m, struct partition *
                   "log=%s-%d from=%lld to=%lld", plog_topic(log), p->index, (long long)from, (long long)end);
         partition_report_removal_locked(p, REPORT_MISSING, from, end);
     } else if (found.loss.kind == LOG_LOSS_NONE && found.cut_end > 0 && log_synced_has_valid_flag(log)) {
-        partition_report_removal_locked(p, REPORT_DOUBT, plog_end_offset(log), REMOVAL_END_UNKNOWN);
+        partition_report_removal_locked(p, REPORT_POSSIBLE_LOSS, plog_end_offset(log), REMOVAL_END_UNKNOWN);
     } else if (found.loss.kind != LOG_LOSS_NONE || found.cut_end > 0) {
         report_only_loss(m, p, log_loss_merge(found.loss, log_loss_shortened(found.cut_end)));
     }
@@ -149,7 +149,7 @@ void replica_report_start_loss_locked(struct replica_manager *m, struct partitio
     log_offset end = plog_end_offset(p->log);
     if (is_alone && found.is_of_kept_log &&
         kept_log_classify_loss(found.loss, end).kind == LOG_LOSS_POSSIBLE) {
-        partition_report_removal_locked(p, REPORT_DOUBT, end, REMOVAL_END_UNKNOWN);
+        partition_report_removal_locked(p, REPORT_POSSIBLE_LOSS, end, REMOVAL_END_UNKNOWN);
         return;
     }
     if (!m->seen_image) {

@@ -111,7 +111,7 @@ int32_t backlog_meter_sum_up(struct backlog_meter *m, mono_us now, struct kp_pac
         if (f->since == 0)
             f->since = now > WINDOW_US ? now - WINDOW_US : 1;
         f->age_s = f->bytes + f->moved_bytes > 0 ? f->age_s + (f->age_s < AGE_S_MAX) : 0;
-        if (count < PACE_REPLICAS_MAX)
+        if (count < LATENCY_REPLICAS_MAX)
             rows[count++] = (struct kp_pace_report_backlog){
                 .broker_id = (broker_id)slot->key.u64,
                 .bytes = f->bytes,

@@ -28,7 +28,7 @@
 
 enum fetcher_kind {
     FETCHER_PLAIN,    // for the replicas that acknowledgements may wait for
-    FETCHER_SYNCED,   // the same with flush.messages=1; it commits a response before it fetches again
+    FETCHER_SYNCED,   // the same with flush.messages=1; it syncs a response before it fetches again
     FETCHER_CATCH_UP, // for those outside the ISR and behind the high watermark, in small responses
     FETCHER_BULK,     // for topics that would make the responses of the first two slow
     FETCHER_KINDS
@@ -114,7 +114,7 @@ struct followed {
     bool held;                      // it is fetched without records, since others are in greater need
     bool behind;                    // of the leader's high watermark, or not known
     bool is_stale;                  // its last records took so long that it is behind again
-    bool got_much;                  // in the last response, so that its commit bypasses the journal
+    bool got_much;                  // in the last response, so that its sync bypasses the journal
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
     bool accepted;                  // the leader has answered without an error in this epoch
@@ -212,7 +212,7 @@ void followed__free(struct followed *e);
 bool followed__can_copy(const struct followed *e, const struct follower_action *a); // for start_blocking
 void followed__start_blocking(struct followed *e, const struct follower_action *a);
 void followed__want_flush(struct followed *e);
-void fetcher__start_flushes(struct fetcher *f); // together, so that one commit takes them all
+void fetcher__start_flushes(struct fetcher *f); // together, so that one group sync takes them all
 void fetcher__stop_awaiting(struct fetcher *f); // any of the present tasks
 void followed__start_tier_resync(struct followed *e);
 void followed__abandon_task(struct followed *e);

@@ -11,7 +11,7 @@
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task
-#define COMMIT_WAIT_MS 20            // and a synced fetcher's this long for a slow commit
+#define SYNC_WAIT_MS 20              // and a synced fetcher's this long for a slow sync
 #define TIER_RESYNC_PAUSE_US 30000000 // before a follower that can do without the store tries it again
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
@@ -231,7 +231,7 @@ void followed__want_flush(struct followed *e)
                                       .epoch = e->at.epoch};
     list_add_tail(&e->fetcher->flushes_due, &t->due_link);
     if (e->fetcher->kind == FETCHER_SYNCED && !e->got_much && !list_is_linked(&t->awaited_link))
-        await(t, COMMIT_WAIT_MS);
+        await(t, SYNC_WAIT_MS);
 }
 
 void fetcher__start_flushes(struct fetcher *f)

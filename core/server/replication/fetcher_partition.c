@@ -275,7 +275,7 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     e->leader_mark = a->step == FOLLOWER_APPEND ? a->high_watermark : 0;
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
     e->is_stale = !catches_up(e) && a->records.len > 0 && fetcher__response_is_stale(e->fetcher);
-    e->got_much = a->records.len > JOURNAL_COMMIT_BYTES_MAX;
+    e->got_much = a->records.len > JOURNAL_SYNC_BYTES_MAX;
     if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
         e->failures = 0;
     if (result == FOLLOW_WOULD_BLOCK && !followed__can_copy(e, a)) {

@@ -11,7 +11,7 @@ server_sources += files(
   'fetcher_session.c',
   'isr_proposals.c',
   'backlog_meter.c',
-  'pace_meter.c',
+  'latency_meter.c',
   'repair.c',
   'repair_attempt.c',
   'repair_ranges.c',

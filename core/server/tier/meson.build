@@ -5,7 +5,7 @@ server_sources += files(
   'tier_commits.c',
   'tier_figures.c',
   'tier_garbage.c',
-  'tier_presence.c',
+  'tier_lease.c',
   'tier_retention.c',
   'tier_step.c',
   'tier_upload.c',

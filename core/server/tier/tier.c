@@ -284,11 +284,11 @@ static void follow_config(struct tier *t, const struct image *image, const struc
 {
     struct private_section s;
     if (private_section_parse(PRIVATE_TIER, c->type, c->name, &s)) {
-        tier__presence_wake(t->presence, true);
+        tier__lease_wake(t->lease, true);
         consider(t, image, s.topic, s.index, false);
     }
     if (private_section_parse(PRIVATE_STORE, c->type, c->name, &s))
-        tier__presence_check_store(t->presence);
+        tier__lease_check_store(t->lease);
     const struct image_topic *topic =
         c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(image, c->name) : NULL;
     for (partition_id index = 0; topic && index < topic_partition_count(topic); index++)
@@ -308,7 +308,7 @@ void tier_follow(struct tier *t, const struct image_delta *delta)
     if (!t || scheduler_is_stopped(&t->scheduler))
         return;
     broker_id self = t->broker->settings.id;
-    tier__presence_follow(t->presence, delta);
+    tier__lease_follow(t->lease, delta);
     for (int64_t i = 0; i < delta->configs_count; i++)
         follow_config(t, delta->to, &delta->configs[i]);
     for (const struct delta_partition *p = delta->partitions;
@@ -335,7 +335,7 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     t->backoff_ms_max = setting(t, NULL, "remote.log.manager.task.retry.backoff.max.ms");
     t->upload_interval_ms = setting(t, NULL, "kraft.remote.log.upload.interval.ms");
     t->sweep_interval_ms = setting(t, NULL, "kraft.remote.log.sweep.interval.ms");
-    t->presence_interval_ms = setting(t, NULL, "kraft.remote.log.presence.interval.ms");
+    t->lease_interval_ms = setting(t, NULL, "kraft.remote.log.presence.interval.ms");
     t->deletion_delay_ms = b->settings.file_delete_delay_ms;
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
     int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
@@ -360,7 +360,7 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     list_init(&t->sent);
     mutex_init(&t->lock, LOCK_TIER);
     hmap_init(&t->tasks, HMAP_SLICE);
-    t->presence = tier__presence_create(t, incarnation);
+    t->lease = tier__lease_create(t, incarnation);
     return t;
 }
 
@@ -369,7 +369,7 @@ void tier_stop(struct tier *t)
     if (!t)
         return;
     scheduler_stop(&t->scheduler);
-    tier__presence_stop(t->presence);
+    tier__lease_stop(t->lease);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
         atomic_store(&((struct tier_task *)slot->value)->canceled, true);
@@ -384,7 +384,7 @@ void tier_free(struct tier *t)
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;)
         free_task(slot->value);
     hmap_fini(&t->tasks);
-    tier__presence_free(t->presence);
+    tier__lease_free(t->lease);
     mutex_fini(&t->lock);
     mem_free(t);
 }

@@ -3,7 +3,7 @@
 //
 // An object that the head does not name, with a sequence at or below the head's, can never be committed. A
 // sweep finds those that a crash, a lost leadership or a late put has left. Nothing is deleted because a read
-// has failed, nothing outside the head's own branch, and nothing while the branch is held (tier_presence.c).
+// has failed, nothing outside the head's own branch, and nothing while the branch is held (tier_lease.c).
 //
 // The same listing shows the segments that the store has lost. The leader uploads them again or reports them.
 #include "core/server/tier/tier_priv.h"
@@ -253,7 +253,7 @@ static int delete_garbage(struct tier_step *step, mono_us now)
         rc = tier__check_branch(step, NULL);
     rc = rc ? rc : tier__note_hold(step, is_due && !deletes);
     if (rc == 0 && hold != TIER_FREE)
-        task->held_until = tier_after(step->tier, step->tier->presence_interval_ms);
+        task->held_until = tier_after(step->tier, step->tier->lease_interval_ms);
     return rc == 0 && deletes ? delete_due(step, task->head.branch, &task->garbage) : rc;
 }
 
@@ -302,7 +302,7 @@ static int empty_branch(struct tier_step *step, const struct remote_head *last, 
         rc = tier__list_head_copies(step, last, &listing);
     if (rc == 0 && hold != TIER_FREE && !listing.shared) {
         tier_objects_clear(&found);
-        task->sweep_at = tier_after(step->tier, step->tier->presence_interval_ms);
+        task->sweep_at = tier_after(step->tier, step->tier->lease_interval_ms);
         rc = hold == TIER_CONTESTED ? tier__claim_deleted_head(step, last) : 0;
         return rc ? rc : tier__note_hold(step, true);
     }

@@ -133,15 +133,15 @@ struct tier {
     struct broker *broker;
     struct node_loop *loop;
     struct controller_channel *channel;
-    struct tier_presence *presence;
+    struct tier_lease *lease;
     char cluster[REMOTE_CLUSTER_BYTES];
-    int64_t interval_ms;          // remote.log.manager.task.interval.ms
-    int64_t backoff_ms;           // remote.log.manager.task.retry.backoff.ms
-    int64_t backoff_ms_max;       // remote.log.manager.task.retry.backoff.max.ms
-    int64_t upload_interval_ms;   // kraft.remote.log.upload.interval.ms
-    int64_t sweep_interval_ms;    // kraft.remote.log.sweep.interval.ms
-    int64_t presence_interval_ms; // kraft.remote.log.presence.interval.ms
-    int64_t deletion_delay_ms;    // log.segment.delete.delay.ms
+    int64_t interval_ms;        // remote.log.manager.task.interval.ms
+    int64_t backoff_ms;         // remote.log.manager.task.retry.backoff.ms
+    int64_t backoff_ms_max;     // remote.log.manager.task.retry.backoff.max.ms
+    int64_t upload_interval_ms; // kraft.remote.log.upload.interval.ms
+    int64_t sweep_interval_ms;  // kraft.remote.log.sweep.interval.ms
+    int64_t lease_interval_ms;  // kraft.remote.log.presence.interval.ms
+    int64_t deletion_delay_ms;  // log.segment.delete.delay.ms
 
     // The loop's own.
     struct scheduler scheduler;
@@ -151,7 +151,7 @@ struct tier {
     struct list waiting, sent;      // tasks with a proposal
     struct channel_request request; // for `sent`
 
-    struct mutex lock;    // taken last; guards the next three and what the tasks and the presence say
+    struct mutex lock;    // taken last; guards the next three and what the tasks and the leases say
     struct hmap tasks;    // by key; only the loop changes it
     int64_t copy_rate;    // remote.log.manager.copy.max.bytes.per.second
     mono_us copy_free_at; // uploads are reserved up to then
@@ -208,17 +208,17 @@ struct task_next tier__settle(struct tier_task *task); // after a step or an ans
 // ---- tier_commits.c, on the loop ----
 void tier__commit(struct tier_task *task);
 
-// ---- tier_presence.c ----
+// ---- tier_lease.c ----
 // These are called like tier_create, tier_follow, tier_stop and tier_free.
-struct tier_presence *tier__presence_create(struct tier *t, struct uuid incarnation);
-void tier__presence_follow(struct tier_presence *w, const struct image_delta *delta); // its brokers
+struct tier_lease *tier__lease_create(struct tier *t, struct uuid incarnation);
+void tier__lease_follow(struct tier_lease *w, const struct image_delta *delta); // its brokers
 // Brokers or heads have changed. Nothing runs before the first call with `has_section`.
-void tier__presence_wake(struct tier_presence *w, bool has_section);
+void tier__lease_wake(struct tier_lease *w, bool has_section);
 // The store's identity was recorded or replaced. The next round comes at once, and checks it even without a
 // tier.
-void tier__presence_check_store(struct tier_presence *w);
-void tier__presence_stop(struct tier_presence *w);
-void tier__presence_free(struct tier_presence *w);
+void tier__lease_check_store(struct tier_lease *w);
+void tier__lease_stop(struct tier_lease *w);
+void tier__lease_free(struct tier_lease *w);
 // Whether the step may delete from its branch.
 enum tier_hold {
     TIER_FREE,

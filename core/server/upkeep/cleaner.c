@@ -41,12 +41,12 @@ struct worker {
     struct task task;
     struct partition *partition; // one reference
     struct compaction_options options;
-    struct compaction *pass; // NULL before the first step and after the last
-    struct doomed *replaced; // by the step that runs
-    char *topic;             // for log lines; owned
-    mono_us started;         // when the pass began
-    uint64_t step_bytes;     // of the next step
-    int result;              // of the last step
+    struct compaction *pass;           // NULL before the first step and after the last
+    struct pending_deletion *replaced; // by the step that runs
+    char *topic;                       // for log lines; owned
+    mono_us started;                   // when the pass began
+    uint64_t step_bytes;               // of the next step
+    int result;                        // of the last step
 };
 
 struct cleaner {
@@ -110,10 +110,10 @@ static bool is_due_locked(struct partition *p, time_ms now, struct compaction_pl
 
 // ---- a pass, on the pool --------------------------------------------------------------------------------
 
-static void swapped_cb(void *data, const struct plog_doomed *replaced)
+static void swapped_cb(void *data, const struct plog_pending_deletion *replaced)
 {
     struct worker *w = data;
-    w->replaced = replica_doom_begin_locked(w->partition, replaced);
+    w->replaced = replica_defer_deletion_begin_locked(w->partition, replaced);
 }
 
 static bool begin_pass(struct worker *w, struct node *node)
@@ -170,7 +170,7 @@ static struct task_next pass_step(struct task *t)
     bool begun = w->pass != NULL || begin_pass(w, m->env->node);
     w->result = begun ? compaction_step(w->pass, w->step_bytes, &step, &why) : ERR_CANCELED;
     if (step.replaced.count > 0) {
-        replica_doom_finish(m, w->replaced);
+        replica_defer_deletion_finish(m, w->replaced);
     }
     if (begun && w->result != ERR_AGAIN) {
         end_pass(w, m->env->broker, why.text);

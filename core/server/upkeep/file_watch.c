@@ -35,7 +35,7 @@ enum plog_files file_watch_review(struct partition *p, struct errmsg *why)
 {
     struct plog_owner owner = partition_log_owner(p);
     struct plog_review review;
-    plog_review_files(&owner, &p->presence, node_wall(p->env->node), &review);
+    plog_review_files(&owner, &p->deleted_files, node_wall(p->env->node), &review);
     log_review(p, &review);
     p->files = review.files;
     if (review.restored > 0) // a file in a segment's place was set aside
@@ -94,7 +94,7 @@ static struct task_next step(struct task *t)
     for (size_t visits = 0; visits < w->step_replicas && w->left_count > 0; visits++) {
         struct partition *p = w->left[--w->left_count];
         struct plog_owner owner = partition_log_owner(p);
-        if (p->files != PLOG_FILES_PRESENT || plog_needs_review(&owner, &p->presence, w->opened))
+        if (p->files != PLOG_FILES_PRESENT || plog_needs_review(&owner, &p->deleted_files, w->opened))
             (void)file_watch_review(p, NULL);
         partition_unref(p);
     }

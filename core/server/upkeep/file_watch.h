@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Looks for files that were deleted under the running broker (storage/log/log_presence.h).
+// Looks for files that were deleted under the running broker (storage/log/log_deleted_files.h).
 //
 // An open segment is written back. Any other becomes damage, which is repaired from another replica or
 // reported. What can be neither is a problem that `kraft-admin health` lists.
@@ -8,7 +8,7 @@
 
 #include "core/server/partition/partition.h"
 #include "core/server/scheduler/scheduler.h"
-#include "storage/log/log_presence.h"
+#include "storage/log/log_deleted_files.h"
 
 struct replica_manager;
 

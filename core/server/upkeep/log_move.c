@@ -149,7 +149,7 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     bool was_mirrored = p->mirror != NULL;
     plog_future_copy_state(fresh, old); // it may have changed during the syncs
     (void)plog_advance_start(fresh, plog_start_offset(old), NULL);
-    m->env->keep_removed(p, p->state.log_start);
+    m->env->keep_for_undo(p, p->state.log_start);
     log_tail_drop(&p->tail); // the new log counts its generations anew
     p->log = fresh;
     atomic_store(&p->dir, to);
@@ -181,8 +181,8 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     if (has_tail)
         replica_aside_changed(m);
     else
-        replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix,
-                               p->rules->log->file_delete_delay_ms, (int64_t)plog_size(p->log));
+        replica_defer_deletion_directory(m, from, plog_topic(p->log), p->index, suffix,
+                                         p->rules->log->file_delete_delay_ms, (int64_t)plog_size(p->log));
     log_info(m->env->log, "log", "moved a replica to another log directory", "log=%s-%d from=%s to=%s",
              plog_topic(p->log), p->index, log_dir_path(from), log_dir_path(to));
     return 0;

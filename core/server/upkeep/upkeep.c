@@ -44,7 +44,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
 {
     time_ms now = node_wall(m->env->node);
     struct wake_list wl = {.count = 0};
-    struct plog_doomed files = {0};
+    struct plog_pending_deletion files = {0};
     local_retention_run(p, &wl);
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
@@ -57,12 +57,13 @@ void replica_retain(struct replica_manager *m, struct partition *p)
             (void)plog_note_start(p->log, &p->lock);
         }
     }
-    struct doomed *doomed = files.count > 0 ? replica_doom_begin_locked(p, &files) : NULL;
+    struct pending_deletion *pending =
+        files.count > 0 ? replica_defer_deletion_begin_locked(p, &files) : NULL;
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     wake_list_send(&wl);
-    if (doomed != NULL) {
-        replica_doom_finish(m, doomed);
+    if (pending != NULL) {
+        replica_defer_deletion_finish(m, pending);
     }
 }
 
@@ -181,7 +182,7 @@ static void work_journal_files(struct replica_manager *m)
 {
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i) && log_journal_exists(m->dirs[i].dir)) {
-            committer_ask(m->dirs[i].committer, COMMITTER_CHECK);
+            group_sync_ask(m->dirs[i].group_sync, GROUP_SYNC_CHECK);
         }
     }
 }

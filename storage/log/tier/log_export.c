@@ -6,7 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/log/tier/log_prefix.h"
 
 // ---- backlog --------------------------------------------------------------------------------------------
@@ -180,9 +180,9 @@ int plog_export_open(struct partition_log *log, log_offset from, struct mutex *l
     rc = collect_producers(log, i, lock, out, msg);
     rc = rc ? rc : collect_aborted(log, i, lock, out, msg);
     rc = rc ? rc : plog__index_unlocking(log, i, false, lock, msg);
-    const struct batch_hole *hole = plog__hole_from(l->segments[i], from);
-    if (hole)
-        return plog__damage_error(log, l->segments[i], hole, msg);
+    const struct damaged_range *damage = plog__damaged_range_from(l->segments[i], from);
+    if (damage)
+        return plog__damage_error(log, l->segments[i], damage, msg);
     struct vfs_file *file = NULL;
     rc = rc ? rc : open_file(log, l->segments[i], lock, &file, msg);
     if (rc)
@@ -205,7 +205,7 @@ int plog_export_next(struct plog_export *x, struct slice *batch, uint64_t *pos, 
     if (rc == 0 || (rc == ERR_NOTFOUND && (r->next == x->end || r->compacted || r->sparse)))
         return rc;
     return err_set(msg, ERR_CORRUPT, "%020lld.log is damaged at offset %lld", (long long)r->base,
-                   (long long)(rc == ERR_CORRUPT ? r->hole.from : r->next));
+                   (long long)(rc == ERR_CORRUPT ? r->damage.from : r->next));
 }
 
 void plog_export_close(struct plog_export *x)

@@ -6,7 +6,7 @@
 
 #include "core/base/mem.h"
 #include "storage/format/remote_prefix.h"
-#include "storage/log/log_holes.h"
+#include "storage/log/log_damaged_ranges.h"
 #include "storage/dir/shm_checkpoint.h"
 
 #define BATCH_OFFSETS_MAX (1 << 24) // more records than producers put into one batch
@@ -151,12 +151,13 @@ void plog_release_start(struct partition_log *log)
         log_dir__touch(log->dir, false);
 }
 
-// A history that was rebuilt around a hole lacks the epochs that begin in it, until a patch corrects that.
-static bool has_hole_below(const struct partition_log *log, log_offset offset)
+// A history that was rebuilt around a damaged range lacks the epochs that begin in it, until a patch corrects
+// that.
+static bool has_damage_below(const struct partition_log *log, log_offset offset)
 {
     const struct log_loaded *l = log->loaded;
     for (unsigned i = 0; i < l->count && l->segments[i]->base < offset; i++)
-        if (plog__hole_from(l->segments[i], plog_start_offset(log)) != NULL)
+        if (plog__damaged_range_from(l->segments[i], plog_start_offset(log)) != NULL)
             return true;
     return false;
 }
@@ -168,7 +169,7 @@ int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_off
     if (rc || offset <= plog_start_offset(log))
         return rc;
     struct epoch_cache epochs = {0};
-    if (!has_hole_below(log, offset))
+    if (!has_damage_below(log, offset))
         plog_epoch_history(log, offset, &epochs);
     set_prefix(log, log_start, offset, epochs);
     rc = lock ? plog__prefix_write(log, lock, msg) : 0;
@@ -183,8 +184,9 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     return rc || offset <= plog_start_offset(log) ? rc : plog_advance_start(log, offset, msg);
 }
 
-// Puts an empty segment, which is one hole, in front of the log. DeleteRecords may have left `offset` inside
-// a batch, so the segment begins lower. The hole is stored first, or a load would not know of it.
+// Puts an empty segment, which is one damaged range, in front of the log. DeleteRecords may have left
+// `offset` inside a batch, so the segment begins lower. The range is stored first, or a load would not know
+// of it.
 static int add_front(struct partition_log *log, log_offset offset, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
@@ -192,10 +194,10 @@ static int add_front(struct partition_log *log, log_offset offset, struct errmsg
     struct segment_place at = plog__place(log);
     struct segment *s = segment_new(offset > BATCH_OFFSETS_MAX ? offset - BATCH_OFFSETS_MAX : 0);
     s->created = l->segments[0]->created;
-    (void)plog__hole_add(log, s,
-                         (struct batch_hole){.from = s->base, .to = l->segments[0]->base, .undecided = -1});
+    (void)plog__damaged_range_add(
+        log, s, (struct damaged_range){.from = s->base, .to = l->segments[0]->base, .undecided = -1});
     plog__segment_insert(log, 0, s);
-    int rc = plog__holes_store(log, msg);
+    int rc = plog__damage_store(log, msg);
     if (rc == 0)
         rc = segment_open(s, &at, VFS_CREATE | VFS_TRUNCATE, &file, msg);
     if (rc) {
@@ -229,7 +231,7 @@ int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct err
     l->epochs.dirty = true;
     l->compaction_canceled = true;
     plog__store(&log->start, offset);
-    plog__holes_changed(log);
+    plog__damage_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
     plog__check_invariant(log);

@@ -20,7 +20,7 @@ import replicated
 import txn_wire
 import wire
 from test_hung_node import hung, library  # noqa: F401
-from test_losses import doubts, health, losses, wait_for_promises
+from test_losses import health, losses, possible_losses, wait_for_promises
 
 JOURNAL = 'kraft-journal'
 JOURNAL_BYTES = 1 << 20
@@ -268,7 +268,7 @@ def test_the_journal_of_0_4_is_replayed(cluster, disk):
     assert files(node) == {'.kraft-journal', 'kraft-journal.txt'}
     last, node.program = node.program, kraft.tool('kraft-server')
     node.start()
-    assert (values(brokers, 't'), losses(node), doubts(node)) == ([b'0'], [], 0)
+    assert (values(brokers, 't'), losses(node), possible_losses(node)) == ([b'0'], [], 0)
     releases.restart_as(node, last)
     assert (values(brokers, 't'), losses(node)) == ([b'0'], [])
 
@@ -316,7 +316,7 @@ def test_a_power_cut_lists_a_loss_only_if_the_journal_is_damaged(cluster, disk, 
     node.start()
     assert brokers.produce('t', wire.batch()) == (0 if fault else 3)
     has_evidence = fault is flip_the_first_record  # the records behind it are set aside
-    assert ([row[0] for row in losses(node)], doubts(node)) == (['t-0'] * has_evidence, int(bool(fault)))
+    assert ([row[0] for row in losses(node)], possible_losses(node)) == (['t-0'] * has_evidence, int(bool(fault)))
     report = health(node)
     assert (report.returncode, 'journal of broker 1 was damaged' in report.stdout) == (has_evidence, bool(fault))
 
@@ -329,10 +329,10 @@ def test_a_second_power_cut_without_a_write_in_between_lists_no_loss(cluster, di
             os.fsync(notes.fileno())
         cut_power(disk, node)
         node.start()
-    assert (values(brokers, 't'), losses(node), doubts(node)) == ([b'0', b'1', b'2'], [], 0)
+    assert (values(brokers, 't'), losses(node), possible_losses(node)) == ([b'0', b'1', b'2'], [], 0)
 
 
-def test_a_snapshot_that_is_put_back_after_a_clean_stop_is_in_doubt(cluster, tmp_path):
+def test_a_snapshot_that_is_put_back_after_a_clean_stop_has_a_possible_loss(cluster, tmp_path):
     controllers, (node,) = quorum.build(cluster, 1, 1, False, SYNCING)
     kraft.start_all([*controllers, node])
     brokers = replicated.Brokers([node])
@@ -345,7 +345,7 @@ def test_a_snapshot_that_is_put_back_after_a_clean_stop_is_in_doubt(cluster, tmp
     shutil.rmtree(node.data)
     shutil.move(snapshot, node.data)
     node.start()
-    assert doubts(node) == 1
+    assert possible_losses(node) == 1
 
 
 def test_a_journal_that_is_replaced_under_the_broker_is_made_anew(cluster, disk):

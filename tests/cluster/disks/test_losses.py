@@ -33,7 +33,7 @@ def health(node):
     return kraft.admin(node.address, 'health', check=False)
 
 
-def doubts(node):
+def possible_losses(node):
     """The number of partitions that a crash may have cost records, by the warning of health."""
     problems = json.loads(kraft.admin(node.address, 'health', '--output', 'json', check=False).stdout)['warnings']
     return sum(problem['count'] for problem in problems if problem['problem'] == 'unclean_shutdown')
@@ -104,10 +104,10 @@ def test_a_crash_that_proves_nothing_is_one_warning(cluster):
     brokers.create_topic('u', [[1]] * 3)
     lose_power(node)
     report = health(node.start())
-    assert (report.returncode, report.stdout.count('warning:'), doubts(node), losses(node)) == (0, 1, 4, [])
+    assert (report.returncode, report.stdout.count('warning:'), possible_losses(node), losses(node)) == (0, 1, 4, [])
     assert 'may have cost unsynced records of 4 partitions' in kraft.admin(node.address, 'losses').stdout
     kraft.admin(node.address, 'losses', 'confirm', '--all')
-    assert doubts(node) == 0
+    assert possible_losses(node) == 0
 
 
 def wait_for_promises(node):
@@ -115,7 +115,7 @@ def wait_for_promises(node):
     kraft.wait_for('the sync notes', lambda: any(Path(node.data, '.kraft-synced').read_bytes()[:32]), step=0.02)
 
 
-def test_a_power_cut_leaves_a_doubt_only_for_topics_that_may_have_had_unsynced_records(cluster):
+def test_a_power_cut_leaves_a_possible_loss_only_for_topics_that_may_have_had_unsynced_records(cluster):
     node, brokers = one_node(cluster)
     for topic in 'flushed', 'no-longer':
         brokers.create_topic(topic, [[1]], {'flush.messages': 1})
@@ -143,7 +143,7 @@ def test_a_log_that_has_moved_to_another_disk_keeps_its_promise(cluster):
     kraft.admin(disks.node.address, 'log-dirs', 'drain', '1', disks.b, '--wait')
     kraft.wait_for('the sync notes', lambda: any(Path(disks.a, '.kraft-synced').read_bytes()[:32]), step=0.02)
     lose_power(disks.node)
-    assert doubts(disks.node.start()) == 0
+    assert possible_losses(disks.node.start()) == 0
 
 
 def test_a_file_is_offered_only_for_records_that_the_log_lacks(cluster):
@@ -220,7 +220,7 @@ def test_a_power_cut_that_lost_nothing_needs_no_person_and_leaves_no_file(cluste
             os.pwrite(segment.fileno(), bytes(4096), 4096)
     kraft.start_all(everyone)
     brokers.wait_isr('t', [11, 12])
-    assert (losses(brokers[11]), doubts(brokers[11]), health(brokers[11]).returncode) == ([], int(not synced), 0)
+    assert (losses(brokers[11]), possible_losses(brokers[11]), health(brokers[11]).returncode) == ([], int(not synced), 0)
     assert 'unclean election' not in Path(brokers.controllers[0].log_path).read_text()
     kraft.wait_for('the end of the cutoff file', lambda: not list(Path(brokers[11].data).glob('t-0/*.cutoff')), step=0.05)
 
@@ -250,7 +250,7 @@ def test_a_kill_is_no_loss_for_topics_with_similar_names(cluster):
     node.kill()
     node.start()
     assert brokers.produce('eu1', wire.batch(), 1) == 1
-    assert (losses(node), doubts(node)) == ([], 0)
+    assert (losses(node), possible_losses(node)) == ([], 0)
 
 
 @pytest.mark.parametrize(('first', 'second'), [(kraft.Node.kill, kraft.Node.stop), (kraft.Node.stop, kraft.Node.kill)])
@@ -268,7 +268,7 @@ def test_a_broker_that_ends_again_before_it_has_registered_loses_nothing(cluster
     second(node)
     kraft.start_all([*brokers.controllers, node])
     assert brokers.produce('t', wire.batch()) == 1
-    assert (losses(node), doubts(node)) == ([], 0)
+    assert (losses(node), possible_losses(node)) == ([], 0)
 
 
 def test_missing_segments_of_an_only_replica_are_listed(cluster):

@@ -180,8 +180,8 @@ def test_the_offsets_of_a_transaction_are_synced_with_its_records(cluster):
     cut_power(node, {})
     node.start()
     assert p.stable_offset('g', 't') is None
-    doubts = json.loads(kraft.admin(node.address, 'losses', 'confirm', '--all', '--output', 'json').stdout)['losses']
-    assert {row['topic'] for row in doubts} - {'u'} == {'t'}
+    possible = json.loads(kraft.admin(node.address, 'losses', 'confirm', '--all', '--output', 'json').stdout)['losses']
+    assert {row['topic'] for row in possible} - {'u'} == {'t'}
 
 
 @pytest.mark.slow
@@ -220,7 +220,7 @@ def test_the_next_commit_does_not_take_in_a_transaction_whose_abort_every_log_ha
     assert (p.add('t'), healthy.produce('u', 'b'), healthy.end()) == (FENCED, 0, 0)
     p = Producer([node], version=1)
     assert p.send('t', 'committed') == 0
-    node.stop()  # the doubt is still listed, but this transaction is younger
+    node.stop()  # the possible loss is still listed, but this transaction is younger
     node.start()
     assert (p.send('u', 'c'), p.end()) == (0, 0)
     wait_no_blockers(node)

@@ -71,7 +71,7 @@ def test_an_older_controller_and_its_broker_are_still_checked(cluster):
 
 
 @pytest.mark.nightly
-def test_older_brokers_cannot_vouch_for_a_new_controller(cluster):
+def test_older_brokers_cannot_confirm_a_new_controller(cluster):
     controller = cluster.add(1, roles='controller')
     controller.format(cluster.cluster_id, '--standalone')
     old = add_broker(cluster, controller.start(), 2)

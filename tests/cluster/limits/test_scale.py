@@ -29,8 +29,8 @@ def test_idle_brokers_exchange_only_probes_and_fetches_and_still_know_their_lag(
         readers = GROUPS // TOPICS
         monitoring.until('a write', lambda: any(map(write, nodes)))
         monitoring.until('its lag', lambda: lags() == [0] * (GROUPS - readers) + [7] * readers)
-        probes, fetchers, presence = BROKERS * (BROKERS - 1), BROKERS * (BROKERS - BROKERS // large.ZONES), BROKERS
-        monitoring.until('no other connections', lambda: len(large.received(nodes)) / 2 <= probes + fetchers + presence)
+        probes, fetchers, watches = BROKERS * (BROKERS - 1), BROKERS * (BROKERS - BROKERS // large.ZONES), BROKERS
+        monitoring.until('no other connections', lambda: len(large.received(nodes)) / 2 <= probes + fetchers + watches)
         assert lags() == [0] * (GROUPS - readers) + [7] * readers
         monitoring.until('another write', lambda: any(map(write, nodes)))
         monitoring.until('its lag', lambda: lags()[-readers:] == [14] * readers)

@@ -164,7 +164,7 @@ class Trial:
             until('every record', read_on)
 
     def assert_deletion_empties_the_bucket(self):
-        self.assert_no_orphan_stays()  # the presence object of a killed process is removed only while there is a tier
+        self.assert_no_orphan_stays()  # the lease of a killed process is removed only while there is a tier
         with wire.Client(self.brokers.nodes[0].port) as client:
             assert client.delete_topics([TOPIC]) == [(TOPIC, wire.NONE)]
         until('empty bucket', lambda: not self.stored())

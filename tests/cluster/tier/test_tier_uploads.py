@@ -236,7 +236,7 @@ def test_a_second_cluster_from_a_backup_cannot_delete_an_idle_tier(cluster, tmp_
 
 @pytest.mark.slow
 def test_a_clone_of_the_disks_cannot_delete_an_idle_tier(cluster, tmp_path):
-    """The presence interval is long, so that a stall of the machine does not look like a stop.
+    """The interval of the leases is long, so that a stall of the machine does not look like a stop.
 
     The quorums are static, so the clone does not know the original's address. Otherwise it would find that and stop.
     """
@@ -261,7 +261,7 @@ def test_a_clone_of_the_disks_cannot_delete_an_idle_tier(cluster, tmp_path):
             assert client.delete_topics(['t']) == [('t', wire.NONE)]
 
         def is_deleted():
-            """A clone that has moved to its own branch before the deletion removes that, and then its presence object."""
+            """A clone that has moved to its own branch before the deletion removes that, and then its lease."""
             log = clone.log_tail(1000)
             return 'keeping them' in log or ('are never deleted' in log and len(names(store / cluster.cluster_id / 'presence')) == 1)
         kraft.wait_for('the end of the tier deletion', is_deleted, 60)

@@ -162,7 +162,7 @@ def test_a_power_cut_is_one_entry_with_nothing_to_bring_back(cluster):
     node.stop()
     assert history(node.start()) == [entry]
     run(node, 'accept', entry['id'], entry['id'])
-    assert (history(node), test_losses.doubts(node)) == ([], 0)
+    assert (history(node), test_losses.possible_losses(node)) == ([], 0)
 
 
 def test_reading_a_file_needs_read_on_its_topic_and_an_accept_is_audited(cluster):

@@ -168,7 +168,7 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         p->compared_ms = world_now(e->sim->world) / 1000;
     p->was_leaderless |= now->leader < 0 || v.by_logs || v.loss != DAMAGE_NONE || now->replicas_count == 1;
     if (v.loss != DAMAGE_NONE)
-        p->doubted_at = image_offset(img) - 1;
+        p->possible_loss_at = image_offset(img) - 1;
     sim_ledger_elected(ledger, p, now->epoch, v.loss, untraceable);
     // One that has kept its promise never left the ISR, so no return to it ends its damage.
     for (unsigned i = 0; i < now->isr_count && sim_topic_may_sync(e->sim, p->topic); i++) {

@@ -46,8 +46,8 @@ struct search {
     const char *name;              // TOPIC-N
     const struct vfs_faulty *disk; // being searched
     const char *dir;               // being listed
-    const char *doomed;            // path of the file that is being cut, if it is on this disk
-    uint64_t doomed_from;          // its bytes from here on do not count
+    const char *cut_path;          // path of the file that is being cut, if it is on this disk
+    uint64_t cut_from;             // its bytes from here on do not count
     bool found;
 };
 
@@ -60,8 +60,8 @@ static void search_file(void *data, const char *name)
         return;
     (void)snprintf(path, sizeof path, "%s/%s", s->dir, name);
     struct slice file = vfs_faulty_peek(s->disk, path, false);
-    if (s->doomed && strcmp(path, s->doomed) == 0 && file.len > s->doomed_from)
-        file.len = (size_t)s->doomed_from;
+    if (s->cut_path && strcmp(path, s->cut_path) == 0 && file.len > s->cut_from)
+        file.len = (size_t)s->cut_from;
     // A batch that its producer sent again has a later epoch, and may have another offset.
     s->found = file.len > 0 && memmem(file.data, file.len, s->batch.data + BATCH_CRC_START,
                                       s->batch.len - BATCH_CRC_START) != NULL;
@@ -87,7 +87,7 @@ static bool has_other_copy(struct sim *sim, struct search s, const struct sim_no
     for (unsigned i = 0; i < sim_cluster_count(sim->cluster) && !s.found; i++) {
         const struct sim_node *n = sim_cluster_node(sim->cluster, i);
         s.disk = world_host_disk(n->host);
-        s.doomed = n == owner ? path : NULL;
+        s.cut_path = n == owner ? path : NULL;
         for (unsigned k = 0; k < n->dirs_count; k++) {
             s.dir = format_dir_path(k);
             vfs_faulty_peek_names(s.disk, s.dir, false, search_dir, &s);
@@ -160,7 +160,7 @@ static void on_discard(void *data, struct world_host *h, const char *path, uint6
     struct remote_log remote;
     remote_log_open(&remote, c->sim, p->topic_id, p->partition);
     for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
-        struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .doomed_from = from};
+        struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .cut_from = from};
         if ((uint64_t)(it.batch - file.data) + it.size > from && !is_tiered(&remote, s.batch) &&
             must_survive(c, p, s.batch) && !has_other_copy(c->sim, s, n, path) &&
             !is_copied_anew(c->sim, p, s) &&

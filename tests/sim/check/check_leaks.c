@@ -14,7 +14,7 @@
 #define KEPT_BYTES 512u       // of each; an entry of the metadata log also has slots in three tables
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
-// From and to another node: Raft 2, controller channels 5, presence 4, probes 2, roll call 2.
+// From and to another node: Raft 2, controller channels 5, connection watch 4, probes 2, liveness check 2.
 #define CONNS_OF_NODE 15u
 #define FETCHER_CONNS_OF_LOOP 6u // from and to another node
 #define SESSIONS_OF_FOLLOWER 2u  // on each of its loops: for its synced partitions, and for the others

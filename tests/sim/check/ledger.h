@@ -112,8 +112,8 @@ struct ledger_partition {
     uint64_t untraceable_ms; // the same for those that went with an untraceable loss
     uint64_t listed_ms;      // when health last said that it may have lost records; 0: never
     log_offset
-        doubted_at;   // end of the metadata log when a broker last could not prove its logs; 0: confirmed
-    bool was_too_new; // a broker died before it could have made a promise for it
+        possible_loss_at; // end of the metadata log when a broker last could not prove its logs; 0: confirmed
+    bool was_too_new;     // a broker died before it could have made a promise for it
     uint32_t starting_over; // followers, as bits by id, that have emptied their log and not rejoined the ISR
     bool was_leaderless;    // it has had to wait for a replica, or to take a damaged one
 

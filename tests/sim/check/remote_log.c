@@ -162,11 +162,11 @@ static bool has_backlog(struct sim *s, const struct image_topic *t, const struct
     return closed_end > log->head.end && closed_end > leader->state.log_start;
 }
 
-// Only a cluster with a tier looks for the presence objects of stopped processes.
+// Only a cluster with a tier looks for the leases of stopped processes.
 static bool may_be_present(const struct image *img, const char *key)
 {
     struct remote_process process;
-    if (!remote_presence_name_parse(key, &process))
+    if (!store_lease_name_parse(key, &process))
         return false;
     const struct image_broker *b = image_broker(img, process.broker);
     if (b && uuid_equal(b->incarnation, process.incarnation))

@@ -96,7 +96,7 @@ bool replica_set_has_old_disk(const struct replica_set *r)
 }
 
 // Without ELR the last member stays in the ISR even after an unclean stop.
-static bool has_heir(const struct replica_set *r, const struct image_partition *p)
+static bool has_eligible_replica(const struct replica_set *r, const struct image_partition *p)
 {
     for (unsigned i = 0; i < p->replicas_count; i++)
         if (replica_set_must_hold(r, partition_replicas(p)[i]) && (r->leader >= 0 || r->elr != 0))
@@ -125,7 +125,7 @@ static struct election_verdict judge(const struct replica_set *r, const struct i
                                      const struct image_partition *p)
 {
     if (!((r->isr | r->elr) & bit(p->leader))) {
-        if (!has_heir(r, p))
+        if (!has_eligible_replica(r, p))
             return judge_comparison(r, img, p);
         return (struct election_verdict){DAMAGE_OLD_DISK, "was neither in sync nor eligible, as another is",
                                          false};

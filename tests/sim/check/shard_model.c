@@ -6,7 +6,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
-#include "core/shard/families.h"
+#include "core/shard/name_patterns.h"
 
 struct kept_record {
     struct record record; // owns its key and value
@@ -210,16 +210,16 @@ void shard_model_make_room(const struct shard_model *m, struct shard *s, struct 
     struct budget_share share = {.limit = BYTES, .used = (int64_t)OTHERS * BYTES};
     struct pattern *pattern = NULL;
     s->budget = &share;
-    s->families = families_create(&share);
+    s->pattern_table = pattern_table_create(&share);
     for (int i = 0; i < OTHERS; i++)
-        pattern = families_add(s->families, 0, name_pattern_of(name, &s->scratch), BYTES);
-    families_count_shard(s->families, families_bin_of(pattern), BYTES);
+        pattern = pattern_table_add(s->pattern_table, 0, name_pattern_of(name, &s->scratch), BYTES);
+    pattern_table_count_shard(s->pattern_table, pattern_table_bin_of(pattern), BYTES);
     leftovers_judge(s, m->type);
     leftovers_forget(s, m->type);
-    families_count_shard(s->families, families_bin_of(pattern), -BYTES);
+    pattern_table_count_shard(s->pattern_table, pattern_table_bin_of(pattern), -BYTES);
     for (int i = 0; i < OTHERS; i++)
-        families_remove(s->families, pattern, BYTES);
-    families_free(s->families);
-    s->families = NULL;
+        pattern_table_remove(s->pattern_table, pattern, BYTES);
+    pattern_table_free(s->pattern_table);
+    s->pattern_table = NULL;
     s->budget = NULL;
 }

@@ -31,8 +31,8 @@ int shard_twin_replay(struct shard_twin *t, const uint8_t *batch, struct errmsg 
 // once compaction has removed every old value and every tombstone.
 int shard_twin_check(struct shard_twin *t, struct shard *live, struct errmsg *why);
 
-// Makes room as the driver does in a full share, where the family of `name` pays and is spread over many
-// shards.
+// Makes room as the driver does in a full share, where the shared pattern of `name` pays and is spread over
+// many shards.
 void shard_model_make_room(const struct shard_model *m, struct shard *s, struct slice name);
 
 // For `describe`: " NAME=VALUE", with unprintable bytes escaped.

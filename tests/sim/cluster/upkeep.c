@@ -78,9 +78,9 @@ static const char *unremoved(const struct sim_node *n, const struct replica_mana
                              const struct image *earlier)
 {
     struct kept_count kept = {.earlier = earlier};
-    unsigned doomed = 0, there = 0;
-    for (const struct doomed *d = m->doomed; d; d = d->next) {
-        doomed += d->dir != NULL;
+    unsigned pending = 0, there = 0;
+    for (const struct pending_deletion *d = m->pending_deletions; d; d = d->next) {
+        pending += d->dir != NULL;
         if (d->due < now)
             return "files that were to be removed are still there";
     }
@@ -90,7 +90,7 @@ static const char *unremoved(const struct sim_node *n, const struct replica_mana
         there += count_files(n, format_dir_path(i), "-delete");
         vfs_faulty_peek_names(world_host_disk(n->host), format_dir_path(i), false, count_kept, &kept);
     }
-    return there > doomed + kept.count ? "a deleted log stays on the disk" : NULL;
+    return there > pending + kept.count ? "a deleted log stays on the disk" : NULL;
 }
 
 // Clocks that jump back make snapshots look younger than they are.

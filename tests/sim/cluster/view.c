@@ -153,7 +153,7 @@ static unsigned kept(struct sim_node *n)
     unsigned count = m ? (unsigned)(mlog_last_index(m) + 1 - mlog_first_index(m)) : 0;
     if (!n->server || !n->server->broker_ready)
         return count;
-    for (const struct doomed *d = n->server->broker.replicas->doomed; d; d = d->next)
+    for (const struct pending_deletion *d = n->server->broker.replicas->pending_deletions; d; d = d->next)
         count++;
     count += used_logs(n->server) + deleted_logs(n->server->broker.replicas) + cached_spans(n);
     // Each session has an entry for each partition that was asked for, be it gone meanwhile.

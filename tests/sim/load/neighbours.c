@@ -24,7 +24,7 @@
 #define TASKS_MIN 120   // fill the shares, even if the faults have left no time for that
 #define TASKS_MAX 200
 #define QUIET_TASKS                                                                                          \
-    6 // the first ones, and so the oldest; more than any family may keep by their number alone
+    6 // the first ones, and so the oldest; more than any pattern may keep by their number alone
 
 enum step { BEGIN, INIT, ADD, END, COMMIT_OFFSET, REPEAT, LAST_REPEAT, LAST_FETCH, DONE };
 enum outcome { UNCERTAIN, COMMITTED, ABORTED };

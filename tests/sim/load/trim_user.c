@@ -43,7 +43,8 @@ struct written_partition {
     uint32_t gone_ms[OFFSETS_MAX]; // the last look before a log start passed the offset
     log_offset gone;               // the highest log start so far
     int64_t last_loss;
-    log_offset reused_below;    // a loss has given such offsets to other records, and a seed may have either
+    log_offset
+        reused_below; // a loss has given such offsets to other records, and a rebuilt log may have either
     struct removed_ranges owed; // by the new topic
     log_offset checked;         // the new topic was read up to here
 };
@@ -186,10 +187,11 @@ static void judge(struct trim_user *u, struct followed_event *f, const struct im
         sim_fail(u->sim, CHECKER, "records of event %lld have expired", (long long)e->id);
     for (partition_id i = 0; is_decided && i < PARTITIONS; i++) {
         const struct followed_partition *p = &f->partitions[i];
-        struct seed seed = {0};
-        (void)seed_find(image, e->id, i, removal_last_attempt(image, e->id), &seed);
+        struct rebuilt_offer offer = {0};
+        (void)rebuilt_offer_find(image, e->id, i, removal_last_attempt(image, e->id), &offer);
         any = any != EXCUSE_NONE ? any : excuse_of(p);
-        if (p->ranges.count > 0 && !seed_is_whole(&seed, &p->ranges) && !sim_excused(u->sim, excuse_of(p)))
+        if (p->ranges.count > 0 && !rebuilt_offer_is_whole(&offer, &p->ranges) &&
+            !sim_excused(u->sim, excuse_of(p)))
             sim_fail(u->sim, CHECKER,
                      "partition %d has the unharmed replicas %#x, but event %lld says: " SLICE_FMT, i,
                      p->witnesses, (long long)e->id, SLICE_ARG(why));
@@ -237,8 +239,9 @@ static void follow_events(struct trim_user *u, const struct image *before, const
             f->id = 0;
             continue;
         }
-        bool has_seeds = !uuid_is_zero(event_new_topic(before, f->id)); // so a later fault excuses nothing
-        for (partition_id i = 0; i < PARTITIONS && !has_seeds; i++)
+        // Once the logs are rebuilt, a later fault excuses nothing.
+        bool has_rebuilt_logs = !uuid_is_zero(event_new_topic(before, f->id));
+        for (partition_id i = 0; i < PARTITIONS && !has_rebuilt_logs; i++)
             follow_partition(u, f, i, before, image);
         judge(u, f, image, &e);
     }
@@ -252,11 +255,11 @@ static void see_end(struct trim_user *u, const struct image *image, const struct
     u->checked_id = event_new_topic(image, e->id);
     for (partition_id i = 0; i < PARTITIONS; i++) {
         struct written_partition *p = &u->partitions[i];
-        struct seed seed = {0};
+        struct rebuilt_offer offer = {0};
         p->owed = removal_of_partition(image, e->id, i).ranges;
-        (void)seed_find(image, e->id, i, attempt, &seed);
+        (void)rebuilt_offer_find(image, e->id, i, attempt, &offer);
         if (e->state == EVENT_GONE)
-            p->owed = seed.runs;
+            p->owed = offer.runs;
         p->checked = removed_ranges_next(&p->owed, 0);
         offsets += removed_ranges_size(&p->owed);
     }

@@ -37,14 +37,14 @@ struct acked_batch {
 struct owed_partition {
     struct acked_batch batches[BATCHES_MAX];
     unsigned count, served;
-    uint32_t holders;     // at the last deletion, as bits by broker id
-    uint32_t openers;     // brokers that are known to have opened their log of the present topic
-    uint32_t unopened;    // the others, at a deletion that came before the last undo had ended
-    uint32_t first_isr;   // of the present topic
-    uint32_t provers;     // openers that were unharmed then
-    unsigned first_count; // of its batches
-    int64_t doubt;        // the id of a loss that was listed although a holder must have those; 0 none
-    bool is_lossy;        // a loss was listed
+    uint32_t holders;      // at the last deletion, as bits by broker id
+    uint32_t openers;      // brokers that are known to have opened their log of the present topic
+    uint32_t unopened;     // the others, at a deletion that came before the last undo had ended
+    uint32_t first_isr;    // of the present topic
+    uint32_t provers;      // openers that were unharmed then
+    unsigned first_count;  // of its batches
+    int64_t possible_loss; // the id of a loss that was listed although a holder must have those; 0 none
+    bool is_lossy;         // a loss was listed
 };
 
 struct undo_user {
@@ -166,7 +166,7 @@ static void see_creation(struct undo_user *u, const struct image *image, struct 
         const struct image_partition *p = image_partition(image, id, i);
         u->owed[i].served = u->owed[i].openers = u->owed[i].first_isr = 0;
         u->owed[i].first_count = u->owed[i].count;
-        u->owed[i].doubt = 0;
+        u->owed[i].possible_loss = 0;
         for (int32_t k = 0; p && k < p->isr_count; k++)
             u->owed[i].first_isr |= 1U << partition_isr(p)[k];
     }
@@ -213,12 +213,12 @@ static void see_losses(struct undo_user *u, const struct image *image, struct ar
         if (!uuid_equal(loss->topic_id, u->topic_id) || u->owed[loss->partition].is_lossy)
             continue;
         struct owed_partition *p = &u->owed[loss->partition];
-        if (loss->id == p->doubt)
+        if (loss->id == p->possible_loss)
             continue;
         if (!is_forced(u, image, loss) && u->event >= 0 && excuse_of(u, loss->partition) == EXCUSE_NONE &&
             (p->first_isr & ~hit_brokers(u) & ~(u->was_unpowered & u->was_down) & ~u->lacked_files) == 0 &&
             sim_excused(u->sim, EXCUSE_FALSE_ALARM)) {
-            p->doubt = loss->id;
+            p->possible_loss = loss->id;
             p->count = p->first_count; // later ones are loss-is-listed's
             p->served = 0;
             continue;
@@ -256,7 +256,7 @@ static void judge_end(struct undo_user *u, const struct image *image, const stru
     enum excuse any = EXCUSE_NONE;
     bool is_listed = false;
     for (partition_id i = 0; i < PARTITIONS; i++)
-        is_listed |= u->owed[i].is_lossy || u->owed[i].doubt != 0;
+        is_listed |= u->owed[i].is_lossy || u->owed[i].possible_loss != 0;
     for (partition_id i = 0; i < PARTITIONS; i++) {
         // Once the log is open, a fault excuses only what is listed as lost.
         enum excuse own = u->owed[i].provers != 0 && !u->owed[i].is_lossy ? EXCUSE_NONE : excuse_of(u, i);

@@ -112,7 +112,7 @@ static bool spoil(struct lm_life *f, int k, const struct lm_batch *x, struct lm_
         return false;
     (void)path_of(k, j->segment, j->path);
     uint64_t at = j->pos + 21 + lm_random(r, x->size - 21);
-    int rc = vfs_faulty_corrupt(f->disk, j->path, at, (uint8_t)(3u << lm_random(r, 7))); // one bit: a hole
+    int rc = vfs_faulty_corrupt(f->disk, j->path, at, (uint8_t)(3u << lm_random(r, 7))); // one bit: damage
     LM_CHECK(r, "model", rc == 0, "%s cannot be damaged at %llu", j->path, (unsigned long long)at);
     j->end = x->base;
     return true;

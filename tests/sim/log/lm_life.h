@@ -31,7 +31,7 @@ struct lm_habits {
     bool flush_each; // flush.messages=1: what is acknowledged is on disk
     bool compressed, large;
     bool old_markers; // transactions are ended from producer epochs that are over, too
-    bool journal;     // most flushes are commits through the journal
+    bool journal;     // most flushes are syncs through the journal
     bool cut_in;      // truncations, rolls and the end of the process fall into flushes, too
 };
 

@@ -181,13 +181,13 @@ static void check_bytes(struct wreck *w, bool same, const char *when)
 }
 
 // ---- the start --------------------------------------------------------------------------------------------
-// The loss spans the recovery point: what was synced stays as a hole to repair, and the rest is cut.
-static bool ends_in_reported_hole(const struct wreck *w)
+// The loss spans the recovery point: what was synced stays as a damaged range to repair, and the rest is cut.
+static bool ends_in_reported_damage(const struct wreck *w)
 {
     struct partition_log *log = w->f->logs[w->k];
-    struct plog_damage hole;
-    return plog_damage_list(log, &hole, 1) == 1 && hole.from <= w->end && w->end < hole.to &&
-           hole.to == plog_end_offset(log) && hole.to == plog_recovery_point(log);
+    struct plog_damage damage;
+    return plog_damage_list(log, &damage, 1) == 1 && damage.from <= w->end && w->end < damage.to &&
+           damage.to == plog_end_offset(log) && damage.to == plog_recovery_point(log);
 }
 
 // Opens the log as its owner does; what is refused is given up in a second try. ERR_IO: the machine stopped.
@@ -229,7 +229,7 @@ static int enter(struct wreck *w)
              (long long)promised);
     LM_CHECK(f->run, "recovery-is-a-prefix",
              end == w->end || end == all || // no start reads what lies below its point
-                 ends_in_reported_hole(w),
+                 ends_in_reported_damage(w),
              "log %d is whole up to %lld of %lld, it ends at %lld", w->k, (long long)w->end, (long long)all,
              (long long)end);
     return 0;

@@ -371,7 +371,7 @@ static int free_journal(struct lm_life *f, struct errmsg *msg)
     return rc ? rc : log_journal_review(f->dir, msg);
 }
 
-// As a broker's committer does it.
+// As a broker's group sync does it.
 static int commit(struct lm_life *f, int k, struct errmsg *msg)
 {
     struct lm_book *b = &f->books[k];
@@ -551,14 +551,14 @@ int lm_op_retain(struct lm_life *f, int k, struct errmsg *msg)
     log_offset kept = first_kept(f, k, waits ? flushed : b->hw);
     lm_note(f->run, "%d retain, %lld..%lld hw %lld, first kept %lld", k, (long long)b->start,
             (long long)b->end, (long long)b->hw, (long long)kept);
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     bool below_only = lm_one_in(f->run, 8);
-    int rc = below_only ? plog_drop_below_start(f->logs[k], &doomed, msg)
-                        : plog_retain(f->logs[k], f->now, b->hw, &doomed, msg);
+    int rc = below_only ? plog_drop_below_start(f->logs[k], &pending, msg)
+                        : plog_retain(f->logs[k], f->now, b->hw, &pending, msg);
     if (lm_one_in(f->run, 2))
-        plog_doomed_remove(&doomed);
+        plog_pending_deletion_remove(&pending);
     else
-        plog_doomed_fini(&doomed);
+        plog_pending_deletion_fini(&pending);
     if (rc == ERR_OFFLINE)
         return rc;
     log_offset start = plog_start_offset(f->logs[k]), is = kept > b->start ? kept : b->start;
@@ -694,6 +694,6 @@ int lm_op_delete(struct lm_life *f, int k, struct errmsg *msg)
     lm_check_deleted(f, k);
     lm_book_anew(f, k);
     if (lm_one_in(f->run, 2))
-        (void)log_dir_remove_doomed(f->dir, NULL, NULL);
+        (void)log_dir_remove_pending(f->dir, NULL, NULL);
     return lm_create_log(f, k, msg);
 }

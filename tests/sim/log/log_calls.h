@@ -33,16 +33,16 @@ plog_check_producer(struct partition_log *log, const struct producer_batch *b, s
 
 // Both steps of retention.
 static inline int plog_retain_by(struct partition_log *log, const struct plog_retention *rules,
-                                 struct plog_doomed *out, struct errmsg *msg)
+                                 struct plog_pending_deletion *out, struct errmsg *msg)
 {
-    *out = (struct plog_doomed){.count = 0};
+    *out = (struct plog_pending_deletion){.count = 0};
     unsigned count;
     int rc = plog_retain_begin(log, rules, NULL, &count, msg);
     return count ? plog_retain_finish(log, count, NULL, out, msg) : rc;
 }
 
 static inline int plog_retain(struct partition_log *log, time_ms now, log_offset high_watermark,
-                              struct plog_doomed *out, struct errmsg *msg)
+                              struct plog_pending_deletion *out, struct errmsg *msg)
 {
     struct plog_retention rules = {.now = now, .expiry_time = now, .high_watermark = high_watermark};
     return plog_retain_by(log, &rules, out, msg);

@@ -55,7 +55,7 @@ static const struct pause_fault silent_leader[] = {
     {PLAN_PAUSE, LEADER, ALL, 0, 0}, {PLAN_POWER, LEADER, ALL, 1, 0}, {PLAN_CUT, LEADER, ALL, 0, 0}, {0}};
 static const struct pause_fault hung_disks[] = {
     {PLAN_STUCK_DISK, LEADER, ALL, 0, 0}, {PLAN_STUCK_DISK, FOLLOWER, ALL, 0, 0}, {0}};
-static const struct pause_fault unfit_leader[] = {
+static const struct pause_fault penalized_leader[] = {
     {PLAN_DISK_FULL, LEADER, ALL, 0, 0},
     {PLAN_CLOSE_PORT, LEADER, ALL, PLAN_PORT_OF_BROKER, 0},
     {PLAN_CLOSE_PORT, LEADER, ALL, PLAN_PORT_OF_BROKER, 1},
@@ -90,7 +90,7 @@ const struct pause_promise pause_promises[] = {
     {"A disk hangs", "5 to 30 s; the request timeout for a request that waits for the disk", ABOUT(HUNG_MS),
      false, 0, ANYWHERE, hung_disks},
     {"The leader's disk is full, or its followers cannot reach it", "about 1 s", ABOUT(1000), false, 0,
-     ANYWHERE, unfit_leader},
+     ANYWHERE, penalized_leader},
     {"A log directory fails", "a retry", RETRY_MS, false, 0, ANYWHERE, failed_dirs},
     {NULL,
      "If a follower fails while the controllers are away, such writes pause once for "

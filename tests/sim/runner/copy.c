@@ -32,7 +32,7 @@ struct run_copies {
     struct copied_file *displaced;            // what the last restore has replaced
     struct copied_file *chosen;               // for the restore that is under way
     const struct plan_event *event;           // of it; NULL: there is none
-    struct uuid doomed;                       // the topic that it deletes first
+    struct uuid to_delete;                    // the topic that it deletes first
     uint64_t until_ms, asked_ms, backup_ms;
 };
 
@@ -278,7 +278,7 @@ void run_copy(struct run *r, const struct plan_event *e)
     }
     c->event = e;
     c->chosen = e->a == PLAN_COPY_KAFKA ? as_from_kafka(files) : duplicate(files);
-    c->doomed = e->b & PLAN_COPY_INTO_NEW_TOPIC ? c->book.topic_id : (struct uuid){0};
+    c->to_delete = e->b & PLAN_COPY_INTO_NEW_TOPIC ? c->book.topic_id : (struct uuid){0};
     c->until_ms = run_now_ms(r) + PATIENCE_MS;
     c->book.paused = true;
 }
@@ -340,7 +340,7 @@ static void on_look(struct run *r, void *data, uint64_t number)
         operate(r, PLAN_TOPIC_CREATE);
     else if (!c->event)
         back_up(r, topic_partition(t, 0));
-    else if (uuid_equal(topic_id(t), c->doomed))
+    else if (uuid_equal(topic_id(t), c->to_delete))
         operate(r, PLAN_TOPIC_DELETE);
     else if (stop_replicas(r, topic_partition(t, 0)))
         restore(r, topic_partition(t, 0));

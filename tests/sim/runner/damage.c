@@ -516,7 +516,7 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
     return false;
 }
 
-bool run_damage_explains_doubt(struct run *r, const struct sim_note *line)
+bool run_damage_explains_possible_loss(struct run *r, const struct sim_note *line)
 {
     for (const struct run_damage *d = r->damages; d; d = d->next)
         if (d->node == line->node && first_unhealed(r, d) >= 0 &&

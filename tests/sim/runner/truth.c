@@ -4,9 +4,9 @@
 //     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops it is listed.
 //                            A listed cause excuses nothing: see service.c
 //     loss-is-listed         a record that is gone is listed afterwards, and none is listed without a fault.
-//                            Crashes that lost nothing list only doubts, which need no person
+//                            Crashes that lost nothing list only possible losses, which need no person
 //     health-clears          once all is well, the next steps remove every problem that can be removed
-//     crash-is-no-loss       the death of a process alone raises no doubt about its logs
+//     crash-is-no-loss       the death of a process alone leaves no possible loss in its logs
 #include "core/controller/loss/losses.h"
 #include "core/controller/restart_risk.h"
 #include "core/server/health/node_problems.h"
@@ -196,13 +196,13 @@ static bool disturbs(const struct sim_note *n)
            k == PLAN_FEW_FILES || k == PLAN_UNREGISTER || k == PLAN_CLONE;
 }
 
-static bool may_doubt(struct run *r, const struct sim_node *n)
+static bool may_suspect_loss(struct run *r, const struct sim_node *n)
 {
     const struct run_node *x = run_node_of(r, n);
     return x->disturbed || x->was_disturbed || x->has_failed;
 }
 
-static void doubt_partitions(struct run *r, const struct sim_node *n)
+static void note_possible_losses(struct run *r, const struct sim_node *n)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     const struct image *image = sim_committed(&r->sim);
@@ -211,7 +211,7 @@ static void doubt_partitions(struct run *r, const struct sim_node *n)
             if (!partition_has_replica(topic_partition(t, i), n->id))
                 continue;
             struct ledger_partition *p = sim_ledger_add(l, t, i);
-            p->doubted_at = image_offset(image) + 1;
+            p->possible_loss_at = image_offset(image) + 1;
         }
     }
 }
@@ -248,8 +248,8 @@ static void note_node(struct run *r, const struct sim_note *n)
         for (size_t i = 0; i < sizeof x->faults / sizeof *x->faults; i++)
             x->disturbed |= x->faults[i] != 0;
     }
-    if (may_doubt(r, n->node) && (n->kind != NOTE_LOG || n->error <= LOG_LEVEL_WARN))
-        doubt_partitions(r, n->node);
+    if (may_suspect_loss(r, n->node) && (n->kind != NOTE_LOG || n->error <= LOG_LEVEL_WARN))
+        note_possible_losses(r, n->node);
 }
 
 static void note_confirmed(struct run *r, const struct sim_admin *a)
@@ -257,9 +257,9 @@ static void note_confirmed(struct run *r, const struct sim_admin *a)
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         struct ledger_partition *p = sim_ledger_at(l, i);
-        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->doubted_at <= a->offset) {
+        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->possible_loss_at <= a->offset) {
             p->was_leaderless = false;
-            p->doubted_at = 0;
+            p->possible_loss_at = 0;
         }
     }
 }
@@ -322,7 +322,7 @@ static void add_log_name(char *names, size_t size, const char *line)
 
 static void note_logged(struct run *r, const struct sim_note *n)
 {
-    bool doubts =
+    bool tells_possible_loss =
         strstr(n->text, "the last stop may have lost records") ||
         (strstr(n->text, "log is shorter than it was") && !is_starting_over(r, n) &&
          !strstr(n->text, "log=" PLAN_UNDO_TOPIC_NAME "-")); // a kept log may be short since long ago
@@ -349,9 +349,11 @@ static void note_logged(struct run *r, const struct sim_note *n)
     run_node_of(r, n->node)->disturbed |=
         (restored && strstr(n->text, "differs from what the last process wrote")) ||
         (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
-    if (doubts && run_damage_explains_doubt(r, n)) // the damage may be of an earlier life
+    if (tells_possible_loss &&
+        run_damage_explains_possible_loss(r, n)) // the damage may be of an earlier life
         run_node_of(r, n->node)->disturbed = true;
-    if (doubts && !restored && !(may_doubt(r, n->node) && sim_excused(&r->sim, EXCUSE_FALSE_ALARM)))
+    if (tells_possible_loss && !restored &&
+        !(may_suspect_loss(r, n->node) && sim_excused(&r->sim, EXCUSE_FALSE_ALARM)))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
 }
@@ -425,7 +427,7 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
     bool was_gone = slice_equal_str(loss->cause, LOSS_LOG_LOST) && strstr(r->gone_logs, name);
     bool has_evidence = slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION) || !has_only_crashed(r) ||
                         ((was_cut || was_gone) && !run_truth_can_prove(r, p));
-    if (!loss_is_doubt(loss->cause, loss->to) && !has_evidence)
+    if (!loss_is_only_possible(loss->cause, loss->to) && !has_evidence)
         return false;
     // A promise that takes the place of a clean mark may be that of a snapshot.
     bool lacks_mark =
@@ -433,8 +435,8 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
     bool could_prove = run_truth_can_prove(r, p) && !was_cut && !lacks_mark;
     bool had_other_leader = plan_is_replicated(r->sim.plan) && !p->was_leaderless && p->damaged_ms == 0 &&
                             !sim_topic_is_restored(p->topic);
-    bool is_doubted = p->doubted_at > 0 || p->was_too_new || r->recovery;
-    return is_doubted && !could_prove && !had_other_leader && sim_excused(&r->sim, EXCUSE_FALSE_ALARM);
+    bool may_have_lost = p->possible_loss_at > 0 || p->was_too_new || r->recovery;
+    return may_have_lost && !could_prove && !had_other_leader && sim_excused(&r->sim, EXCUSE_FALSE_ALARM);
 }
 
 static int64_t count_losses_in_health(struct run *r, struct arena *arena)
@@ -460,11 +462,11 @@ void run_truth_see_losses(struct run *r)
     for (int32_t i = 0; i < count; i++) {
         struct ledger_partition *p = sim_ledger_add(
             sim_checks_ledger(r->sim.checks), image_topic(image, losses[i].topic_id), losses[i].partition);
-        bool is_doubt = loss_is_doubt(losses[i].cause, losses[i].to);
+        bool is_only_possible = loss_is_only_possible(losses[i].cause, losses[i].to);
         bool is_counted = counted && uuid_equal(counted->topic_id, losses[i].topic_id) &&
                           counted->partition == losses[i].partition;
-        partitions += !is_doubt && !is_counted;
-        counted = is_doubt ? counted : &losses[i];
+        partitions += !is_only_possible && !is_counted;
+        counted = is_only_possible ? counted : &losses[i];
         run_replays_check(r, p);
         p->listed_ms = world_now(r->sim.world) / 1000;
         if (!may_be_listed(r, p, &losses[i]))

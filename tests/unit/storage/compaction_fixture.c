@@ -33,7 +33,7 @@ int owner_step(struct log_owner *o)
 {
     struct compaction_step step;
     int rc = compaction_step(o->pass, 1, &step, &o->why);
-    plog_doomed_remove(&step.replaced);
+    plog_pending_deletion_remove(&step.replaced);
     if (rc != ERR_AGAIN) {
         o->stats = compaction_end(o->pass, o->plan.now);
         o->pass = NULL;

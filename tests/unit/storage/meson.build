@@ -20,7 +20,7 @@ groups = [
   'journal_ring',
   'kafka_dirs',
   'kept_log',
-  'kept_seed',
+  'rebuilt_log',
   'log',
   'log_dir',
   'meta_properties',

@@ -188,12 +188,12 @@ int model_advance_start(struct model *m, log_offset offset, struct errmsg *msg)
 
 int model_retain(struct model *m, struct errmsg *msg)
 {
-    struct plog_doomed doomed;
-    int rc = plog_retain(m->log, m->store.now, plog_end_offset(m->log), &doomed, msg);
+    struct plog_pending_deletion pending;
+    int rc = plog_retain(m->log, m->store.now, plog_end_offset(m->log), &pending, msg);
     if (model_random(m, 2))
-        plog_doomed_remove(&doomed);
+        plog_pending_deletion_remove(&pending);
     else
-        plog_doomed_fini(&doomed);
+        plog_pending_deletion_fini(&pending);
     m->start = plog_start_offset(m->log);
     return rc;
 }

@@ -155,12 +155,12 @@ static void write_up_to(struct broker *b, log_offset to, leader_epoch epoch)
 
 static void delete_below(struct broker *b, log_offset offset)
 {
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     assert_int_equal(plog_advance_start(b->log, offset, NULL), 0);
     if (offset == plog_end_offset(b->log))
         assert_int_equal(plog_roll(b->log, b->store.now, NULL), 0);
-    assert_int_equal(plog_drop_below_start(b->log, &doomed, NULL), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_drop_below_start(b->log, &pending, NULL), 0);
+    plog_pending_deletion_remove(&pending);
 }
 
 static void add_name(void *data, const char *name)
@@ -700,7 +700,7 @@ static void overwrite_a_longer_segment(bool may_have_gaps)
     }
 }
 
-static void a_copy_that_overwrites_a_longer_segment_leaves_a_hole(void **state)
+static void a_copy_that_overwrites_a_longer_segment_leaves_a_damaged_range(void **state)
 {
     overwrite_a_longer_segment(false);
     overwrite_a_longer_segment(true);
@@ -807,7 +807,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_first_append_overwrites_no_copy),
         cmocka_unit_test(a_roll_overwrites_no_copy),
         cmocka_unit_test(deleted_records_stay_deleted_after_a_power_failure_but_are_not_unlinked),
-        cmocka_unit_test(a_copy_that_overwrites_a_longer_segment_leaves_a_hole),
+        cmocka_unit_test(a_copy_that_overwrites_a_longer_segment_leaves_a_damaged_range),
         cmocka_unit_test(a_removed_segment_is_noticed_whatever_else_is_gone),
         cmocka_unit_test(the_loss_of_checksums_alone_undoes_no_trim),
         cmocka_unit_test(the_loss_of_the_last_segment_undoes_no_trim),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Truncations that keep their records, and the listing and eviction of what is set aside.
+// Truncations that save their records, and the listing and eviction of what is set aside.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #include "core/record/batch.h"
 #include "storage/aside/log_aside.h"
-#include "storage/aside/log_keep.h"
+#include "storage/aside/log_cutoff.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
@@ -27,15 +27,15 @@ static struct partition_log *three_segments(struct store *s, uint64_t seed)
     return log;
 }
 
-static int cut(struct partition_log *log, struct plog_keep *keep)
+static int cut(struct partition_log *log, struct plog_cutoff *cutoff)
 {
     struct errmsg msg = {""};
-    int rc = plog_keep_begin(log, keep, &msg);
+    int rc = plog_cutoff_begin(log, cutoff, &msg);
     if (rc == 0)
-        rc = plog_keep_run(keep, &msg);
+        rc = plog_cutoff_run(cutoff, &msg);
     if (rc == 0)
-        rc = plog_keep_cut(log, keep, &msg);
-    plog_keep_fini(keep);
+        rc = plog_truncate_to_cutoff(log, cutoff, &msg);
+    plog_cutoff_fini(cutoff);
     return rc;
 }
 
@@ -88,11 +88,11 @@ static void a_cut_at_any_offset_keeps_exactly_the_records_behind_it(void **state
         struct store s;
         struct partition_log *log = three_segments(&s, 1);
         uint64_t before = plog_size(log);
-        struct plog_keep keep = {.reason = ASIDE_COMMITTED, .now = 5, .offset = offset};
-        assert_int_equal(cut(log, &keep), 0);
+        struct plog_cutoff cutoff = {.reason = ASIDE_COMMITTED, .now = 5, .offset = offset};
+        assert_int_equal(cut(log, &cutoff), 0);
         assert_int_equal(plog_end_offset(log), offset);
-        assert_int_equal(keep.kept_bytes, before - plog_size(log));
-        assert_true(keep.parts_bytes < before / 3); // whole segments are renamed
+        assert_int_equal(cutoff.saved_bytes, before - plog_size(log));
+        assert_true(cutoff.parts_bytes < before / 3); // whole segments are renamed
         assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(offset, RECORDS));
         store_fill(&s, log, 2, 1);
         assert_int_equal(store_verify(log), offset + 2);
@@ -105,8 +105,8 @@ static void a_restart_keeps_the_segments_that_the_new_start_has_not_passed(void 
 {
     struct store s;
     struct partition_log *log = three_segments(&s, 1);
-    struct plog_keep keep = {.reason = ASIDE_REPLACED, .offset = 15, .restart = true};
-    assert_int_equal(cut(log, &keep), 0);
+    struct plog_cutoff cutoff = {.reason = ASIDE_REPLACED, .offset = 15, .restart = true};
+    assert_int_equal(cut(log, &cutoff), 0);
     assert_int_equal(plog_start_offset(log), 15);
     assert_int_equal(plog_end_offset(log), 15);
     assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(10, RECORDS));
@@ -121,17 +121,17 @@ static void a_tail_begins_at_its_fork_wherever_the_log_is_cut_and_is_never_evict
         struct partition_log *log = three_segments(&s, 1);
         log_offset fork = run / 2;
         bool anew = run % 2;
-        struct plog_keep keep = {
+        struct plog_cutoff cutoff = {
             .reason = ASIDE_TAIL, .fork = fork, .offset = anew ? 0 : fork, .restart = anew};
-        if (fork % 2) // so that a segment which is kept by mistake would be found
+        if (fork % 2) // so that a segment which is saved by mistake would be found
             assert_int_equal(plog_flush_all(log, NULL), 0);
         assert_false(log_aside_has_tail(log));
-        assert_int_equal(cut(log, &keep), 0);
-        assert_int_equal(plog_end_offset(log), keep.offset);
-        assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(keep.offset, RECORDS));
+        assert_int_equal(cut(log, &cutoff), 0);
+        assert_int_equal(plog_end_offset(log), cutoff.offset);
+        assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(cutoff.offset, RECORDS));
         struct aside_list list;
         assert_int_equal(log_aside_list(s.dir, &list, NULL), 0);
-        assert_int_equal(log_aside_evict(s.dir, &list, UINT64_MAX, ASIDE_STRAY) > 0, keep.offset < fork);
+        assert_int_equal(log_aside_evict(s.dir, &list, UINT64_MAX, ASIDE_STRAY) > 0, cutoff.offset < fork);
         aside_list_fini(&list);
         assert_int_equal(vfs_faulty_fs(s.disk)->ops->sync_dir(vfs_faulty_fs(s.disk), "/data/t-0"), 0);
         assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(fork, RECORDS));
@@ -147,7 +147,7 @@ static void a_leader_without_room_for_the_tail_cuts_nothing(void **state)
     struct partition_log *log = three_segments(&s, 1);
     vfs_faulty_set_capacity(s.disk, vfs_faulty_used(s.disk));
     assert_int_equal(
-        cut(log, &(struct plog_keep){.reason = ASIDE_TAIL, .fork = 15, .offset = 15, .needs_room = true}),
+        cut(log, &(struct plog_cutoff){.reason = ASIDE_TAIL, .fork = 15, .offset = 15, .needs_room = true}),
         ERR_NOSPACE);
     assert_int_equal(store_verify(log), RECORDS);
     plog_drop(log);
@@ -164,7 +164,7 @@ static void no_crash_loses_a_record(void **state)
             struct partition_log *log = three_segments(&s, call);
             assert_int_equal(plog_flush_all(log, NULL), 0);
             vfs_faulty_fail(s.disk, VFS_CALL_ANY, call, ERR_IO, true, true);
-            rc = cut(log, &(struct plog_keep){.reason = ASIDE_COMMITTED, .offset = 5, .restart = restart});
+            rc = cut(log, &(struct plog_cutoff){.reason = ASIDE_COMMITTED, .offset = 5, .restart = restart});
             plog_drop(log);
             store_drop_dir(&s);
             vfs_faulty_heal(s.disk);
@@ -181,12 +181,12 @@ static void a_log_that_changes_during_the_copy_is_not_cut(void **state)
 {
     struct store s;
     struct partition_log *log = three_segments(&s, 1);
-    struct plog_keep keep = {.reason = ASIDE_COMMITTED, .offset = 25};
-    assert_int_equal(plog_keep_begin(log, &keep, NULL), 0);
-    assert_int_equal(plog_keep_run(&keep, NULL), 0);
+    struct plog_cutoff cutoff = {.reason = ASIDE_COMMITTED, .offset = 25};
+    assert_int_equal(plog_cutoff_begin(log, &cutoff, NULL), 0);
+    assert_int_equal(plog_cutoff_run(&cutoff, NULL), 0);
     store_fill(&s, log, 1, 1);
-    assert_int_equal(plog_keep_cut(log, &keep, NULL), ERR_AGAIN);
-    plog_keep_fini(&keep);
+    assert_int_equal(plog_truncate_to_cutoff(log, &cutoff, NULL), ERR_AGAIN);
+    plog_cutoff_fini(&cutoff);
     assert_int_equal(store_verify(log), RECORDS + 1);
     plog_drop(log);
     store_fini(&s);
@@ -200,11 +200,11 @@ static void a_full_disk_evicts_older_files_or_else_drops_the_copy(void **state)
         struct partition_log *log = three_segments(&s, 1);
         put(&s, "u-0", old, 1000);
         vfs_faulty_set_capacity(s.disk, vfs_faulty_used(s.disk));
-        struct plog_keep keep = {.reason = reason, .now = 5, .offset = 15};
-        assert_int_equal(cut(log, &keep), 0);
+        struct plog_cutoff cutoff = {.reason = reason, .now = 5, .offset = 15};
+        assert_int_equal(cut(log, &cutoff), 0);
         assert_int_equal(plog_end_offset(log), 15);
         assert_false(log_dir_is_offline(s.dir));
-        assert_int_equal(keep.dropped_bytes, reason == ASIDE_COMMITTED ? 1000 : keep.parts_bytes);
+        assert_int_equal(cutoff.dropped_bytes, reason == ASIDE_COMMITTED ? 1000 : cutoff.parts_bytes);
         assert_int_equal(durable_offsets(&s, ".cutoff"),
                          offsets(reason == ASIDE_COMMITTED ? 15 : 20, RECORDS));
         plog_drop(log);
@@ -305,7 +305,7 @@ static void the_extent_of_a_cutoff_file_has_the_ends_of_its_last_epochs(void **s
     struct partition_log *log = store_create(&s, "t");
     for (int i = 0; i < 2 * (ASIDE_EPOCHS_MAX + 2); i++)
         store_append_ok(&s, log, &(struct batch_spec){.base = i, .epoch = 1 + i / 2});
-    assert_int_equal(cut(log, &(struct plog_keep){.reason = ASIDE_COMMITTED, .now = 5}), 0);
+    assert_int_equal(cut(log, &(struct plog_cutoff){.reason = ASIDE_COMMITTED, .now = 5}), 0);
     struct aside_list list;
     assert_int_equal(log_aside_list(s.dir, &list, NULL), 0);
     assert_int_equal(list.count, 1);

@@ -397,14 +397,14 @@ static void truncation_deletion_and_a_new_policy_cancel_a_pass_at_any_step(void 
 static void retention_waits_for_the_pass(void **state)
 {
     struct world w;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     world_init(&w, 6, 1);
     assert_true(begin(&w));
-    assert_int_equal(plog_retain(w.owner.log, INT64_MAX, INT64_MAX, &doomed, NULL), 0);
-    assert_int_equal(doomed.count, 0);
+    assert_int_equal(plog_retain(w.owner.log, INT64_MAX, INT64_MAX, &pending, NULL), 0);
+    assert_int_equal(pending.count, 0);
     assert_int_equal(owner_finish(&w.owner), 0);
-    assert_int_equal(plog_retain(w.owner.log, INT64_MAX, INT64_MAX, &doomed, NULL), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain(w.owner.log, INT64_MAX, INT64_MAX, &pending, NULL), 0);
+    plog_pending_deletion_remove(&pending);
     assert_int_equal(plog_size(w.owner.log), 0);
     world_fini(&w);
 }
@@ -532,7 +532,7 @@ static void a_segment_that_is_emptied_soon_after_a_pass_is_missed(void **state)
         struct plog_recovery report;
         world_init(&w, 3, 1);
         assert_true(begin(&w));
-        for (int rc = ERR_AGAIN; rc == ERR_AGAIN; plog_doomed_fini(&step.replaced))
+        for (int rc = ERR_AGAIN; rc == ERR_AGAIN; plog_pending_deletion_fini(&step.replaced))
             rc = compaction_step(w.owner.pass, 1, &step, NULL);
         (void)compaction_end(w.owner.pass, w.store.now);
         log_offset segment;

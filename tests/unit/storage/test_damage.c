@@ -12,7 +12,7 @@
 #include "storage/format/checkpoint.h"
 #include "storage/repair/log_check.h"
 #include "storage/log/log_files.h"
-#include "storage/aside/log_keep.h"
+#include "storage/aside/log_cutoff.h"
 #include "storage/log/log_purge.h"
 #include "tests/unit/storage/damage_fixture.h"
 #include "tests/unit/test_group.h"
@@ -395,11 +395,11 @@ static void a_reader_does_not_skip_a_missing_segment_that_the_load_has_not_notic
 static void segments_that_retention_removed_are_not_missed_after_a_crash(void **state)
 {
     struct replica r;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     replica_init(&r, NULL, true);
     assert_int_equal(plog_advance_start(r.locks.log, 32, NULL), 0);
-    assert_int_equal(plog_drop_below_start(r.locks.log, &doomed, NULL), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_drop_below_start(r.locks.log, &pending, NULL), 0);
+    plog_pending_deletion_remove(&pending);
     go_down(&r, KILLED);
     come_up(&r, KILLED);
     assert_false(plog_is_damaged(r.locks.log));
@@ -505,30 +505,31 @@ static void a_truncation_removes_the_stored_damage(void **state)
     }
 }
 
-static int truncate_and_keep(struct replica *r, log_offset offset)
+static int truncate_to_cutoff(struct replica *r, log_offset offset)
 {
-    struct plog_keep keep = {.reason = ASIDE_UNCONFIRMED, .offset = offset};
-    int rc = plog_keep_begin(r->locks.log, &keep, NULL);
+    struct plog_cutoff cutoff = {.reason = ASIDE_UNCONFIRMED, .offset = offset};
+    int rc = plog_cutoff_begin(r->locks.log, &cutoff, NULL);
     if (rc == 0)
-        rc = plog_keep_run(&keep, NULL);
+        rc = plog_cutoff_run(&cutoff, NULL);
     if (rc == 0)
-        rc = plog_keep_cut(r->locks.log, &keep, NULL);
-    plog_keep_fini(&keep);
+        rc = plog_truncate_to_cutoff(r->locks.log, &cutoff, NULL);
+    plog_cutoff_fini(&cutoff);
     return rc;
 }
 
 // The bad header is in a closed or the active segment, and in front of, at or behind the cut.
 static void a_truncation_that_meets_unknown_damage_keeps_the_directory_online(void **state)
 {
-    for (int keep = 0; keep < 2; keep++) {
+    for (int saves_cutoff = 0; saves_cutoff < 2; saves_cutoff++) {
         for (int bad = 24; bad < BATCHES; bad++) {
             for (int cut = bad; cut <= bad + 2 && cut < BATCHES; cut++) {
                 struct replica r;
                 replica_init(&r, NULL, true);
                 flip(&r, bad, 16, 1);
                 log_offset offset = (log_offset)cut * RECORDS;
-                assert_int_equal(
-                    keep ? truncate_and_keep(&r, offset) : plog_truncate_to(r.locks.log, offset, NULL), 0);
+                assert_int_equal(saves_cutoff ? truncate_to_cutoff(&r, offset)
+                                              : plog_truncate_to(r.locks.log, offset, NULL),
+                                 0);
                 assert_in_range(plog_end_offset(r.locks.log), bad * RECORDS, offset);
                 (void)check_all(&r, UINT64_MAX);
                 patch_all(&r);
@@ -708,7 +709,7 @@ static void damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading(void
     flip(&r, 29, 70, 1);
     (void)check_all(&r, UINT64_MAX);
     assert_int_equal(plog_truncate_to(r.locks.log, 60, NULL), 0);
-    assert_int_equal(plog_end_offset(r.locks.log), 58); // a log cannot end in a hole
+    assert_int_equal(plog_end_offset(r.locks.log), 58); // a log cannot end in damage
     assert_int_equal(plog_advance_start(r.locks.log, 6, NULL), 0);
     assert_int_equal(only_damage(&r).from, 40);
     flip(&r, 20, 70, 1);

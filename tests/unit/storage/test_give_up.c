@@ -117,7 +117,7 @@ static void a_range_becomes_a_gap_wherever_it_lies_and_whether_or_not_it_is_dama
     }
 }
 
-static void the_rest_of_a_wider_hole_is_repaired(void **state)
+static void the_rest_of_a_wider_damaged_range_is_repaired(void **state)
 {
     struct replica r;
     struct given_up_range range = batches(11, 12);
@@ -275,7 +275,7 @@ TEST_GROUP("give_up")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_range_becomes_a_gap_wherever_it_lies_and_whether_or_not_it_is_damaged),
-        cmocka_unit_test(the_rest_of_a_wider_hole_is_repaired),
+        cmocka_unit_test(the_rest_of_a_wider_damaged_range_is_repaired),
         cmocka_unit_test(missing_segments_become_a_gap),
         cmocka_unit_test(records_of_a_later_leader_at_the_same_offsets_stay),
         cmocka_unit_test(a_crash_at_any_step_leaves_the_damage_or_the_gap),

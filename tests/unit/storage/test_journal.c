@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Logs that commit through the journal: what a replay gives back after a crash at any point, and what not.
+// Logs that are synced through the journal: what a replay gives back after a crash at any point, and what
+// not.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,8 +43,8 @@ static int append(struct partition_log *log, leader_epoch epoch, int value_bytes
     return store_append(&s, log, &spec, NULL);
 }
 
-// Appends one batch and commits it through the journal.
-static int commit_to(struct partition_log *log, leader_epoch epoch, int value_bytes)
+// Appends one batch and syncs it through the journal.
+static int append_synced_to(struct partition_log *log, leader_epoch epoch, int value_bytes)
 {
     int rc = append(log, epoch, value_bytes);
     if (rc == 0)
@@ -55,11 +56,11 @@ static int commit_to(struct partition_log *log, leader_epoch epoch, int value_by
     return rc;
 }
 
-static int commit(int batches)
+static int append_synced(int batches)
 {
     int rc = 0;
     for (int i = 0; i < batches && rc == 0; i++)
-        if ((rc = commit_to(t, 1, 1500)) == 0)
+        if ((rc = append_synced_to(t, 1, 1500)) == 0)
             acked = plog_end_offset(t);
     return rc;
 }
@@ -127,9 +128,9 @@ static void begin_empty(uint64_t seed)
 static void begin(uint64_t seed)
 {
     begin_empty(seed);
-    assert_int_equal(commit(2), 0);
+    assert_int_equal(append_synced(2), 0);
     assert_int_equal(plog_flush_all(t, NULL), 0);
-    assert_int_equal(commit(BATCHES - 2), 0);
+    assert_int_equal(append_synced(BATCHES - 2), 0);
 }
 
 static int setup(void **unused)
@@ -186,26 +187,26 @@ static void crash_everywhere(void (*prepare)(uint64_t seed), int (*operation)(vo
     }
 }
 
-static int commit_three(void)
+static int sync_three(void)
 {
-    return commit(3);
+    return append_synced(3);
 }
 
 static void a_crash_during_the_creation_of_log_and_journal(void **unused)
 {
     (void)unused;
-    crash_everywhere(begin_empty, commit_three, check_acked);
+    crash_everywhere(begin_empty, sync_three, check_acked);
 }
 
 static int go_round(void)
 {
     int rc = 0;
     for (int i = 0; i < 5 && rc == 0; i++)
-        rc = (rc = commit(10)) != 0 ? rc : free_journal();
+        rc = (rc = append_synced(10)) != 0 ? rc : free_journal();
     return rc;
 }
 
-static void a_crash_during_commits_and_freeing(void **unused)
+static void a_crash_during_group_syncs_and_freeing(void **unused)
 {
     (void)unused;
     crash_everywhere(begin, go_round, check_acked);
@@ -254,7 +255,7 @@ static void a_crash_during_a_start_over(void **unused)
 static void begin_unflushed(uint64_t seed)
 {
     begin_empty(seed);
-    assert_int_equal(commit(BATCHES), 0);
+    assert_int_equal(append_synced(BATCHES), 0);
 }
 
 static int delete_t(void)
@@ -353,8 +354,8 @@ static void a_crash_during_the_replay(void **unused)
     crash_everywhere(begin_crashed_without_files, try_start, check_acked);
 }
 
-// ---- commits ----------------------------------------------------------------------------------------------
-static void one_sync_commits_many_logs(void **unused)
+// ---- group syncs ------------------------------------------------------------------------------------------
+static void one_sync_makes_many_logs_durable(void **unused)
 {
     (void)unused;
     struct partition_log *u = store_create(&s, "u");
@@ -371,10 +372,10 @@ static void one_sync_commits_many_logs(void **unused)
     plog_drop(u);
 }
 
-static void a_commit_takes_the_unsynced_batches_in_front_of_it(void **unused)
+static void a_group_sync_takes_the_unsynced_batches_in_front_of_it(void **unused)
 {
     (void)unused;
-    assert_int_equal(append(t, 1, 10) | append(t, 1, 10) | commit(1), 0);
+    assert_int_equal(append(t, 1, 10) | append(t, 1, 10) | append_synced(1), 0);
     cut_power();
     start();
     assert_t_has(BATCHES + 3);
@@ -384,9 +385,9 @@ static void a_commit_takes_the_unsynced_batches_in_front_of_it(void **unused)
 static void a_large_write_bypasses_it_and_so_does_what_follows_until_a_flush(void **unused)
 {
     (void)unused;
-    assert_int_equal(commit_to(t, 1, 20000), ERR_AGAIN);
-    assert_int_equal(commit(1), ERR_AGAIN);
-    assert_int_equal(plog_flush_all(t, NULL) | commit(1), 0);
+    assert_int_equal(append_synced_to(t, 1, 20000), ERR_AGAIN);
+    assert_int_equal(append_synced(1), ERR_AGAIN);
+    assert_int_equal(plog_flush_all(t, NULL) | append_synced(1), 0);
     cut_power();
     start();
     assert_t_has(BATCHES + 3);
@@ -402,7 +403,7 @@ static void a_full_journal_still_has_room_to_void_every_log(void **unused)
         assert_in_range(count, 0, 399);
         (void)snprintf(topic, sizeof topic, "%0200u", count);
         logs[count] = store_create(&s, topic);
-        rc = commit_to(logs[count], 1, 10);
+        rc = append_synced_to(logs[count], 1, 10);
     }
     assert_true(log_journal_is_filling(s.dir));
     while (count > 0)
@@ -413,15 +414,15 @@ static void a_full_journal_still_has_room_to_void_every_log(void **unused)
     assert_int_equal(replayed.aside_logs, 0);
 }
 
-static void a_full_journal_takes_commits_again_once_it_is_freed(void **unused)
+static void a_full_journal_takes_batches_again_once_it_is_freed(void **unused)
 {
     (void)unused;
-    assert_int_equal(commit(100), ERR_AGAIN);
+    assert_int_equal(append_synced(100), ERR_AGAIN);
     assert_int_equal(log_journal_review(s.dir, NULL), 0);
     assert_true(log_journal_is_filling(s.dir));
     assert_int_equal(free_journal(), 0);
     assert_false(log_journal_is_filling(s.dir));
-    assert_int_equal(commit(10), 0);
+    assert_int_equal(append_synced(10), 0);
 }
 
 static void a_failed_write_or_sync_takes_the_directory_offline(void **unused)
@@ -429,7 +430,7 @@ static void a_failed_write_or_sync_takes_the_directory_offline(void **unused)
     for (int sync = 0; sync < 2; sync++) {
         vfs_faulty_fail_path(s.disk, JOURNAL_NAME);
         vfs_faulty_fail(s.disk, sync ? VFS_CALL_SYNC : VFS_CALL_WRITE, 1, ERR_IO, false, true);
-        assert_int_equal(commit(1), ERR_IO);
+        assert_int_equal(append_synced(1), ERR_IO);
         assert_true(log_dir_is_offline(s.dir));
         assert_int_equal(plog_durable_offset(t), BATCHES);
         cut_power();
@@ -470,7 +471,7 @@ static void a_disk_without_room_for_it_stays_online(void **unused)
     cut_power();
     start();
     vfs_faulty_set_capacity(s.disk, vfs_faulty_used(s.disk) + JOURNAL_BYTES_MIN / 2);
-    assert_int_equal(commit(1), ERR_NOSPACE);
+    assert_int_equal(append_synced(1), ERR_NOSPACE);
     assert_false(log_dir_is_offline(s.dir));
     assert_no_journal();
     assert_int_equal(plog_flush_all(t, NULL), 0);
@@ -485,7 +486,7 @@ static void refuse_side_files(void)
 static void a_log_on_a_full_disk_can_be_truncated(void **unused)
 {
     (void)unused;
-    assert_int_equal(commit_to(t, 2, 100) | commit_to(t, 2, 100), 0);
+    assert_int_equal(append_synced_to(t, 2, 100) | append_synced_to(t, 2, 100), 0);
     refuse_side_files();
     assert_int_equal(plog_truncate_to(t, BATCHES + 1, NULL), 0);
     assert_true(vfs_faulty_failed(s.disk));
@@ -499,7 +500,7 @@ static void a_log_on_a_full_disk_can_be_truncated(void **unused)
 static void a_log_on_a_full_disk_can_be_moved_away(void **unused)
 {
     (void)unused;
-    assert_int_equal(commit_to(t, 2, 100), 0);
+    assert_int_equal(append_synced_to(t, 2, 100), 0);
     refuse_side_files();
     assert_int_equal(delete_t(), 0);
     assert_true(vfs_faulty_failed(s.disk));
@@ -510,7 +511,7 @@ static void one_write_voids_many_deleted_logs(void **unused)
 {
     (void)unused;
     struct partition_log *u = store_create(&s, "u");
-    assert_int_equal(commit_to(u, 1, 10), 0);
+    assert_int_equal(append_synced_to(u, 1, 10), 0);
     uint64_t syncs = vfs_faulty_calls(s.disk, VFS_CALL_SYNC);
     assert_int_equal(plog_delete_unsynced(u, HEX, NULL) | plog_delete_unsynced(t, HEX, NULL), 0);
     t = NULL;
@@ -533,8 +534,8 @@ static void a_restored_log_bypasses_it_until_its_marks_are_gone_for_good(void **
     start();
     assert_int_equal(append(t, 2, 100) | plog_flush_all(t, NULL), 0);
     plog_copy_reported(t);
-    assert_int_equal(commit_to(t, 2, 100), ERR_AGAIN);
-    assert_int_equal(plog_flush_all(t, NULL) | commit_to(t, 2, 100), 0);
+    assert_int_equal(append_synced_to(t, 2, 100), ERR_AGAIN);
+    assert_int_equal(plog_flush_all(t, NULL) | append_synced_to(t, 2, 100), 0);
     cut_power();
     start();
     assert_t_has(BATCHES + 3);
@@ -562,7 +563,7 @@ static void trimmed_records_stay_away(void **unused)
     (void)unused;
     plog_set_high_watermark(t, BATCHES);
     assert_int_equal(plog_advance_start(t, 4, NULL) | plog_flush_all(t, NULL), 0);
-    assert_int_equal(log_dir_checkpoint(s.dir, NULL) | commit(1), 0);
+    assert_int_equal(log_dir_checkpoint(s.dir, NULL) | append_synced(1), 0);
     cut_power();
     start();
     assert_int_equal(plog_start_offset(t), 4);
@@ -579,18 +580,18 @@ static void a_log_with_an_unsynced_cut_bypasses_it(void **unused)
     assert_int_equal(append(t, 2, 100), 0);
     assert_int_equal(log_journal_add(t), JOURNAL_BYPASS);
     assert_int_equal(plog_flush_all(t, NULL), 0);
-    assert_int_equal(commit_to(t, 2, 100), 0);
+    assert_int_equal(append_synced_to(t, 2, 100), 0);
 }
 
 static void retention_keeps_the_segment_that_a_replay_would_continue(void **unused)
 {
     (void)unused;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     assert_int_equal(plog_roll(t, s.now, NULL), 0);
     plog_set_high_watermark(t, BATCHES);
     assert_int_equal(plog_advance_start(t, BATCHES, NULL), 0);
-    assert_int_equal(plog_retain(t, s.now, BATCHES, &doomed, NULL), 0);
-    assert_int_equal(doomed.count, 0);
+    assert_int_equal(plog_retain(t, s.now, BATCHES, &pending, NULL), 0);
+    assert_int_equal(pending.count, 0);
     assert_true(vfs_faulty_exists(s.disk, SEGMENT));
 }
 
@@ -667,7 +668,7 @@ static void a_journal_is_replayed_piece_by_piece(void **unused)
     assert_int_equal(plog_flush_all(t, NULL), 0);
     assert_int_equal(log_journal_create(s.dir, 3ULL * JOURNAL_RECORD_BYTES_MAX, 42, NULL), 0);
     for (int i = 0; i < 45; i++) {
-        assert_int_equal(commit_to(t, 1, 99000), 0);
+        assert_int_equal(append_synced_to(t, 1, 99000), 0);
         if (i == 17)
             assert_int_equal(free_journal(), 0);
     }
@@ -700,7 +701,7 @@ static void what_other_software_has_displaced_is_reported(void **unused)
 static void the_batches_of_a_directory_that_was_taken_away_become_a_stray(void **unused)
 {
     (void)unused;
-    assert_int_equal(commit(BATCHES) | free_journal() | commit(1), 0);
+    assert_int_equal(append_synced(BATCHES) | free_journal() | append_synced(1), 0);
     cut_power();
     struct vfs *fs = vfs_faulty_fs(s.disk);
     assert_int_equal(fs->ops->rename(fs, "/data/t-0", "/elsewhere"), 0);
@@ -750,7 +751,7 @@ static void an_older_copy_of_the_journal_is_damage(void **unused)
 {
     (void)unused;
     struct slice older = copy_journal();
-    assert_int_equal(commit(1), 0);
+    assert_int_equal(append_synced(1), 0);
     assert_true(log_synced_is_due(s.dir));
     assert_int_equal(log_synced_sync(s.dir, NULL), 0);
     assert_false(log_synced_is_due(s.dir));
@@ -772,7 +773,7 @@ static void a_lost_void_lets_no_truncated_record_displace_a_later_one(void **unu
     (void)unused;
     uint64_t invalidation_at = log_journal__position(s.dir) - (JOURNAL_BYTES_MIN - JOURNAL_BLOCK_BYTES);
     assert_int_equal(plog_truncate_to(t, 4, NULL), 0);
-    assert_int_equal(commit_to(t, 2, 10), 0);
+    assert_int_equal(append_synced_to(t, 2, 10), 0);
     cut_power();
     assert_int_equal(vfs_faulty_corrupt(s.disk, JOURNAL, JOURNAL_BLOCK_BYTES + invalidation_at + 20, 1), 0);
     start();
@@ -790,7 +791,8 @@ static void the_journal_of_an_earlier_process_is_not_replayed(void **unused)
     cut_power();
     start();
     assert_int_equal(plog_truncate_to(t, 4, NULL) | plog_flush_all(t, NULL), 0);
-    assert_int_equal(log_journal_create(s.dir, JOURNAL_BYTES_MIN, 4242, NULL) | commit_to(t, 2, 10), 0);
+    assert_int_equal(log_journal_create(s.dir, JOURNAL_BYTES_MIN, 4242, NULL) | append_synced_to(t, 2, 10),
+                     0);
     assert_int_equal(log_synced_sync(s.dir, NULL), 0);
     start_with_journal(older);
     assert_t_has(4);
@@ -811,7 +813,7 @@ static void a_new_journal_is_not_held_to_the_note_of_the_last(void **unused)
 static void the_good_copy_of_a_damaged_batch_is_kept(void **unused)
 {
     (void)unused;
-    assert_int_equal(plog_flush_all(t, NULL) | commit(1) | log_dir_checkpoint(s.dir, NULL), 0);
+    assert_int_equal(plog_flush_all(t, NULL) | append_synced(1) | log_dir_checkpoint(s.dir, NULL), 0);
     cut_power();
     assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT, 5500, 1), 0); // fourth batch
     start();
@@ -891,10 +893,10 @@ static void a_deleted_journal_takes_nothing_until_the_logs_are_flushed_and_it_is
     assert_true(log_journal_check_file(s.dir));
     delete_file(JOURNAL);
     assert_false(log_journal_check_file(s.dir));
-    assert_int_equal(commit(1), ERR_AGAIN);
+    assert_int_equal(append_synced(1), ERR_AGAIN);
     assert_int_equal(log_journal_review(s.dir, NULL), 0);
     assert_false(vfs_faulty_exists(s.disk, JOURNAL));
-    assert_int_equal(free_journal() | commit(1), 0);
+    assert_int_equal(free_journal() | append_synced(1), 0);
     assert_true(log_journal_check_file(s.dir));
     cut_power();
     start();
@@ -908,18 +910,18 @@ TEST_GROUP("journal")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_crash_during_the_creation_of_log_and_journal),
-        cmocka_unit_test(a_crash_during_commits_and_freeing),
+        cmocka_unit_test(a_crash_during_group_syncs_and_freeing),
         cmocka_unit_test(a_crash_during_a_truncation),
         cmocka_unit_test(a_crash_during_a_start_over),
         cmocka_unit_test(a_crash_during_a_deletion),
         cmocka_unit_test(a_crash_during_a_move),
         cmocka_unit_test(a_crash_during_a_clean_stop),
         cmocka_unit_test(a_crash_during_the_replay),
-        TEST(one_sync_commits_many_logs),
-        TEST(a_commit_takes_the_unsynced_batches_in_front_of_it),
+        TEST(one_sync_makes_many_logs_durable),
+        TEST(a_group_sync_takes_the_unsynced_batches_in_front_of_it),
         TEST(a_large_write_bypasses_it_and_so_does_what_follows_until_a_flush),
         TEST(a_full_journal_still_has_room_to_void_every_log),
-        TEST(a_full_journal_takes_commits_again_once_it_is_freed),
+        TEST(a_full_journal_takes_batches_again_once_it_is_freed),
         TEST(a_failed_write_or_sync_takes_the_directory_offline),
         TEST(a_deletion_that_cannot_void_its_entries_fails),
         TEST(a_failed_close_stores_no_start_that_the_segments_may_not_reach),

@@ -66,7 +66,7 @@ static int add(int value_bytes, uint64_t spare)
 }
 
 // Returns the record's position.
-static uint64_t commit(int value_bytes, uint64_t tail)
+static uint64_t write_synced(int value_bytes, uint64_t tail)
 {
     assert_int_equal(add(value_bytes, 0), 0);
     uint64_t pos = ring.open;
@@ -125,7 +125,7 @@ static void go_round(unsigned records)
     uint64_t before = ring.head;
     for (unsigned i = 0; i < records; i++) {
         uint64_t head = ring.head;
-        (void)commit(1 + (int)(i * 997 % 5000), before);
+        (void)write_synced(1 + (int)(i * 997 % 5000), before);
         before = head;
         assert_holds(next < 2 ? 0 : next - 2, next);
     }
@@ -142,13 +142,13 @@ static void no_record_of_an_earlier_lap_is_taken(void **unused)
 static void a_record_may_end_anywhere_near_the_end_of_the_ring(void **unused)
 {
     for (uint64_t left = 0; left < 200; left++) {
-        uint64_t first = commit(30000, ring.tail);
+        uint64_t first = write_synced(30000, ring.tail);
         uint64_t overhead = ring.head - first - 30000;
-        (void)commit(10000, ring.head);
-        (void)commit((int)(2 * RING_BYTES - left - ring.head - overhead), ring.tail);
+        (void)write_synced(10000, ring.head);
+        (void)write_synced((int)(2 * RING_BYTES - left - ring.head - overhead), ring.tail);
         assert_int_equal(ring.head, 2 * RING_BYTES - left);
         assert_int_equal(journal_ring_write(&ring, ring.tail), 0);
-        (void)commit(10, ring.tail);
+        (void)write_synced(10, ring.tail);
         assert_holds(1, 4);
         (void)teardown(unused);
         (void)setup(unused);
@@ -158,12 +158,12 @@ static void a_record_may_end_anywhere_near_the_end_of_the_ring(void **unused)
 static void an_entry_that_would_wrap_waits_for_the_open_record(void **unused)
 {
     (void)unused;
-    (void)commit(40000, ring.tail);
+    (void)write_synced(40000, ring.tail);
     assert_int_equal(journal_ring_write(&ring, ring.head), 0);
     assert_int_equal(add(15000, 0), 0);
     assert_int_equal(add(15000, 0), ERR_AGAIN);
     assert_int_equal(journal_ring_write(&ring, ring.tail), 0);
-    assert_int_equal(commit(15000, ring.tail), 2 * RING_BYTES);
+    assert_int_equal(write_synced(15000, ring.tail), 2 * RING_BYTES);
     assert_holds(1, 3);
 }
 
@@ -173,10 +173,10 @@ static void a_full_ring_keeps_the_spare_room_and_can_be_freed(void **unused)
     while (add(500, 5000) == 0)
         assert_int_equal(journal_ring_write(&ring, ring.tail), 0);
     assert_int_equal(add(500, 5000), ERR_NOSPACE);
-    (void)commit(4000, ring.tail);
+    (void)write_synced(4000, ring.tail);
     assert_holds(0, next);
     assert_int_equal(journal_ring_write(&ring, ring.head), 0);
-    (void)commit(20000, ring.tail);
+    (void)write_synced(20000, ring.tail);
     assert_holds(next - 1, next);
 }
 
@@ -198,9 +198,9 @@ static void a_torn_last_record_is_no_damage(void **unused)
 static void any_bad_byte_in_front_of_a_good_record_is_damage(void **unused)
 {
     (void)unused;
-    uint64_t first = commit(10, ring.tail);
-    (void)commit(10, ring.tail);
-    uint64_t last = commit(10, ring.tail);
+    uint64_t first = write_synced(10, ring.tail);
+    (void)write_synced(10, ring.tail);
+    uint64_t last = write_synced(10, ring.tail);
     for (uint64_t pos = first; pos < last; pos++) {
         flip(pos);
         struct found f = scan();
@@ -213,8 +213,8 @@ static void any_bad_byte_in_front_of_a_good_record_is_damage(void **unused)
 static void a_bad_last_record_is_damage_once_it_is_noted(void **unused)
 {
     (void)unused;
-    (void)commit(10, ring.tail);
-    uint64_t last = commit(10, ring.tail);
+    (void)write_synced(10, ring.tail);
+    uint64_t last = write_synced(10, ring.tail);
     flip(last + 50);
     assert_holds(0, 1);
     note = (struct journal_checkpoint){.salt = SALT, .head = ring.head};
@@ -224,7 +224,7 @@ static void a_bad_last_record_is_damage_once_it_is_noted(void **unused)
 static void a_bad_header_or_another_size_is_damage(void **unused)
 {
     (void)unused;
-    (void)commit(10, ring.tail);
+    (void)write_synced(10, ring.tail);
     assert_int_equal(vfs_faulty_corrupt(s.disk, PATH, 9, 1), 0);
     assert_true(scan().damaged);
     assert_int_equal(vfs_faulty_corrupt(s.disk, PATH, 9, 1), 0);
@@ -251,7 +251,7 @@ static void imitate(uint64_t salt, uint64_t pos, uint64_t claimed_pos)
 static void bytes_pass_for_a_record_only_with_the_salt_and_in_their_place(void **unused)
 {
     (void)unused;
-    (void)commit(10, ring.tail);
+    (void)write_synced(10, ring.tail);
     uint64_t pos = ring.head + 200;
     imitate(SALT + 2, pos, pos);
     assert_holds(0, 1);
@@ -264,12 +264,12 @@ static void bytes_pass_for_a_record_only_with_the_salt_and_in_their_place(void *
 static void an_end_or_another_topic_id_voids_the_entries_before(void **unused)
 {
     (void)unused;
-    (void)commit(10, ring.tail);
+    (void)write_synced(10, ring.tail);
     assert_int_equal(add_entry(JOURNAL_INVALIDATION, SLICE_LIT(""), 0), 0);
-    (void)commit(10, ring.tail);
+    (void)write_synced(10, ring.tail);
     assert_holds(1, 2);
     s.topic_id.b[0]++;
-    (void)commit(10, ring.tail);
+    (void)write_synced(10, ring.tail);
     assert_holds(2, 3);
 }
 

@@ -60,7 +60,7 @@ static void restart(struct store *s, uint64_t power_seed)
         vfs_faulty_kill(s->disk);
     store_drop_dir(s);
     store_open_dir(s);
-    assert_int_equal(log_dir_remove_doomed(s->dir, NULL, NULL), 0);
+    assert_int_equal(log_dir_remove_pending(s->dir, NULL, NULL), 0);
 }
 
 static void expect_whole(struct partition_log *log)
@@ -188,16 +188,16 @@ static void a_log_stays_kept_and_whole_if_any_open_finds_no_descriptor(void **st
     }
 }
 
-static void an_empty_log_and_a_doubt_are_kept_too(void **state)
+static void an_empty_log_and_a_possible_loss_are_kept_too(void **state)
 {
-    for (log_offset doubt = 0; doubt < 2; doubt++) {
+    for (log_offset possible_loss = 0; possible_loss < 2; possible_loss++) {
         struct store s;
         store_init(&s, 1);
-        keep(&s, EVENT, 0, doubt);
+        keep(&s, EVENT, 0, possible_loss);
         struct partition_log *log;
         log_offset former_end = -1;
         assert_int_equal(take(&s, PROCESS, &log, &former_end), 0);
-        assert_int_equal(former_end, doubt);
+        assert_int_equal(former_end, possible_loss);
         store_fill(&s, log, 2, 1);
         assert_int_equal(store_verify(log), 2);
         plog_drop(log);
@@ -284,7 +284,7 @@ TEST_GROUP("kept_log")
         cmocka_unit_test(a_crash_while_a_log_is_taken_loses_nothing),
         cmocka_unit_test(a_failed_sync_costs_the_kept_log_and_not_the_directory),
         cmocka_unit_test(a_log_stays_kept_and_whole_if_any_open_finds_no_descriptor),
-        cmocka_unit_test(an_empty_log_and_a_doubt_are_kept_too),
+        cmocka_unit_test(an_empty_log_and_a_possible_loss_are_kept_too),
         cmocka_unit_test(kept_logs_are_listed_oldest_first_and_a_discarded_one_cannot_be_taken),
         cmocka_unit_test(kept_bytes_go_before_a_large_disk_is_low_unless_they_are_few),
         cmocka_unit_test(evicted_bytes_count_as_free_until_the_disk_shows_them),

@@ -397,7 +397,7 @@ static void a_deleted_log_is_renamed_and_removed_later(void **state)
     log = store_create(&s, "t"); // the name may be used again at once
     store_fill(&s, log, 1, 1);
     unsigned removed;
-    assert_int_equal(log_dir_remove_doomed(s.dir, &removed, NULL), 0);
+    assert_int_equal(log_dir_remove_pending(s.dir, &removed, NULL), 0);
     assert_int_equal(removed, 1);
     assert_false(vfs_faulty_exists(s.disk, "/data/t-0.3a8f74bef7ef4c798ffb65c713972f58-delete"));
     assert_int_equal(store_verify(log), 1);

@@ -645,9 +645,9 @@ enum lost_marker { FLIPPED, REMOVED, NEVER_STORED, LOST_MARKERS };
 
 static void drop_below_start(struct replica *r)
 {
-    struct plog_doomed doomed;
-    assert_int_equal(plog_drop_below_start(r->locks.log, &doomed, NULL), 0);
-    plog_doomed_remove(&doomed);
+    struct plog_pending_deletion pending;
+    assert_int_equal(plog_drop_below_start(r->locks.log, &pending, NULL), 0);
+    plog_pending_deletion_remove(&pending);
 }
 
 // Leaves the log with the offsets from `offset` on only, as local retention does.

@@ -100,7 +100,7 @@ static void what_recovery_cuts_off_is_lost_at_no_moment(void **state)
 static void a_producer_of_a_rolled_segment_is_known_after_a_power_loss_and_retention(void **state)
 {
     struct store s;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     struct producer_duplicate dup;
     struct errmsg msg;
     store_init(&s, 1);
@@ -120,8 +120,8 @@ static void a_producer_of_a_rolled_segment_is_known_after_a_power_loss_and_reten
     store_append_ok(&s, log, &(struct batch_spec){.base = 5, .count = 5});
     assert_int_equal(plog_advance_start(log, 5, &msg), 0);
     assert_int_equal(plog_flush_all(log, &msg), 0);
-    assert_int_equal(plog_retain(log, s.now, 10, &doomed, &msg), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain(log, s.now, 10, &pending, &msg), 0);
+    plog_pending_deletion_remove(&pending);
     stop(&s, log);
     vfs_faulty_kill(s.disk);
     store_open_dir(&s);

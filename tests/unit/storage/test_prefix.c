@@ -13,7 +13,7 @@
 #include "storage/log/log_damage.h"
 #include "storage/log/log_future.h"
 #include "storage/log/log_impl.h"
-#include "storage/aside/log_keep.h"
+#include "storage/aside/log_cutoff.h"
 #include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_tiered.h"
 #include "tests/unit/storage/fixture.h"
@@ -40,12 +40,12 @@ static struct partition_log *filled(uint64_t seed)
 
 static void leave_to_store(struct partition_log *log, log_offset below)
 {
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     mutex_lock(&lock);
     assert_int_equal(plog_prefix_extend(log, 0, below, &lock, NULL), 0);
     mutex_unlock(&lock);
-    assert_int_equal(plog_drop_below_start(log, &doomed, NULL), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_drop_below_start(log, &pending, NULL), 0);
+    plog_pending_deletion_remove(&pending);
 }
 
 static struct partition_log *crash_and_open(struct partition_log *log, uint64_t seed)
@@ -141,12 +141,12 @@ static void a_truncation_at_the_local_start_keeps_the_producers_and_sets_records
         &(struct batch_spec){.base = REMOTE_END, .epoch = 10, .producer = PRODUCER + 1, .marker = true});
     assert_int_equal(producer_states_first_open(plog_producers(log)), -1);
     uint64_t size = plog_size(log);
-    struct plog_keep keep = {.reason = ASIDE_UNCONFIRMED, .now = s.now, .offset = REMOTE_END};
-    assert_int_equal(plog_keep_begin(log, &keep, NULL), 0);
-    assert_int_equal(plog_keep_run(&keep, NULL), 0);
-    assert_int_equal(plog_keep_cut(log, &keep, NULL), 0);
-    assert_int_equal(keep.kept_bytes, size);
-    plog_keep_fini(&keep);
+    struct plog_cutoff cutoff = {.reason = ASIDE_UNCONFIRMED, .now = s.now, .offset = REMOTE_END};
+    assert_int_equal(plog_cutoff_begin(log, &cutoff, NULL), 0);
+    assert_int_equal(plog_cutoff_run(&cutoff, NULL), 0);
+    assert_int_equal(plog_truncate_to_cutoff(log, &cutoff, NULL), 0);
+    assert_int_equal(cutoff.saved_bytes, size);
+    plog_cutoff_fini(&cutoff);
     check_anchored(log);
 
     assert_int_equal(plog_truncate_to(log, 50, NULL), 0);

@@ -431,7 +431,7 @@ static void a_complete_swap_is_finished(void **state)
     store_fini(&s);
 }
 
-static void gaps_between_segments_are_holes_but_for_compacted_logs(void **state)
+static void gaps_between_segments_are_damage_but_for_compacted_logs(void **state)
 {
     for (int compact = 0; compact < 2; compact++) {
         struct store s;
@@ -567,10 +567,10 @@ static void a_full_disk_refuses_appends_and_serves_everything_else(void **state)
     assert_int_equal(plog_end_offset(log), 120);
     assert_int_equal(store_verify(log), 60);
     assert_int_equal(plog_advance_start(log, 60, NULL), 0);
-    struct plog_doomed doomed;
-    assert_int_equal(plog_retain(log, s.now, 120, &doomed, &msg), 0);
-    assert_true(doomed.count > 0);
-    plog_doomed_remove(&doomed); // makes room
+    struct plog_pending_deletion pending;
+    assert_int_equal(plog_retain(log, s.now, 120, &pending, &msg), 0);
+    assert_true(pending.count > 0);
+    plog_pending_deletion_remove(&pending); // makes room
     store_append_ok(&s, log, &(struct batch_spec){.base = 120});
     (void)store_verify(log);
     plog_drop(log);
@@ -781,7 +781,7 @@ TEST_GROUP("recovery")
         cmocka_unit_test(a_directory_of_another_topic_id_is_refused),
         cmocka_unit_test(a_cleaned_file_that_is_left_drops_the_swap_as_well),
         cmocka_unit_test(a_complete_swap_is_finished),
-        cmocka_unit_test(gaps_between_segments_are_holes_but_for_compacted_logs),
+        cmocka_unit_test(gaps_between_segments_are_damage_but_for_compacted_logs),
         cmocka_unit_test(a_log_that_was_compacted_is_known_by_its_batches),
         cmocka_unit_test(a_batch_of_a_lower_epoch_ends_the_log),
         cmocka_unit_test(on_a_full_disk_recovery_gets_the_reserve),

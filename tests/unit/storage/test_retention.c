@@ -13,15 +13,15 @@
 
 #define HOUR ((int64_t)3600 * 1000)
 
-static struct plog_doomed doomed;
+static struct plog_pending_deletion pending;
 
 static unsigned retain(struct store *s, struct partition_log *log, log_offset hw)
 {
     struct errmsg msg = {""};
-    if (plog_retain(log, s->now, hw, &doomed, &msg))
+    if (plog_retain(log, s->now, hw, &pending, &msg))
         fail_msg("%s", msg.text);
-    unsigned n = doomed.count;
-    plog_doomed_remove(&doomed);
+    unsigned n = pending.count;
+    plog_pending_deletion_remove(&pending);
     return n;
 }
 
@@ -74,9 +74,9 @@ static unsigned retain_behind_future_record(int64_t ahead, time_ms *kept_for)
     s.now++;
     struct plog_retention rules = {
         .now = s.now, .expiry_time = s.now, .high_watermark = 2, .kept_for = kept_for};
-    assert_int_equal(plog_retain_by(log, &rules, &doomed, NULL), 0);
-    unsigned gone = doomed.count;
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain_by(log, &rules, &pending, NULL), 0);
+    unsigned gone = pending.count;
+    plog_pending_deletion_remove(&pending);
     *kept_for -= s.now;
     plog_drop(log);
     store_fini(&s);
@@ -250,12 +250,12 @@ static void deleted_files_are_renamed_first_and_a_crash_does_not_bring_them_back
     struct partition_log *log = hourly(&s, 12);
     assert_int_equal(plog_flush_all(log, NULL), 0);
     assert_int_equal(plog_advance_start(log, 6, NULL), 0);
-    assert_int_equal(plog_retain(log, s.now, 12, &doomed, NULL), 0);
-    assert_int_equal(doomed.count, 2);
-    assert_int_equal(doomed.delay_ms, 60000);
+    assert_int_equal(plog_retain(log, s.now, 12, &pending, NULL), 0);
+    assert_int_equal(pending.count, 2);
+    assert_int_equal(pending.delay_ms, 60000);
     assert_true(vfs_faulty_exists(s.disk, "/data/t-0/00000000000000000000.log.deleted"));
     assert_false(vfs_faulty_exists(s.disk, "/data/t-0/00000000000000000000.log"));
-    plog_doomed_fini(&doomed);
+    plog_pending_deletion_fini(&pending);
     assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
     plog_drop(log);
     store_drop_dir(&s);
@@ -502,9 +502,9 @@ static unsigned retain_as_follower(struct store *s, struct partition_log *log)
                                    .expiry_time = s->now,
                                    .high_watermark = plog_end_offset(log),
                                    .only_below_start = true};
-    assert_int_equal(plog_retain_by(log, &rules, &doomed, NULL), 0);
-    unsigned n = doomed.count;
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain_by(log, &rules, &pending, NULL), 0);
+    unsigned n = pending.count;
+    plog_pending_deletion_remove(&pending);
     return n;
 }
 

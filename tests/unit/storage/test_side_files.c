@@ -421,7 +421,7 @@ static void a_rebuild_that_was_never_stored_is_done_again(void **state)
 {
     struct world w;
     struct strbuf expected;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     world_init(&w, false);
     w.store.config.retention_ms = -1;
     fill(&w, 2);
@@ -431,7 +431,7 @@ static void a_rebuild_that_was_never_stored_is_done_again(void **state)
     remove_matching(&w, "index");
     store_open_dir(&w.store);
     w.log = store_reopen(&w.store, "t", true, NULL);
-    assert_int_equal(plog_retain(w.log, w.store.now, plog_end_offset(w.log), &doomed, NULL), 0);
+    assert_int_equal(plog_retain(w.log, w.store.now, plog_end_offset(w.log), &pending, NULL), 0);
     assert_false(plog_is_loaded(w.log));
     assert_int_equal(plog_load(w.log, NULL), 0);
     expect_described(&w, &expected, "second load");
@@ -698,10 +698,10 @@ static void recovery_reopens_no_transaction_whose_marker_is_gone(void **state)
             compact(&w, false);
         assert_int_equal(count_markers(&w), 0);
         if (run & 2) { // the snapshot becomes the oldest
-            struct plog_doomed doomed;
+            struct plog_pending_deletion pending;
             assert_int_equal(plog_advance_start(w.log, 2, NULL), 0);
-            assert_int_equal(plog_drop_below_start(w.log, &doomed, NULL), 0);
-            plog_doomed_remove(&doomed);
+            assert_int_equal(plog_drop_below_start(w.log, &pending, NULL), 0);
+            plog_pending_deletion_remove(&pending);
         }
         write_as(&w, OTHER);
         log_offset open = plog_end_offset(w.log) - 1;

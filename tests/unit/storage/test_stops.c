@@ -126,7 +126,7 @@ static void a_roll_that_failed_leaves_no_half_index_behind_a_clean_stop(void **s
 static void a_second_recovery_still_fences_an_old_producer_epoch(void **state)
 {
     struct store s;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     struct producer_duplicate dup;
     struct errmsg msg;
     store_init(&s, 1);
@@ -142,8 +142,8 @@ static void a_second_recovery_still_fences_an_old_producer_epoch(void **state)
         log = store_reopen(&s, "t", false, NULL);
         assert_int_equal(plog_advance_start(log, 6, &msg), 0);
         assert_int_equal(plog_flush_all(log, &msg), 0); // what was set aside goes now
-        assert_int_equal(plog_retain(log, s.now, 10, &doomed, &msg), 0);
-        plog_doomed_remove(&doomed);
+        assert_int_equal(plog_retain(log, s.now, 10, &pending, &msg), 0);
+        plog_pending_deletion_remove(&pending);
     }
     struct producer_batch zombie = {
         .producer_id = 7, .producer_epoch = 2, .last_sequence = 1, .base_offset = 10, .last_offset = 11};
@@ -193,7 +193,7 @@ static void a_log_without_files_keeps_its_new_start(void **state)
 static void retention_that_fails_half_way_leaves_a_log_that_can_be_flushed(void **state)
 {
     struct store s;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     struct errmsg msg;
     store_init(&s, 1);
     s.config.retention_ms = -1;
@@ -202,11 +202,11 @@ static void retention_that_fails_half_way_leaves_a_log_that_can_be_flushed(void 
     store_fill(&s, log, 80, 2); // more segments than descriptors are kept
     assert_int_equal(plog_advance_start(log, 30, &msg), 0);
     vfs_faulty_fail(s.disk, VFS_CALL_RENAME, 2, ERR_NOSPACE, false, false);
-    assert_int_equal(plog_retain(log, s.now, 160, &doomed, &msg), ERR_NOSPACE);
-    plog_doomed_fini(&doomed);
+    assert_int_equal(plog_retain(log, s.now, 160, &pending, &msg), ERR_NOSPACE);
+    plog_pending_deletion_fini(&pending);
     assert_int_equal(plog_flush_all(log, &msg), 0);
-    assert_int_equal(plog_retain(log, s.now, 160, &doomed, &msg), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain(log, s.now, 160, &pending, &msg), 0);
+    plog_pending_deletion_remove(&pending);
     assert_true(store_verify(log) > 0);
     plog_drop(log);
     store_fini(&s);
@@ -599,7 +599,7 @@ static void what_a_failed_append_wrote_is_gone_once_the_log_was_flushed(void **s
 static void the_first_producer_snapshot_is_synced_with_its_segment_gone(void **state)
 {
     struct store s;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     struct errmsg msg;
     store_init(&s, 1);
     s.config.retention_ms = -1;
@@ -608,8 +608,8 @@ static void the_first_producer_snapshot_is_synced_with_its_segment_gone(void **s
     assert_int_equal(plog_roll(log, s.now, &msg), 0);
     store_append_ok(&s, log, &(struct batch_spec){.base = 5, .count = 5});
     assert_int_equal(plog_advance_start(log, 6, &msg), 0);
-    assert_int_equal(plog_retain(log, s.now, 10, &doomed, &msg), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain(log, s.now, 10, &pending, &msg), 0);
+    plog_pending_deletion_remove(&pending);
     assert_int_equal(plog_flush_all(log, &msg), 0);
     assert_true(vfs_faulty_peek(s.disk, "/data/t-0/00000000000000000005.snapshot", true).len > 0);
     plog_drop(log);
@@ -669,7 +669,7 @@ static void a_torn_epoch_file_of_an_empty_log_is_written_anew(void **state)
 static void the_first_producer_snapshot_is_synced_after_a_death_too(void **state)
 {
     struct store s;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     struct errmsg msg;
     store_init(&s, 1);
     s.config.retention_ms = -1;
@@ -678,8 +678,8 @@ static void the_first_producer_snapshot_is_synced_after_a_death_too(void **state
     assert_int_equal(plog_roll(log, s.now, &msg), 0);
     store_append_ok(&s, log, &(struct batch_spec){.base = 5, .count = 5});
     assert_int_equal(plog_advance_start(log, 6, &msg), 0);
-    assert_int_equal(plog_retain(log, s.now, 10, &doomed, &msg), 0);
-    plog_doomed_remove(&doomed);
+    assert_int_equal(plog_retain(log, s.now, 10, &pending, &msg), 0);
+    plog_pending_deletion_remove(&pending);
     stop(&s, log);
     vfs_faulty_kill(s.disk);
     store_open_dir(&s);
@@ -695,7 +695,7 @@ static void the_first_producer_snapshot_is_synced_after_a_death_too(void **state
 static void a_log_start_stays_in_the_checkpoint_until_the_first_name_is_on_disk(void **state)
 {
     struct store s;
-    struct plog_doomed doomed;
+    struct plog_pending_deletion pending;
     struct errmsg msg;
     for (int flushed = 0; flushed < 2; flushed++) {
         store_init(&s, 1);
@@ -707,9 +707,9 @@ static void a_log_start_stays_in_the_checkpoint_until_the_first_name_is_on_disk(
         assert_int_equal(plog_flush_all(log, &msg), 0);
         assert_int_equal(plog_advance_start(log, 5, &msg), 0);
         assert_int_equal(log_dir_checkpoint(s.dir, &msg), 0);
-        assert_int_equal(plog_retain(log, s.now, 10, &doomed, &msg), 0);
-        assert_int_equal(doomed.count, 1);
-        plog_doomed_fini(&doomed);
+        assert_int_equal(plog_retain(log, s.now, 10, &pending, &msg), 0);
+        assert_int_equal(pending.count, 1);
+        plog_pending_deletion_fini(&pending);
         if (flushed)
             assert_int_equal(plog_flush_all(log, &msg), 0);
         assert_int_equal(log_dir_checkpoint(s.dir, &msg), 0);

@@ -262,7 +262,7 @@ static void a_failed_write_breaks_it_only_once(void **state)
     assert_true(log_synced_has_valid_flag(t));
 }
 
-static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
+static void a_log_with_a_possible_loss_makes_none_until_it_is_elected(void **state)
 {
     append_and_flush(3);
     restart(POWER_CUT, -1);
@@ -274,7 +274,7 @@ static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
     assert_false(log_synced_has_valid_flag(t));
 }
 
-static void a_log_in_doubt_makes_one_once_it_follows(void **state)
+static void a_log_with_a_possible_loss_makes_one_once_it_follows(void **state)
 {
     append_and_flush(3);
     restart(POWER_CUT, -1);
@@ -328,8 +328,8 @@ TEST_GROUP("synced")
         TEST(starts_stops_and_truncations_keep_it),
         TEST(a_log_that_is_shorter_than_its_note_has_broken_it_for_good),
         TEST(a_failed_write_breaks_it_only_once),
-        TEST(a_log_in_doubt_makes_none_until_it_is_elected),
-        TEST(a_log_in_doubt_makes_one_once_it_follows),
+        TEST(a_log_with_a_possible_loss_makes_none_until_it_is_elected),
+        TEST(a_log_with_a_possible_loss_makes_one_once_it_follows),
         TEST(a_log_that_never_had_files_keeps_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

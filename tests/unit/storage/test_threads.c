@@ -126,18 +126,18 @@ static void *trim(void *data)
     struct shared *s = data;
     while (!atomic_load(&s->done) ||
            atomic_load(&s->rounds) <= 2) { // a busy machine may append it all meanwhile
-        struct plog_doomed doomed = {0};
+        struct plog_pending_deletion pending = {0};
         mutex_lock(&s->lock);
         log_offset end = plog_end_offset(s->log), start = plog_start_offset(s->log);
         CHECK(plog_roll(s->log, NOW, NULL) == 0);
         if (end - start > 100 * RECORDS) {
             CHECK(plog_advance_start(s->log, end - 50 * RECORDS, NULL) == 0);
         }
-        CHECK(plog_retain(s->log, NOW, end, &doomed, NULL) == 0);
+        CHECK(plog_retain(s->log, NOW, end, &pending, NULL) == 0);
         struct plog_timestamp t;
         CHECK(plog_find_timestamp(s->log, 1000000, end, &t, NULL) == 0);
         mutex_unlock(&s->lock);
-        plog_doomed_remove(&doomed);
+        plog_pending_deletion_remove(&pending);
         (void)atomic_fetch_add(&s->rounds, 1);
         (void)usleep(200);
     }

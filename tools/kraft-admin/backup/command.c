@@ -110,24 +110,24 @@ int backup_open_location(struct admin *a, struct object_store **out)
     return err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
 }
 
-enum fitness { FITS_NOT, FITS_PARTLY, FITS };
+enum fit { FITS_NOT, FITS_PARTLY, FITS };
 
 // One that is unreadable or incomplete is not passed over for that: its restore fails, and says why.
-static enum fitness fitness_of(struct admin *a, struct object_store *store, const struct snapshot_name *name,
-                               const json_t *topics)
+static enum fit fit_of(struct admin *a, struct object_store *store, const struct snapshot_name *name,
+                       const json_t *topics)
 {
     struct snapshot s;
-    enum fitness fitness = FITS;
+    enum fit fit = FITS;
     int err = snapshot_open(&s, store, name, &a->err);
     for (size_t i = 0; err == 0 && i < json_array_size(topics); i++)
         if (!json_object_get(s.topics, json_string_value(json_array_get(topics, i))))
-            fitness = FITS_NOT;
+            fit = FITS_NOT;
     if (json_array_size(topics) == 0 && json_array_size(json_object_get(s.head, "selection")) > 0)
-        fitness = FITS_NOT;
+        fit = FITS_NOT;
     else if (json_array_size(topics) == 0 && snapshot_is_limited(&s))
-        fitness = FITS_PARTLY;
+        fit = FITS_PARTLY;
     snapshot_close(&s);
-    return fitness;
+    return fit;
 }
 
 // The first of those that fit best.
@@ -136,11 +136,11 @@ static const struct snapshot_name *choose_snapshot(struct admin *a, struct objec
                                                    size_t count)
 {
     const struct snapshot_name *chosen = names;
-    enum fitness best = FITS_NOT;
+    enum fit best = FITS_NOT;
     for (size_t i = 0; i < count && best != FITS; i++) {
-        enum fitness fitness = fitness_of(a, store, &names[i], topics);
-        chosen = fitness > best ? &names[i] : chosen;
-        best = fitness > best ? fitness : best;
+        enum fit fit = fit_of(a, store, &names[i], topics);
+        chosen = fit > best ? &names[i] : chosen;
+        best = fit > best ? fit : best;
     }
     if (chosen != names)
         (void)admin_refused(a, "warning: this takes the snapshot %s, since those up to %s %s",

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Errands to a fixed set of brokers, all of which must answer.
+// Calls to a fixed set of brokers, all of which must answer.
 #include "tools/kraft-admin/backup/fan_out.h"
 
 #include "tools/kraft-admin/session/asking.h"
@@ -11,10 +11,10 @@ int fan_out_open(struct fan_out *f, struct admin *a)
     int err = kclient_refresh(a->client, &a->err);
     *f = (struct fan_out){.a = a, .count = a->client->brokers_count};
     a->client->dial_ms = DIAL_MS;
-    for (const struct kclient_errand *e = err == 0 ? admin_ask_all(a, KP_API_METADATA, NULL) : NULL; e;
-         e = e->next)
-        if (e->err != 0)
-            err = err_set(&a->err, e->err, "%s", e->failure);
+    for (const struct kclient_node_call *call = err == 0 ? admin_ask_all(a, KP_API_METADATA, NULL) : NULL;
+         call; call = call->next)
+        if (call->err != 0)
+            err = err_set(&a->err, call->err, "%s", call->failure);
     a->client->dial_ms = 0;
     return err == 0 && f->count == 0 ? err_set(&a->err, ERR_AGAIN, "the cluster has no live broker") : err;
 }
@@ -31,21 +31,22 @@ int fan_out_call(const struct fan_out *f, int api_key, int version, void **reque
 {
     struct admin *a = f->a;
     void **out = *responses = fan_out_repeat(f, NULL);
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (size_t i = 0; i < f->count; i++) {
         if (!requests[i])
             continue;
-        struct kclient_errand *e =
-            kclient_errands_add(&errands, a->client->brokers[i].id, api_key, requests[i]);
-        e->version = version;
-        e->data = (void *)&out[i];
+        struct kclient_node_call *call =
+            kclient_calls_add(&calls, a->client->brokers[i].id, api_key, requests[i]);
+        call->version = version;
+        call->data = (void *)&out[i];
     }
     int err = 0;
     a->client->dial_ms = DIAL_MS;
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
-        *(void **)e->data = e->response;
-        if (e->err != 0)
-            err = err_set(&a->err, e->err, "%s", e->failure);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
+        *(void **)call->data = call->response;
+        if (call->err != 0)
+            err = err_set(&a->err, call->err, "%s", call->failure);
     }
     a->client->dial_ms = 0;
     return err;

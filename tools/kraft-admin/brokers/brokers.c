@@ -86,14 +86,14 @@ static struct kp_describe_cluster_response read_addresses(struct admin *a)
 // Does not wait again for a broker that has not told its sizes.
 static void read_activity(struct admin *a, struct listing *l)
 {
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (int32_t i = 0; i < l->inv.brokers_count; i++)
         if (l->inv.brokers[i].bytes >= 0)
-            admin_ask_activity(&errands, l->inv.brokers[i].info.broker_id);
+            admin_ask_activity(&calls, l->inv.brokers[i].info.broker_id);
     struct activity all;
     activity_init(&all, &a->arena);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
-        admin_take_activity(a, e, &all);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
+        admin_take_activity(a, call, &all);
     l->activity = arena_alloc(&a->arena, (size_t)l->inv.brokers_count * sizeof *l->activity);
     for (int32_t i = 0; i < l->inv.brokers_count; i++)
         l->activity[i] = activity_of_broker(&all, l->inv.brokers[i].info.broker_id);
@@ -162,7 +162,7 @@ static void print_hints(struct admin *a, const struct listing *l, const json_t *
     for (const struct inventory_broker *b = l->inv.brokers; b < l->inv.brokers + l->inv.brokers_count; b++)
         if (!l->last_known && !(b->info.fenced && b->info.drained))
             all[count++] = (struct racked_broker){b->info.broker_id, b->info.rack,
-                                                  b->info.fenced ? PRESENCE_DOWN : PRESENCE_UP};
+                                                  b->info.fenced ? RACK_STATE_DOWN : RACK_STATE_UP};
     problems_fold_racks(&found, all, count);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         broker_id id = l->inv.brokers[i].info.broker_id;

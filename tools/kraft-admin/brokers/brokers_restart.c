@@ -183,15 +183,15 @@ static void check_problems(struct admin *a, struct verdict *v, const struct inve
     struct problems found = {.arena = &a->arena};
     struct kp_describe_problems_response r;
     const struct kp_describe_problems_request own = {.cluster = false};
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (int32_t i = 0; i < v->nodes.count; i++) {
         const struct inventory_broker *broker = inventory_broker(inv, v->nodes.ids[i]);
         if (broker && !broker->info.fenced)
-            (void)kclient_errands_add(&errands, v->nodes.ids[i], KP_API_DESCRIBE_PROBLEMS, &own);
+            (void)kclient_calls_add(&calls, v->nodes.ids[i], KP_API_DESCRIBE_PROBLEMS, &own);
     }
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
-        if (e->response)
-            problems_take_response(&found, e->response);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
+        if (call->response)
+            problems_take_response(&found, call->response);
     if (has_voter && admin_call(a, KP_API_DESCRIBE_PROBLEMS,
                                 &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
         problems_take_response(&found, &r);

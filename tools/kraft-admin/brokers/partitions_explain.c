@@ -182,12 +182,12 @@ static const char *offline_remedy(struct admin *a, const struct inventory *inv,
                                   const struct inventory_partition *partition)
 {
     const partition_info *p = partition->info;
-    struct broker_list heirs = broker_list_minus(
+    struct broker_list eligible = broker_list_minus(
         &a->arena, p->isr_count > 0 ? BROKER_LIST(p, isr) : BROKER_LIST(p, eligible), BROKER_LIST(p, lost));
-    const char *clean = heirs.count == 0
+    const char *clean = eligible.count == 0
                             ? "no replica is known to have every record"
                             : arena_printf(&a->arena, "it gets a leader when broker %s returns with its log",
-                                           admin_numbers(a, heirs.ids, heirs.count));
+                                           admin_numbers(a, eligible.ids, eligible.count));
     if (p->waits_for.len > 0)
         clean = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(p->waits_for));
     if (!has_candidate(inv, p))

@@ -26,13 +26,14 @@ struct selection {
 static void connect_brokers(struct verify *v)
 {
     struct admin *a = v->admin;
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (struct verify_broker *b = v->brokers; b < v->brokers + v->brokers_count; b++)
-        kclient_errands_add(&errands, b->id, KP_API_VERIFY_REPLICAS, NULL)->data = b;
+        kclient_calls_add(&calls, b->id, KP_API_VERIFY_REPLICAS, NULL)->data = b;
     (void)kclient_refresh(a->client, &a->err);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
-        struct verify_broker *b = e->data;
-        b->problem = e->err == ERR_NOTFOUND ? "it is down" : e->failure;
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
+        struct verify_broker *b = call->data;
+        b->problem = call->err == ERR_NOTFOUND ? "it is down" : call->failure;
         if (b->problem)
             continue;
         struct kclient_broker *known = kclient_find_broker(a->client, b->id);

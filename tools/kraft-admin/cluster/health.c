@@ -199,11 +199,11 @@ static int check_older_broker(struct health *h, broker_id id, int16_t *error)
     return rc == 0 && h->may_describe ? ask_older_broker(h, id, error) : rc;
 }
 
-static int take_problems(struct health *h, const struct kclient_errand *e, int16_t *error)
+static int take_problems(struct health *h, const struct kclient_node_call *call, int16_t *error)
 {
-    broker_id id = e->node;
+    broker_id id = call->node;
     struct kp_describe_problems_response r;
-    int rc = admin_answer(h->a, e, &r);
+    int rc = admin_answer(h->a, call, &r);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED ? check_older_broker(h, id, error) : rc;
     h->relay = id;
@@ -215,12 +215,12 @@ static int take_problems(struct health *h, const struct kclient_errand *e, int16
 }
 
 // Returns whether the broker answers.
-static bool check_broker(struct health *h, const struct kclient_errand *e)
+static bool check_broker(struct health *h, const struct kclient_node_call *call)
 {
     int16_t error = KE_NONE;
-    int rc = take_problems(h, e, &error);
+    int rc = take_problems(h, call, &error);
     if (rc != 0 || error != KE_NONE)
-        problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(e->node), "%s",
+        problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(call->node), "%s",
                      rc ? h->a->err.text : kafka_error_name(error));
     return rc == 0;
 }
@@ -231,21 +231,22 @@ static struct racked_broker *check_brokers(struct health *h,
 {
     const struct kp_describe_problems_request q = {.cluster = false};
     struct admin *a = h->a;
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     struct racked_broker *all = arena_alloc(&a->arena, ((size_t)cluster->brokers_count + 1) * sizeof *all);
     int up = 0;
     for (int32_t i = 0; i < cluster->brokers_count; i++) {
         all[i] =
-            (struct racked_broker){cluster->brokers[i].broker_id, cluster->brokers[i].rack, PRESENCE_DOWN};
+            (struct racked_broker){cluster->brokers[i].broker_id, cluster->brokers[i].rack, RACK_STATE_DOWN};
         if (cluster->brokers[i].is_fenced)
             problems_add(&h->found, PROBLEM_BROKER_DOWN, OF_NODE(all[i].id), NULL);
         else
-            kclient_errands_add(&errands, all[i].id, KP_API_DESCRIBE_PROBLEMS, &q)->data = &all[i];
+            kclient_calls_add(&calls, all[i].id, KP_API_DESCRIBE_PROBLEMS, &q)->data = &all[i];
     }
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
-        struct racked_broker *b = e->data;
-        b->presence = check_broker(h, e) ? PRESENCE_UP : PRESENCE_UNREACHABLE;
-        up += b->presence == PRESENCE_UP;
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
+        struct racked_broker *b = call->data;
+        b->state = check_broker(h, call) ? RACK_STATE_UP : RACK_STATE_UNREACHABLE;
+        up += b->state == RACK_STATE_UP;
     }
     set_number(h, "brokers", cluster->brokers_count);
     set_number(h, "brokers_up", up);

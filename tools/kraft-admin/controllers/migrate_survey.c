@@ -126,11 +126,13 @@ static bool call(struct survey *s, struct kclient_conn *conn, const char *subjec
     return rc == 0;
 }
 
-static bool answered(struct survey *s, const struct kclient_errand *e, const char *subject, void *response)
+static bool answered(struct survey *s, const struct kclient_node_call *call, const char *subject,
+                     void *response)
 {
-    if (admin_answer(s->a, e, response) == 0)
+    if (admin_answer(s->a, call, response) == 0)
         return true;
-    findings_add(s->f, &incomplete, subject, "%s failed: %s", kp_api_find(e->api_key)->name, e->failure);
+    findings_add(s->f, &incomplete, subject, "%s failed: %s", kp_api_find(call->api_key)->name,
+                 call->failure);
     return false;
 }
 
@@ -177,11 +179,11 @@ static void check_release(struct survey *s, struct migrate_node *n, int16_t leve
                      "Like Kafka 4.0, Kraft does not serve the protocol versions of clients before 2.1");
 }
 
-static void check_versions(struct survey *s, const struct kclient_errand *e, struct migrate_node *n,
+static void check_versions(struct survey *s, const struct kclient_node_call *call, struct migrate_node *n,
                            const char *subject)
 {
     struct kp_api_versions_response r;
-    if (!answered(s, e, subject, &r) || !succeeded(s, subject, KP_API_API_VERSIONS, r.error_code))
+    if (!answered(s, call, subject, &r) || !succeeded(s, subject, KP_API_API_VERSIONS, r.error_code))
         return;
     int16_t level = 0;
     for (int32_t i = 0; i < r.supported_features_count; i++)
@@ -217,20 +219,20 @@ static void review_node_config(struct survey *s, struct migrate_node *n, const c
     n->config_read = true;
 }
 
-static void check_node_config(struct survey *s, const struct kclient_errand *e, struct migrate_node *n,
+static void check_node_config(struct survey *s, const struct kclient_node_call *call, struct migrate_node *n,
                               const char *subject)
 {
     struct kp_describe_configs_response r;
-    if (answered(s, e, subject, &r) &&
+    if (answered(s, call, subject, &r) &&
         succeeded(s, subject, KP_API_DESCRIBE_CONFIGS,
                   r.results_count == 1 ? r.results[0].error_code : KE_UNKNOWN_SERVER_ERROR))
         review_node_config(s, n, subject, &r.results[0]);
 }
 
-static void check_groups(struct survey *s, const struct kclient_errand *e, const char *subject)
+static void check_groups(struct survey *s, const struct kclient_node_call *call, const char *subject)
 {
     struct kp_list_groups_response r;
-    if (!answered(s, e, subject, &r) || !succeeded(s, subject, KP_API_LIST_GROUPS, r.error_code))
+    if (!answered(s, call, subject, &r) || !succeeded(s, subject, KP_API_LIST_GROUPS, r.error_code))
         return;
     for (int32_t i = 0; i < r.groups_count; i++) {
         const char *name = text_of(s, r.groups[i].group_id);
@@ -239,10 +241,10 @@ static void check_groups(struct survey *s, const struct kclient_errand *e, const
     }
 }
 
-static void check_log_dirs(struct survey *s, const struct kclient_errand *e, const char *subject)
+static void check_log_dirs(struct survey *s, const struct kclient_node_call *call, const char *subject)
 {
     struct kp_describe_log_dirs_response r;
-    if (!answered(s, e, subject, &r) || !succeeded(s, subject, KP_API_DESCRIBE_LOG_DIRS, r.error_code))
+    if (!answered(s, call, subject, &r) || !succeeded(s, subject, KP_API_DESCRIBE_LOG_DIRS, r.error_code))
         return;
     for (int32_t i = 0; i < r.results_count; i++) {
         const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir = &r.results[i];
@@ -260,7 +262,7 @@ static void check_log_dirs(struct survey *s, const struct kclient_errand *e, con
 }
 
 // In the order in which their answers must be judged.
-static void add_questions(struct survey *s, struct kclient_errands *errands, const struct kclient_conn *conn,
+static void add_questions(struct survey *s, struct kclient_calls *calls, const struct kclient_conn *conn,
                           struct migrate_node *n)
 {
     static const struct kp_list_groups_request groups = {0};
@@ -278,46 +280,47 @@ static void add_questions(struct survey *s, struct kclient_errands *errands, con
     n->kraft = kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0 ||
                kclient_version(conn, KP_API_ROLL_CALL, -1) >= 0;
     if (!n->kraft)
-        (void)kclient_errands_add(errands, n->id, KP_API_DESCRIBE_CONFIGS,
-                                  arena_dup(&s->scratch, &configs, sizeof configs));
-    kclient_errands_add(errands, n->id, KP_API_API_VERSIONS, versions)->version =
+        (void)kclient_calls_add(calls, n->id, KP_API_DESCRIBE_CONFIGS,
+                                arena_dup(&s->scratch, &configs, sizeof configs));
+    kclient_calls_add(calls, n->id, KP_API_API_VERSIONS, versions)->version =
         kclient_version(conn, KP_API_API_VERSIONS, API_VERSIONS_VERSION);
     if (!n->broker)
         return;
-    (void)kclient_errands_add(errands, n->id, KP_API_LIST_GROUPS, &groups);
-    (void)kclient_errands_add(errands, n->id, KP_API_DESCRIBE_LOG_DIRS, &dirs);
+    (void)kclient_calls_add(calls, n->id, KP_API_LIST_GROUPS, &groups);
+    (void)kclient_calls_add(calls, n->id, KP_API_DESCRIBE_LOG_DIRS, &dirs);
 }
 
-static void check_answer(struct survey *s, const struct kclient_errand *e, struct migrate_node *n)
+static void check_answer(struct survey *s, const struct kclient_node_call *call, struct migrate_node *n)
 {
     const char *subject = node_name(s, n->id);
-    if (e->api_key == KP_API_DESCRIBE_CONFIGS)
-        check_node_config(s, e, n, subject);
-    else if (e->api_key == KP_API_API_VERSIONS)
-        check_versions(s, e, n, subject);
-    else if (e->api_key == KP_API_LIST_GROUPS)
-        check_groups(s, e, subject);
+    if (call->api_key == KP_API_DESCRIBE_CONFIGS)
+        check_node_config(s, call, n, subject);
+    else if (call->api_key == KP_API_API_VERSIONS)
+        check_versions(s, call, n, subject);
+    else if (call->api_key == KP_API_LIST_GROUPS)
+        check_groups(s, call, subject);
     else
-        check_log_dirs(s, e, subject);
+        check_log_dirs(s, call, subject);
 }
 
 static void check_brokers(struct survey *s, unsigned first)
 {
-    struct kclient_errands errands = {.arena = &s->scratch};
+    struct kclient_calls calls = {.arena = &s->scratch};
     for (unsigned i = first; i < s->c->count && i < first + BROKERS_AT_ONCE; i++) {
         struct migrate_node *n = &s->c->nodes[i];
         struct kclient_conn *conn;
         if (kclient_node(s->a->client, n->id, &conn, &s->a->err) == 0)
-            add_questions(s, &errands, conn, n);
+            add_questions(s, &calls, conn, n);
         else
             findings_add(s->f, &incomplete, node_name(s, n->id), "A broker cannot be reached: %s",
                          s->a->err.text);
     }
     struct migrate_node *n = &s->c->nodes[first];
-    for (const struct kclient_errand *e = kclient_errands_run(s->a->client, &errands); e; e = e->next) {
-        while (n->id != e->node)
+    for (const struct kclient_node_call *call = kclient_calls_run(s->a->client, &calls); call;
+         call = call->next) {
+        while (n->id != call->node)
             n++;
-        check_answer(s, e, n);
+        check_answer(s, call, n);
     }
 }
 
@@ -359,13 +362,14 @@ static void check_controller(struct survey *s, const char *address)
         return;
     }
     struct migrate_node *n = identify_controller(s, conn, address);
-    struct kclient_errands errands = {.arena = &s->scratch};
+    struct kclient_calls calls = {.arena = &s->scratch};
     if (n && !n->broker)
-        add_questions(s, &errands, conn, n);
-    for (struct kclient_errand *e = errands.first; n && e; e = e->next) { // the client knows only brokers
-        e->response = arena_zalloc(&s->scratch, kp_message_of_api(e->api_key, KP_RESPONSE)->size);
-        if (call(s, conn, node_name(s, n->id), e->api_key, e->version, e->request, e->response))
-            check_answer(s, e, n);
+        add_questions(s, &calls, conn, n);
+    for (struct kclient_node_call *ask = calls.first; n && ask;
+         ask = ask->next) { // the client knows only brokers
+        ask->response = arena_zalloc(&s->scratch, kp_message_of_api(ask->api_key, KP_RESPONSE)->size);
+        if (call(s, conn, node_name(s, n->id), ask->api_key, ask->version, ask->request, ask->response))
+            check_answer(s, ask, n);
     }
     kclient_hangup(conn);
 }

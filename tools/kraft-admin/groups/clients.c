@@ -10,10 +10,10 @@
 #define SAMPLE_MS 1000 // before 0.6, a broker's rates cover the time since it was last asked
 
 // A broker that fails is named, and the others are still listed.
-static int take_report(struct admin *a, const struct kclient_errand *e, client_report *out)
+static int take_report(struct admin *a, const struct kclient_node_call *call, client_report *out)
 {
-    broker_id id = e->node;
-    int err = admin_answer(a, e, out);
+    broker_id id = call->node;
+    int err = admin_answer(a, call, out);
     if (err == ERR_UNSUPPORTED)
         return admin_refused(a, "broker %d cannot list its clients; that needs Kraft 0.3.0", id);
     if (err != 0)
@@ -41,31 +41,32 @@ static int collect(struct admin *a, const struct kp_metadata_response *m, const 
 {
     int status = ADMIN_OK;
     const struct kp_describe_clients_request request = {.topic = slice_str(topic)};
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     struct client_tally tallies[CLIENT_ROLES];
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         client_tally_init(&tallies[role], &a->arena, SIZE_MAX);
     client_report report;
-    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_DESCRIBE_CLIENTS, &request); e;
-         e = e->next) {
-        if (take_report(a, e, &report) != ADMIN_OK)
+    for (const struct kclient_node_call *call = admin_ask_listed(a, m, KP_API_DESCRIBE_CLIENTS, &request);
+         call; call = call->next) {
+        if (take_report(a, call, &report) != ADMIN_OK)
             status = ADMIN_REFUSED;
         else if (needs_sample(&report))
-            (void)kclient_errands_add(&errands, e->node, KP_API_DESCRIBE_CLIENTS, &request);
+            (void)kclient_calls_add(&calls, call->node, KP_API_DESCRIBE_CLIENTS, &request);
         else
             add_report(tallies, &report, topic);
     }
-    if (errands.first)
+    if (calls.first)
         sleep_ms(SAMPLE_MS);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
-        if (take_report(a, e, &report) != ADMIN_OK) {
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
+        if (take_report(a, call, &report) != ADMIN_OK) {
             status = ADMIN_REFUSED;
             continue;
         }
         if (report.readers_count < 0)
             (void)admin_refused(
                 a, "warning: broker %d does not tell who fetches or is throttled; that needs Kraft 0.5.0",
-                e->node);
+                call->node);
         add_report(tallies, &report, topic);
     }
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)

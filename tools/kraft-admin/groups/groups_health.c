@@ -50,17 +50,18 @@ static int check_batch(struct group_client *g, struct group_batch batch, struct 
 static int list_groups(struct admin *a, json_t *groups)
 {
     const struct kp_list_groups_request all = {0};
-    for (const struct kclient_errand *e = admin_ask_all(a, KP_API_LIST_GROUPS, &all); e; e = e->next) {
+    for (const struct kclient_node_call *call = admin_ask_all(a, KP_API_LIST_GROUPS, &all); call;
+         call = call->next) {
         struct kp_list_groups_response r;
-        int rc = admin_answer(a, e, &r);
-        if (rc != 0 || (rc = fail_unless_denied(a, e->node, r.error_code)) != 0)
+        int rc = admin_answer(a, call, &r);
+        if (rc != 0 || (rc = fail_unless_denied(a, call->node, r.error_code)) != 0)
             return rc;
         for (int32_t i = 0; i < r.groups_count; i++)
             json_array_append_new(groups,
                                   json_pack("{s:o, s:i}", "group",
                                             json_stringn_nocheck((const char *)r.groups[i].group_id.data,
                                                                  r.groups[i].group_id.len),
-                                            "coordinator", e->node));
+                                            "coordinator", call->node));
     }
     admin_sort(groups, "group"); // so that all coordinators work on each batch
     return 0;

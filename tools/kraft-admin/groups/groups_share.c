@@ -208,15 +208,16 @@ int share_group_add_windows(struct group_client *g, const json_t *group, json_t 
     if (status)
         return status;
     json_t *by_leader = group_by_leader(g, table, leaders);
-    struct kclient_errands errands = {.arena = &g->a->arena};
-    const void *q = group_request(g, KP_API_DESCRIBE_SHARE_WINDOWS, 0, json_pack("{s:s}", "groupId", g->id),
-                                  errands.arena);
+    struct kclient_calls calls = {.arena = &g->a->arena};
+    const void *q =
+        group_request(g, KP_API_DESCRIBE_SHARE_WINDOWS, 0, json_pack("{s:s}", "groupId", g->id), calls.arena);
     for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it)) {
         node_id leader = (node_id)strtol(json_object_iter_key(it), NULL, 10);
-        kclient_errands_add(&errands, leader, KP_API_DESCRIBE_SHARE_WINDOWS, q)->data =
+        kclient_calls_add(&calls, leader, KP_API_DESCRIBE_SHARE_WINDOWS, q)->data =
             json_object_iter_value(it);
     }
-    for (const struct kclient_errand *e = kclient_errands_run(g->a->client, &errands); e; e = e->next)
-        take_windows(group_response(g, e), e->data, group);
+    for (const struct kclient_node_call *call = kclient_calls_run(g->a->client, &calls); call;
+         call = call->next)
+        take_windows(group_response(g, call), call->data, group);
     return ADMIN_OK;
 }

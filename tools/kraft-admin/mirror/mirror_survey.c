@@ -46,14 +46,14 @@ static int survey(struct admin *a, const char *name, mirrors_report *out, struct
     if (err != 0)
         return admin_failed(a, err);
     a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
-    const struct kclient_errand *e =
+    const struct kclient_node_call *call =
         a->client->brokers_count > 1 ? admin_ask_all(a, KP_API_DESCRIBE_MIRRORS, &q) : NULL;
-    for (; e; e = e->next) {
+    for (; call; call = call->next) {
         mirrors_report r;
-        if (admin_answer(a, e, &r) != 0 || is_refusal(&r))
+        if (admin_answer(a, call, &r) != 0 || is_refusal(&r))
             continue;
         note_version(versions, &r);
-        mirror_report_merge(out, e->node, &r);
+        mirror_report_merge(out, call->node, &r);
     }
     a->client->dial_ms = dial_ms;
     return ADMIN_OK;

@@ -67,8 +67,7 @@ static int64_t size_in(const struct kp_describe_log_dirs_response_describe_log_d
     return -1;
 }
 
-static void ask_for_sizes(struct admin *a, broker_id id, const plan_status *plan,
-                          struct kclient_errands *errands)
+static void ask_for_sizes(struct admin *a, broker_id id, const plan_status *plan, struct kclient_calls *calls)
 {
     struct kp_describe_log_dirs_request q = {
         .topics = arena_alloc(&a->arena, (size_t)plan->moves_count * sizeof *q.topics + 1)};
@@ -77,15 +76,15 @@ static void ask_for_sizes(struct admin *a, broker_id id, const plan_status *plan
             q.topics[q.topics_count++] = (struct kp_describe_log_dirs_request_describable_log_dir_topic){
                 .topic = m->topic, .partitions = &m->partition_index, .partitions_count = 1};
     if (q.topics_count > 0)
-        (void)kclient_errands_add(errands, id, KP_API_DESCRIBE_LOG_DIRS, arena_dup(&a->arena, &q, sizeof q));
+        (void)kclient_calls_add(calls, id, KP_API_DESCRIBE_LOG_DIRS, arena_dup(&a->arena, &q, sizeof q));
 }
 
-static void take_sizes(struct admin *a, const struct kclient_errand *e, const plan_status *plan,
+static void take_sizes(struct admin *a, const struct kclient_node_call *call, const plan_status *plan,
                        struct copy *copies)
 {
-    broker_id id = e->node;
+    broker_id id = call->node;
     struct kp_describe_log_dirs_response r;
-    if (admin_answer(a, e, &r) != 0)
+    if (admin_answer(a, call, &r) != 0)
         return;
     for (int32_t d = 0; d < r.results_count; d++) {
         for (int32_t i = 0; i < plan->moves_count; i++) {
@@ -110,12 +109,12 @@ static struct copy *measure(struct admin *a, const plan_status *plan)
     struct copy *copies = arena_alloc(&a->arena, (size_t)plan->moves_count * sizeof *copies + 1);
     for (int32_t i = 0; i < plan->moves_count; i++)
         copies[i] = (struct copy){.source_size = plan->moves[i].size};
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     if (is_moving(plan) && kclient_refresh(a->client, &a->err) == 0)
         for (size_t i = 0; i < a->client->brokers_count; i++)
-            ask_for_sizes(a, a->client->brokers[i].id, plan, &errands);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next)
-        take_sizes(a, e, plan, copies);
+            ask_for_sizes(a, a->client->brokers[i].id, plan, &calls);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
+        take_sizes(a, call, plan, copies);
     return copies;
 }
 

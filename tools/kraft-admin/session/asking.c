@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Errands and retries of a command.
+// Calls and retries of a command.
 #include "tools/kraft-admin/session/asking.h"
 
 #include "core/protocol/activity.h"
@@ -8,28 +8,28 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 
-struct kclient_errand *admin_ask_all(struct admin *a, int api_key, const void *request)
+struct kclient_node_call *admin_ask_all(struct admin *a, int api_key, const void *request)
 {
-    struct kclient_errands list = {.arena = &a->arena};
+    struct kclient_calls list = {.arena = &a->arena};
     for (size_t i = 0; i < a->client->brokers_count; i++)
-        (void)kclient_errands_add(&list, a->client->brokers[i].id, api_key, request);
-    return kclient_errands_run(a->client, &list);
+        (void)kclient_calls_add(&list, a->client->brokers[i].id, api_key, request);
+    return kclient_calls_run(a->client, &list);
 }
 
-struct kclient_errand *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
-                                        const void *request)
+struct kclient_node_call *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
+                                           const void *request)
 {
-    struct kclient_errands list = {.arena = &a->arena};
+    struct kclient_calls list = {.arena = &a->arena};
     for (int32_t i = 0; i < m->brokers_count; i++)
-        (void)kclient_errands_add(&list, m->brokers[i].node_id, api_key, request);
-    return kclient_errands_run(a->client, &list);
+        (void)kclient_calls_add(&list, m->brokers[i].node_id, api_key, request);
+    return kclient_calls_run(a->client, &list);
 }
 
-int admin_answer(struct admin *a, const struct kclient_errand *e, void *response)
+int admin_answer(struct admin *a, const struct kclient_node_call *call, void *response)
 {
-    if (e->err != 0)
-        return err_set(&a->err, e->err, "%s", e->failure);
-    memcpy(response, e->response, kp_message_of_api(e->api_key, KP_RESPONSE)->size);
+    if (call->err != 0)
+        return err_set(&a->err, call->err, "%s", call->failure);
+    memcpy(response, call->response, kp_message_of_api(call->api_key, KP_RESPONSE)->size);
     return 0;
 }
 
@@ -71,17 +71,17 @@ struct kclient_retries admin_retries(struct admin *a, enum kclient_patience pati
     return (struct kclient_retries){patience, patience == KCLIENT_BRIEF ? NULL : lacks_quorum, a};
 }
 
-void admin_ask_activity(struct kclient_errands *errands, broker_id broker)
+void admin_ask_activity(struct kclient_calls *calls, broker_id broker)
 {
     // An older broker lists the clients of the topic instead, so the request names one that cannot exist.
     static const struct kp_describe_clients_request request = {.topic = {(const uint8_t *)".", 1},
                                                                .activity = true};
-    (void)kclient_errands_add(errands, broker, KP_API_DESCRIBE_CLIENTS, &request);
+    (void)kclient_calls_add(calls, broker, KP_API_DESCRIBE_CLIENTS, &request);
 }
 
-void admin_take_activity(struct admin *a, const struct kclient_errand *e, struct activity *into)
+void admin_take_activity(struct admin *a, const struct kclient_node_call *call, struct activity *into)
 {
     client_report report;
-    if (admin_answer(a, e, &report) == 0)
-        activity_add(into, e->node, &report);
+    if (admin_answer(a, call, &report) == 0)
+        activity_add(into, call->node, &report);
 }

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a command asks many brokers at once. Errands are in the command's arena.
+// How a command asks many brokers at once. The calls are in the command's arena.
 #ifndef KRAFT_TOOLS_ADMIN_ASKING_H
 #define KRAFT_TOOLS_ADMIN_ASKING_H
 
 #include "tools/client/ask.h"
-#include "tools/client/errands.h"
+#include "tools/client/calls.h"
 #include "tools/kraft-admin/session/admin.h"
 
-// Both send one request to several brokers, and return the first errand. They keep the order of the brokers.
-struct kclient_errand *admin_ask_all(struct admin *a, int api_key,
-                                     const void *request); // of the last refresh
-struct kclient_errand *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
-                                        const void *request);
-// Copies the errand's response, or returns its error with a->err.
-int admin_answer(struct admin *a, const struct kclient_errand *e, void *response);
+// Both send one request to several brokers, and return the first call. They keep the order of the brokers.
+struct kclient_node_call *admin_ask_all(struct admin *a, int api_key,
+                                        const void *request); // of the last refresh
+struct kclient_node_call *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
+                                           const void *request);
+// Copies the call's response, or returns its error with a->err.
+int admin_answer(struct admin *a, const struct kclient_node_call *call, void *response);
 // For core/protocol/activity.h. The figures of a broker that fails or is too old stay unknown.
 struct activity;
-void admin_ask_activity(struct kclient_errands *errands, broker_id broker);
-void admin_take_activity(struct admin *a, const struct kclient_errand *e, struct activity *into);
+void admin_ask_activity(struct kclient_calls *calls, broker_id broker);
+void admin_take_activity(struct admin *a, const struct kclient_node_call *call, struct activity *into);
 // The metadata of an array of topic names, in one request: an array in that order, with NULL for what the
 // response lacks. Returns 0 or an ERR_ code.
 typedef struct kp_metadata_response_metadata_response_topic named_topic;

@@ -67,14 +67,14 @@ const void *group_request(struct group_client *g, int api_key, int version, json
                : NULL;
 }
 
-json_t *group_response(struct group_client *g, const struct kclient_errand *e)
+json_t *group_response(struct group_client *g, const struct kclient_node_call *call)
 {
-    if (e->err != 0)
-        (void)err_set(&g->a->err, e->err, "%s", e->failure);
-    if (!e->response)
+    if (call->err != 0)
+        (void)err_set(&g->a->err, call->err, "%s", call->failure);
+    if (!call->response)
         return NULL;
     return group_hold(
-        g, kp_message_to_json(kp_message_of_api(e->api_key, KP_RESPONSE), e->response, e->version));
+        g, kp_message_to_json(kp_message_of_api(call->api_key, KP_RESPONSE), call->response, call->version));
 }
 
 bool group_retry(struct group_client *g, int64_t *since_ms)
@@ -253,7 +253,7 @@ static const char *state_topic(const struct group_client *g)
 
 // Asks every broker, even after one has failed. `shards` are the partitions of that topic: no broker
 // lists the groups of one without a leader.
-static int list_brokers(struct group_client *g, const struct kclient_errands *errands, group_lister *take,
+static int list_brokers(struct group_client *g, const struct kclient_calls *calls, group_lister *take,
                         json_t *shards, json_t *groups)
 {
     struct admin *a = g->a;
@@ -263,14 +263,15 @@ static int list_brokers(struct group_client *g, const struct kclient_errands *er
         if (field_number(json_object_iter_value(it), "leader") < 0)
             rc = err_set(&why, ERR_AGAIN, "%s-%lld has no leader", state_topic(g),
                          field_number(json_object_iter_value(it), "partition"));
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, errands); e; e = e->next) {
-        json_t *r = group_response(g, e);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, calls); call;
+         call = call->next) {
+        json_t *r = group_response(g, call);
         if (!r)
-            rc = err_set(&why, e->err ? e->err : ERR_INVALID, "%s", a->err.text);
+            rc = err_set(&why, call->err ? call->err : ERR_INVALID, "%s", a->err.text);
         else if (field_number(r, "errorCode") != KE_NONE)
-            rc = err_set(&why, ERR_AGAIN, "broker %d: %s", e->node, kafka_error_name(group_error(r)));
+            rc = err_set(&why, ERR_AGAIN, "broker %d: %s", call->node, kafka_error_name(group_error(r)));
         else
-            take(e->node, r, groups);
+            take(call->node, r, groups);
     }
     return rc ? err_set(&a->err, rc, "the list may be incomplete: %s", why.text) : 0;
 }
@@ -291,11 +292,11 @@ int group_list_cluster(struct group_client *g, int api_key, int version, json_t 
         (void)group_row(topic, state_topic(g), 0);
         if ((status = group_partitions(g, topic, &shards)) != ADMIN_OK)
             break;
-        struct kclient_errands errands = {.arena = &g->a->arena};
-        const void *q = group_request(g, api_key, version, json_incref(request), errands.arena);
+        struct kclient_calls calls = {.arena = &g->a->arena};
+        const void *q = group_request(g, api_key, version, json_incref(request), calls.arena);
         for (size_t i = 0; i < g->a->client->brokers_count; i++)
-            kclient_errands_add(&errands, g->a->client->brokers[i].id, api_key, q)->version = version;
-        rc = list_brokers(g, &errands, take, shards, *found);
+            kclient_calls_add(&calls, g->a->client->brokers[i].id, api_key, q)->version = version;
+        rc = list_brokers(g, &calls, take, shards, *found);
     } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
     g->a->client->dial_ms = 0;
     json_decref(request);

@@ -38,7 +38,7 @@ bool group_goes_on(struct group_client *g, int rc);
 // fit.
 const void *group_request(struct group_client *g, int api_key, int version, json_t *request,
                           struct arena *arena);
-json_t *group_response(struct group_client *g, const struct kclient_errand *e); // NULL with a->err
+json_t *group_response(struct group_client *g, const struct kclient_node_call *call); // NULL with a->err
 // Calls a broker, or any for -1. Returns 0 or an ERR_ code, and prints nothing.
 int group_call_node(struct group_client *g, node_id node, int api_key, int version, json_t *request,
                     json_t **response);

@@ -283,14 +283,15 @@ static void add_sizes(struct inventory *inv, struct inventory_broker *b, const l
 void inventory_measure(struct admin *a, struct inventory *inv)
 {
     const struct kp_describe_log_dirs_request all = {.topics_count = -1};
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++)
         if (!b->info.fenced)
-            kclient_errands_add(&errands, b->info.broker_id, KP_API_DESCRIBE_LOG_DIRS, &all)->data = b;
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
-        struct inventory_broker *b = e->data;
+            kclient_calls_add(&calls, b->info.broker_id, KP_API_DESCRIBE_LOG_DIRS, &all)->data = b;
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
+        struct inventory_broker *b = call->data;
         struct kp_describe_log_dirs_response r;
-        if (admin_answer(a, e, &r) != 0 || r.error_code)
+        if (admin_answer(a, call, &r) != 0 || r.error_code)
             continue;
         b->dirs = r;
         b->bytes = 0;

@@ -28,8 +28,9 @@ static void add_topics(const struct kp_metadata_response *m, json_t *names)
 static void add_groups(struct admin *a, const struct kp_metadata_response *m, json_t *names)
 {
     const struct kp_list_groups_request all = {0};
-    for (const struct kclient_errand *e = admin_ask_listed(a, m, KP_API_LIST_GROUPS, &all); e; e = e->next) {
-        const struct kp_list_groups_response *r = e->response;
+    for (const struct kclient_node_call *call = admin_ask_listed(a, m, KP_API_LIST_GROUPS, &all); call;
+         call = call->next) {
+        const struct kp_list_groups_response *r = call->response;
         for (int32_t i = 0; r && i < r->groups_count; i++)
             json_array_append_new(names, admin_text(r->groups[i].group_id));
     }

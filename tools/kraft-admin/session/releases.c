@@ -14,13 +14,14 @@ static struct slice ask_others(struct admin *a, const struct kp_describe_cluster
 {
     struct slice told = SLICE_NULL;
     int dial_ms = a->client->dial_ms;
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
     for (int32_t i = 0; i < listing->brokers_count; i++)
-        (void)kclient_errands_add(&errands, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, q);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        (void)kclient_calls_add(&calls, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, q);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
         struct kp_describe_cluster_response r;
-        if (slice_is_null(told) && admin_answer(a, e, &r) == 0)
+        if (slice_is_null(told) && admin_answer(a, call, &r) == 0)
             told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
     }
     a->client->dial_ms = dial_ms;

@@ -160,9 +160,9 @@ int disks_check_cutoffs(struct admin *a, const struct disks *d)
         json_array_append_new(rows, json_pack("{s:i, s:o}", "broker", d->broker, "directory",
                                               admin_text(slice_str(d->items[i].path))));
     a->muted = true; // other directories may be offline
-    struct kclient_errands errands = {.arena = &a->arena};
-    (void)log_dirs_ask_aside(&errands, d->broker);
-    log_dirs_add_aside(a, kclient_errands_run(a->client, &errands), rows);
+    struct kclient_calls calls = {.arena = &a->arena};
+    (void)log_dirs_ask_aside(&calls, d->broker);
+    log_dirs_add_aside(a, kclient_calls_run(a->client, &calls), rows);
     a->muted = false;
     int status = ADMIN_OK;
     for (int32_t i = 0; i < d->count; i++) {

@@ -45,13 +45,13 @@ static int report_dir_problems(struct admin *a, const struct kp_manage_set_aside
     return status;
 }
 
-struct kclient_errand *log_dirs_ask_aside(struct kclient_errands *errands, node_id broker)
+struct kclient_node_call *log_dirs_ask_aside(struct kclient_calls *calls, node_id broker)
 {
     static const struct kp_manage_set_aside_request all = {0};
-    return kclient_errands_add(errands, broker, KP_API_MANAGE_SET_ASIDE, &all);
+    return kclient_calls_add(calls, broker, KP_API_MANAGE_SET_ASIDE, &all);
 }
 
-void log_dirs_add_aside(struct admin *a, const struct kclient_errand *asked, json_t *rows)
+void log_dirs_add_aside(struct admin *a, const struct kclient_node_call *asked, json_t *rows)
 {
     node_id broker = asked->node;
     struct kp_manage_set_aside_response response;

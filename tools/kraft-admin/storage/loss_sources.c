@@ -307,13 +307,14 @@ static void ask_brokers(struct admin *a, json_t *by_name, const json_t *among)
     mark_restored(a, by_name, &restores);
     struct listing *listings = arena_alloc(&a->arena, ((size_t)cluster.brokers_count + 1) * sizeof *listings);
     int32_t count = 0;
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (int32_t i = 0; i < cluster.brokers_count; i++)
-        (void)kclient_errands_add(&errands, cluster.brokers[i].broker_id, KP_API_MANAGE_SET_ASIDE, &all);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+        (void)kclient_calls_add(&calls, cluster.brokers[i].broker_id, KP_API_MANAGE_SET_ASIDE, &all);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
         struct listing *l = &listings[count];
-        l->broker = e->node;
-        if (admin_answer(a, e, &l->all) != 0)
+        l->broker = call->node;
+        if (admin_answer(a, call, &l->all) != 0)
             continue;
         for (int32_t k = 0; k < l->all.dirs_count; k++)
             read_items(a, by_name, l->broker, &l->all.dirs[k]);

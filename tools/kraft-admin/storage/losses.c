@@ -143,35 +143,35 @@ static void print_next_steps(struct admin *a, const struct listing *l, const jso
                  scope_of(a, l), (long long)highest_id(l));
 }
 
-// Takes the doubts out of the listing, and returns a summary of them; NULL if there is none.
-static json_t *take_doubts(struct listing *l)
+// Takes the possible losses out of the listing, and returns a summary of them; NULL if there is none.
+static json_t *take_possible_losses(struct listing *l)
 {
-    int32_t kept = 0, doubts = 0;
+    int32_t kept = 0, possible = 0;
     int64_t last_ms = 0;
     for (int32_t i = 0; i < l->response.losses_count; i++) {
         const listed_loss *loss = &l->response.losses[i];
-        if (!loss_is_doubt(loss->cause, loss->to_offset)) {
+        if (!loss_is_only_possible(loss->cause, loss->to_offset)) {
             l->response.losses[kept++] = *loss;
         } else {
-            doubts++;
+            possible++;
             last_ms = loss->time_ms > last_ms ? loss->time_ms : last_ms;
         }
     }
     l->response.losses_count = kept;
-    return doubts > 0 ? json_pack("{s:i, s:o}", "partitions", doubts, "time", time_json(last_ms)) : NULL;
+    return possible > 0 ? json_pack("{s:i, s:o}", "partitions", possible, "time", time_json(last_ms)) : NULL;
 }
 
-static void print_doubts(struct admin *a, json_t *doubts)
+static void print_possible_losses(struct admin *a, json_t *possible)
 {
     static const struct view view = {
         .line = "A crash before {time|now} may have cost unsynced records of {partitions} "
                 "partition{partitions#}.\n"
                 "The crash left no evidence of that. The warning ends by itself after a day."};
-    if (doubts && !a->json) {
+    if (possible && !a->json) {
         (void)putchar('\n');
-        view_print(&view, doubts, stdout);
+        view_print(&view, possible, stdout);
     }
-    json_decref(doubts);
+    json_decref(possible);
 }
 
 static int list(struct admin *a)
@@ -180,13 +180,13 @@ static int list(struct admin *a)
     int status = find_losses(a, &l);
     if (status != ADMIN_OK)
         return status;
-    json_t *doubts = take_doubts(&l);
+    json_t *possible = take_possible_losses(&l);
     json_t *rows = rows_json(&l);
     loss_sources_add(a, rows, NULL);
     status = admin_print(a, json_incref(rows), &table);
     if (!a->json && l.response.losses_count > 0)
         print_next_steps(a, &l, rows);
-    print_doubts(a, doubts);
+    print_possible_losses(a, possible);
     json_decref(rows);
     return status;
 }

@@ -52,11 +52,11 @@ static void add_broker(struct survey *s, broker_id id, const char *state, const 
         (void)admin_refused(s->a, "warning: broker %d names another store than the brokers before it", id);
 }
 
-static void take_report(struct survey *s, const struct kclient_errand *e, report *out)
+static void take_report(struct survey *s, const struct kclient_node_call *call, report *out)
 {
     struct admin *a = s->a;
-    broker_id id = e->node;
-    int err = admin_answer(a, e, out);
+    broker_id id = call->node;
+    int err = admin_answer(a, call, out);
     if (err == 0 && out->error_code == KE_NONE) {
         add_broker(s, id, out->failing ? "failing" : slice_is_null(out->location) ? "no store" : "ok", out);
         return;
@@ -176,15 +176,16 @@ static void collect(struct survey *s, const struct kp_metadata_response *m)
     qsort(ids, (size_t)m->brokers_count, sizeof *ids, compare_ids);
     struct strbuf all = {0}; // an array of struct entry
     const struct kp_describe_tier_request request = {.topic = slice_str(s->topic)};
-    struct kclient_errands errands = {.arena = &s->a->arena};
+    struct kclient_calls calls = {.arena = &s->a->arena};
     for (int32_t i = 0; i < m->brokers_count; i++)
-        (void)kclient_errands_add(&errands, ids[i], KP_API_DESCRIBE_TIER, &request);
-    for (const struct kclient_errand *e = kclient_errands_run(s->a->client, &errands); e; e = e->next) {
+        (void)kclient_calls_add(&calls, ids[i], KP_API_DESCRIBE_TIER, &request);
+    for (const struct kclient_node_call *call = kclient_calls_run(s->a->client, &calls); call;
+         call = call->next) {
         report r;
-        take_report(s, e, &r);
+        take_report(s, call, &r);
         for (int32_t t = 0; t < r.topics_count; t++)
             for (int32_t k = 0; k < r.topics[t].partitions_count; k++)
-                strbuf_add(&all, &(struct entry){r.topics[t].name, e->node, &r.topics[t].partitions[k]},
+                strbuf_add(&all, &(struct entry){r.topics[t].name, call->node, &r.topics[t].partitions[k]},
                            sizeof(struct entry));
     }
     size_t count = all.len / sizeof(struct entry);

@@ -45,9 +45,9 @@ struct batch {
     size_t count;
 };
 
-// Consecutive errands.
+// Consecutive calls.
 struct span {
-    const struct kclient_errand *first;
+    const struct kclient_node_call *first;
     int32_t count;
 };
 
@@ -77,20 +77,21 @@ static void survey_end(struct survey *s)
 }
 
 // `broker` is an index into the metadata's brokers.
-static void add_errand(struct survey *s, struct kclient_errands *errands, int32_t broker, int api,
-                       const void *request)
+static void add_call(struct survey *s, struct kclient_calls *calls, int32_t broker, int api,
+                     const void *request)
 {
     if (!s->silent[broker])
-        kclient_errands_add(errands, s->metadata.brokers[broker].node_id, api, request)->data =
+        kclient_calls_add(calls, s->metadata.brokers[broker].node_id, api, request)->data =
             &s->silent[broker];
 }
 
 // A broker that lacks the API does not count as silent for that.
-static const struct kclient_errand *run_errands(struct survey *s, const struct kclient_errands *errands)
+static const struct kclient_node_call *run_calls(struct survey *s, const struct kclient_calls *calls)
 {
-    for (const struct kclient_errand *e = kclient_errands_run(s->a->client, errands); e; e = e->next)
-        *(bool *)e->data |= e->err != 0 && e->err != ERR_UNSUPPORTED;
-    return errands->first;
+    for (const struct kclient_node_call *call = kclient_calls_run(s->a->client, calls); call;
+         call = call->next)
+        *(bool *)call->data |= call->err != 0 && call->err != ERR_UNSUPPORTED;
+    return calls->first;
 }
 
 static bool has_replica_on(const listed_topic *t, broker_id id)
@@ -101,17 +102,17 @@ static bool has_replica_on(const listed_topic *t, broker_id id)
     return false;
 }
 
-static struct span add_for_holders(struct survey *s, struct kclient_errands *errands, const listed_topic *t,
+static struct span add_for_holders(struct survey *s, struct kclient_calls *calls, const listed_topic *t,
                                    int api, const void *request)
 {
     struct span span = {0};
-    request = arena_dup(errands->arena, request, kp_message_of_api(api, KP_REQUEST)->size);
+    request = arena_dup(calls->arena, request, kp_message_of_api(api, KP_REQUEST)->size);
     for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
         if (s->silent[b] || !has_replica_on(t, s->metadata.brokers[b].node_id))
             continue;
-        add_errand(s, errands, b, api, request);
+        add_call(s, calls, b, api, request);
         if (span.count++ == 0)
-            span.first = errands->last;
+            span.first = calls->last;
     }
     return span;
 }
@@ -156,14 +157,14 @@ static void note_sizes(const struct kp_describe_log_dirs_response *r, struct imp
 static void fetch_sizes(struct survey *s, const listed_topic *topics, struct impact_change *const *changes,
                         size_t count)
 {
-    struct kclient_errands errands = {.arena = &s->a->arena};
+    struct kclient_calls calls = {.arena = &s->a->arena};
     struct kp_describe_log_dirs_request_describable_log_dir_topic wanted[BATCH_TOPICS] = {0};
     const struct kp_describe_log_dirs_request q = {.topics = wanted, .topics_count = (int32_t)count};
     for (size_t t = 0; t < count; t++) {
         wanted[t].topic = topics[t].name;
         wanted[t].partitions_count = changes[t]->partitions_count;
         wanted[t].partitions =
-            arena_alloc(errands.arena, ((size_t)wanted[t].partitions_count + 1) * sizeof(int32_t));
+            arena_alloc(calls.arena, ((size_t)wanted[t].partitions_count + 1) * sizeof(int32_t));
         for (int32_t i = 0; i < wanted[t].partitions_count; i++)
             wanted[t].partitions[i] = changes[t]->partitions[i].index;
     }
@@ -172,18 +173,18 @@ static void fetch_sizes(struct survey *s, const listed_topic *topics, struct imp
         while (t < count && !has_replica_on(&topics[t], s->metadata.brokers[b].node_id))
             t++;
         if (t < count)
-            add_errand(s, &errands, b, KP_API_DESCRIBE_LOG_DIRS, &q);
+            add_call(s, &calls, b, KP_API_DESCRIBE_LOG_DIRS, &q);
     }
-    for (const struct kclient_errand *e = run_errands(s, &errands); e; e = e->next)
-        for (size_t t = 0; e->response && t < count; t++)
-            note_sizes(e->response, changes[t]);
+    for (const struct kclient_node_call *call = run_calls(s, &calls); call; call = call->next)
+        for (size_t t = 0; call->response && t < count; t++)
+            note_sizes(call->response, changes[t]);
 }
 
 static void take_segments(struct survey *s, struct span span, struct impact_change *c)
 {
-    for (const struct kclient_errand *e = span.first; span.count-- > 0; e = e->next) {
+    for (const struct kclient_node_call *call = span.first; span.count-- > 0; call = call->next) {
         struct kp_manage_set_aside_response r;
-        if (admin_answer(s->a, e, &r) != 0)
+        if (admin_answer(s->a, call, &r) != 0)
             continue;
         for (int32_t i = 0; i < r.logs_count; i++)
             if (r.logs[i].bases_count == r.logs[i].sizes_count)
@@ -212,9 +213,9 @@ static struct impact_readers take_readers(struct survey *s, struct span span, co
     bool complete = s->metadata.brokers_count > 0;
     for (int32_t b = 0; b < s->metadata.brokers_count; b++)
         complete &= !s->silent[b] || !has_replica_on(t, s->metadata.brokers[b].node_id);
-    for (const struct kclient_errand *e = span.first; span.count-- > 0; e = e->next) {
+    for (const struct kclient_node_call *call = span.first; span.count-- > 0; call = call->next) {
         struct kp_describe_clients_response r;
-        bool told = admin_answer(s->a, e, &r) == 0 && r.error_code == KE_NONE && r.readers_count >= 0;
+        bool told = admin_answer(s->a, call, &r) == 0 && r.error_code == KE_NONE && r.readers_count >= 0;
         complete &= told && !r.readers_partial;
         for (int32_t i = 0; told && i < r.readers_count; i++)
             strbuf_add(&ids, &r.readers[i].client_id, sizeof(struct slice));
@@ -278,20 +279,20 @@ static void fetch_offsets(struct survey *s, struct batch *b, int place, int64_t 
 // The APIs for segments, readers and the history take one topic.
 static void fetch_and_report(struct survey *s, struct batch *b)
 {
-    struct kclient_errands errands = {.arena = &s->a->arena};
+    struct kclient_calls calls = {.arena = &s->a->arena};
     struct span segments[BATCH_TOPICS] = {0}, readers[BATCH_TOPICS] = {0};
     for (int place = 0; place < IMPACT_PLACES; place++)
         fetch_offsets(s, b, place, group_wall_ms());
     for (size_t i = 0; i < b->count; i++) {
         const listed_topic *t = &b->topics[i];
         if (impact_wants_segments(&b->changes[i]))
-            segments[i] = add_for_holders(s, &errands, t, KP_API_MANAGE_SET_ASIDE,
+            segments[i] = add_for_holders(s, &calls, t, KP_API_MANAGE_SET_ASIDE,
                                           &(struct kp_manage_set_aside_request){.segments_of = t->name});
         if (impact_wants_readers(&b->changes[i]))
-            readers[i] = add_for_holders(s, &errands, t, KP_API_DESCRIBE_CLIENTS,
+            readers[i] = add_for_holders(s, &calls, t, KP_API_DESCRIBE_CLIENTS,
                                          &(struct kp_describe_clients_request){.topic = t->name});
     }
-    (void)run_errands(s, &errands);
+    (void)run_calls(s, &calls);
     for (size_t i = 0; i < b->count; i++) {
         struct impact_change *c = &b->changes[i];
         take_segments(s, segments[i], c);
@@ -345,7 +346,7 @@ static bool needs_broker_keys(const struct config_edits *edits)
     return edits->layer != CONFIG_SOURCE_TOPIC;
 }
 
-static void ask_for_configs(struct survey *s, struct kclient_errands *errands, int32_t broker,
+static void ask_for_configs(struct survey *s, struct kclient_calls *calls, int32_t broker,
                             const struct batch *b, const struct config_edits *edits)
 {
     // These are not among the synonyms of a topic's keys; the last two only on Apache Kafka.
@@ -353,7 +354,7 @@ static void ask_for_configs(struct survey *s, struct kclient_errands *errands, i
                                   SLICE_LIT("log.retention.hours")};
     broker_id id = s->metadata.brokers[broker].node_id;
     struct kp_describe_configs_request q = {
-        .resources = arena_alloc(errands->arena, (b->count + 1) * sizeof *q.resources),
+        .resources = arena_alloc(calls->arena, (b->count + 1) * sizeof *q.resources),
         .include_synonyms = true};
     for (const listed_topic *t = b->topics; t < b->topics + b->count; t++)
         if (has_replica_on(t, id))
@@ -366,18 +367,18 @@ static void ask_for_configs(struct survey *s, struct kclient_errands *errands, i
     if (needs_broker_keys(edits))
         q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
             .resource_type = CONFIG_RESOURCE_BROKER,
-            .resource_name = slice_str(arena_printf(errands->arena, "%d", id)),
-            .configuration_keys = arena_dup(errands->arena, broker_keys, sizeof broker_keys),
+            .resource_name = slice_str(arena_printf(calls->arena, "%d", id)),
+            .configuration_keys = arena_dup(calls->arena, broker_keys, sizeof broker_keys),
             .configuration_keys_count = sizeof broker_keys / sizeof *broker_keys};
-    add_errand(s, errands, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(errands->arena, &q, sizeof q));
+    add_call(s, calls, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(calls->arena, &q, sizeof q));
 }
 
 // Adds what the edits change on one broker. False if it does not tell.
-static bool compare_on(struct survey *s, const struct kclient_errand *e, const struct config_edits *edits,
-                       struct slice topic, struct cleanup_change *change)
+static bool compare_on(struct survey *s, const struct kclient_node_call *call,
+                       const struct config_edits *edits, struct slice topic, struct cleanup_change *change)
 {
     struct kp_describe_configs_response r;
-    if (admin_answer(s->a, e, &r) != 0)
+    if (admin_answer(s->a, call, &r) != 0)
         return false;
     struct strbuf settings = {0};
     bool told = false;
@@ -420,19 +421,19 @@ static void report_configs(struct survey *s, const struct config_edits *edits, i
     arena_init(&s->a->arena);
     for (int32_t next = 0; next < s->metadata.topics_count; arena_reset(&s->a->arena)) {
         struct batch b = {0};
-        struct kclient_errands errands = {.arena = &s->a->arena};
+        struct kclient_calls calls = {.arena = &s->a->arena};
         for (; next < s->metadata.topics_count && b.count < BATCH_TOPICS; next++)
             if (only < 0 || has_replica_on(&s->metadata.topics[next], (broker_id)only))
                 (void)add_topic(s, &b, &s->metadata.topics[next],
                                 (struct impact_change){.kind = IMPACT_CONFIGS}, NULL);
         for (int32_t i = 0; i < s->metadata.brokers_count; i++)
             if (only < 0 || s->metadata.brokers[i].node_id == only)
-                ask_for_configs(s, &errands, i, &b, edits);
-        (void)run_errands(s, &errands);
+                ask_for_configs(s, &calls, i, &b, edits);
+        (void)run_calls(s, &calls);
         for (struct impact_change *c = b.changes; c < b.changes + b.count; c++) {
             bool told = false;
-            for (const struct kclient_errand *e = errands.first; e; e = e->next)
-                told |= compare_on(s, e, edits, c->subject, &c->cleanup);
+            for (const struct kclient_node_call *call = calls.first; call; call = call->next)
+                told |= compare_on(s, call, edits, c->subject, &c->cleanup);
             c->cleanup.unknown = !told;
             c->cleanup.min_isr.alone = cleanup_change_is_only_min_isr(edits);
             if (c->cleanup.min_isr.after > 0)
@@ -470,7 +471,7 @@ static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_respons
     return c;
 }
 
-static void ask_for_cutoffs(struct survey *s, struct kclient_errands *errands, int32_t broker)
+static void ask_for_cutoffs(struct survey *s, struct kclient_calls *calls, int32_t broker)
 {
     static const struct kp_manage_set_aside_request all = {0};
     static const struct kp_describe_log_dirs_request no_topics = {0};
@@ -485,26 +486,26 @@ static void ask_for_cutoffs(struct survey *s, struct kclient_errands *errands, i
     const struct kp_describe_configs_request q = {.resources = arena_dup(arena, &resource, sizeof resource),
                                                   .resources_count = 1,
                                                   .include_synonyms = true};
-    add_errand(s, errands, broker, KP_API_MANAGE_SET_ASIDE, &all);
-    add_errand(s, errands, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(arena, &q, sizeof q));
-    add_errand(s, errands, broker, KP_API_DESCRIBE_LOG_DIRS, &no_topics);
+    add_call(s, calls, broker, KP_API_MANAGE_SET_ASIDE, &all);
+    add_call(s, calls, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(arena, &q, sizeof q));
+    add_call(s, calls, broker, KP_API_DESCRIBE_LOG_DIRS, &no_topics);
 }
 
-// Takes those three errands. False if the broker does not tell. Apache Kafka does not know the key, and has
-// no such files.
-static bool report_cutoffs_on(struct survey *s, const struct kclient_errand *e,
+// Takes those three calls. False if the broker does not tell. Apache Kafka does not know the key, and has no
+// such files.
+static bool report_cutoffs_on(struct survey *s, const struct kclient_node_call *call,
                               const struct config_edits *edits)
 {
     struct arena *arena = &s->a->arena;
     struct kp_describe_configs_response configs;
     struct kp_manage_set_aside_response aside;
     struct kp_describe_log_dirs_response disks;
-    int rc = admin_answer(s->a, e, &aside);
+    int rc = admin_answer(s->a, call, &aside);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED;
-    if (aside.error_code != KE_NONE || admin_answer(s->a, e->next, &configs) != 0 ||
+    if (aside.error_code != KE_NONE || admin_answer(s->a, call->next, &configs) != 0 ||
         configs.results_count != 1 || configs.results[0].error_code != KE_NONE ||
-        admin_answer(s->a, e->next->next, &disks) != 0)
+        admin_answer(s->a, call->next->next, &disks) != 0)
         return false;
     struct strbuf settings = {0};
     add_synonyms(&settings, configs.results);
@@ -513,7 +514,7 @@ static bool report_cutoffs_on(struct survey *s, const struct kclient_errand *e,
     strbuf_fini(&settings);
     for (int32_t i = 0; i < aside.dirs_count; i++) {
         const char *name =
-            arena_printf(arena, SLICE_FMT " of broker %d", SLICE_ARG(aside.dirs[i].path), e->node);
+            arena_printf(arena, SLICE_FMT " of broker %d", SLICE_ARG(aside.dirs[i].path), call->node);
         impact_report_add(s->a,
                           &(struct impact_change){IMPACT_CUTOFF_LIMIT, slice_str(name), .amount = limit,
                                                   .cutoffs = cutoffs_of(&aside.dirs[i], &disks)},
@@ -539,13 +540,13 @@ static void report_unknown_cutoffs(struct admin *a, json_t *told, broker_id brok
 static void report_cutoffs(struct survey *s, const struct config_edits *edits, int64_t only)
 {
     json_t *told = json_object();
-    struct kclient_errands errands = {.arena = &s->a->arena};
+    struct kclient_calls calls = {.arena = &s->a->arena};
     for (int32_t b = 0; b < s->metadata.brokers_count; b++)
         if (only < 0 || s->metadata.brokers[b].node_id == only)
-            ask_for_cutoffs(s, &errands, b);
-    for (const struct kclient_errand *e = run_errands(s, &errands); e; e = e->next->next->next) {
-        broker_id id = e->node;
-        if (report_cutoffs_on(s, e, edits))
+            ask_for_cutoffs(s, &calls, b);
+    for (const struct kclient_node_call *call = run_calls(s, &calls); call; call = call->next->next->next) {
+        broker_id id = call->node;
+        if (report_cutoffs_on(s, call, edits))
             json_object_set_new(told, arena_printf(&s->a->arena, "%d", id), json_true());
         report_unknown_cutoffs(s->a, told, id, only);
     }
@@ -771,12 +772,13 @@ static json_t *list_leaving(struct arena *arena, broker_id id, const json_t *mov
     return leaving;
 }
 
-static bool report_cutoffs_of_moves(struct survey *s, const struct kclient_errand *e, const json_t *moves)
+static bool report_cutoffs_of_moves(struct survey *s, const struct kclient_node_call *call,
+                                    const json_t *moves)
 {
     struct arena *arena = &s->a->arena;
-    broker_id id = e->node;
+    broker_id id = call->node;
     struct kp_manage_set_aside_response r;
-    if (admin_answer(s->a, e, &r) != 0)
+    if (admin_answer(s->a, call, &r) != 0)
         return false;
     json_t *leaving = list_leaving(arena, id, moves);
     bool found = false;
@@ -807,17 +809,17 @@ bool impact_of_moves(struct admin *a, const json_t *moves)
                                                               slice_str(aside_reason_name(ASIDE_COMMITTED))};
     const struct kp_manage_set_aside_request damaged = {.reason =
                                                             slice_str(aside_reason_name(ASIDE_DAMAGED))};
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (int32_t b = 0; b < s.metadata.brokers_count; b++) {
         json_t *leaving = list_leaving(&a->arena, s.metadata.brokers[b].node_id, moves);
         if (json_object_size(leaving) > 0) {
-            add_errand(&s, &errands, b, KP_API_MANAGE_SET_ASIDE, &committed);
-            add_errand(&s, &errands, b, KP_API_MANAGE_SET_ASIDE, &damaged);
+            add_call(&s, &calls, b, KP_API_MANAGE_SET_ASIDE, &committed);
+            add_call(&s, &calls, b, KP_API_MANAGE_SET_ASIDE, &damaged);
         }
         json_decref(leaving);
     }
-    for (const struct kclient_errand *e = run_errands(&s, &errands); e; e = e->next)
-        found |= report_cutoffs_of_moves(&s, e, moves);
+    for (const struct kclient_node_call *call = run_calls(&s, &calls); call; call = call->next)
+        found |= report_cutoffs_of_moves(&s, call, moves);
     survey_end(&s);
     return found;
 }

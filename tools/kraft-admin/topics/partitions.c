@@ -199,15 +199,15 @@ static int log_dirs(struct admin *a)
     if ((rc = kclient_refresh(a->client, &a->err)))
         return admin_failed(a, rc);
     json_t *rows = json_array();
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (size_t i = 0; i < a->client->brokers_count; i++) {
         node_id broker = a->client->brokers[i].id;
         if (only >= 0 && broker != only)
             continue;
-        (void)kclient_errands_add(&errands, broker, KP_API_DESCRIBE_LOG_DIRS, &q);
-        (void)log_dirs_ask_aside(&errands, broker);
+        (void)kclient_calls_add(&calls, broker, KP_API_DESCRIBE_LOG_DIRS, &q);
+        (void)log_dirs_ask_aside(&calls, broker);
     }
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next->next) {
+    for (const struct kclient_node_call *e = kclient_calls_run(a->client, &calls); e; e = e->next->next) {
         struct kp_describe_log_dirs_response r;
         node_id broker = e->node;
         if ((rc = admin_answer(a, e, &r))) {
@@ -223,7 +223,7 @@ static int log_dirs(struct admin *a)
             add_dir(a, &r.results[k], broker, rows);
         log_dirs_add_aside(a, e->next, rows);
     }
-    if (!errands.first && only >= 0)
+    if (!calls.first && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);
     admin_sort(rows, "broker");
     (void)admin_print(a, json_incref(rows), &view);

@@ -42,7 +42,7 @@ static void add_directory(struct topic_figures *f,
     }
 }
 
-static void ask_holders(const struct kp_metadata_response *m, struct kclient_errands *errands)
+static void ask_holders(const struct kp_metadata_response *m, struct kclient_calls *calls)
 {
     static const struct kp_describe_log_dirs_request all = {.topics_count = -1};
     struct hmap asked;
@@ -52,10 +52,10 @@ static void ask_holders(const struct kp_metadata_response *m, struct kclient_err
             for (int32_t i = 0; i < p->replica_nodes_count; i++) {
                 broker_id id = p->replica_nodes[i];
                 if (broker_list_has(BROKER_LIST(p, offline_replicas), id) ||
-                    hmap_put_u64(&asked, (uint64_t)id, errands))
+                    hmap_put_u64(&asked, (uint64_t)id, calls))
                     continue;
-                (void)kclient_errands_add(errands, id, KP_API_DESCRIBE_LOG_DIRS, &all);
-                admin_ask_activity(errands, id);
+                (void)kclient_calls_add(calls, id, KP_API_DESCRIBE_LOG_DIRS, &all);
+                admin_ask_activity(calls, id);
             }
     hmap_fini(&asked);
 }
@@ -80,13 +80,14 @@ void topic_figures_read(struct admin *a, const struct kp_metadata_response *m, s
         kclient_set_timeout(a->client, FIGURES_MS < a->timeout_ms ? FIGURES_MS : a->timeout_ms);
         a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
     }
-    struct kclient_errands errands = {.arena = &a->arena};
-    ask_holders(m, &errands);
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
+    struct kclient_calls calls = {.arena = &a->arena};
+    ask_holders(m, &calls);
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
         struct kp_describe_log_dirs_response dirs;
-        if (e->api_key != KP_API_DESCRIBE_LOG_DIRS)
-            admin_take_activity(a, e, &out->activity);
-        else if (admin_answer(a, e, &dirs) == 0)
+        if (call->api_key != KP_API_DESCRIBE_LOG_DIRS)
+            admin_take_activity(a, call, &out->activity);
+        else if (admin_answer(a, call, &dirs) == 0)
             for (int32_t k = 0; k < dirs.results_count; k++)
                 add_directory(out, &dirs.results[k]);
     }

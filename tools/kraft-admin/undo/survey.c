@@ -69,18 +69,19 @@ static int read_brokers(struct admin *a, struct entry_facts *facts, bool with_fi
     if (cluster.error_code != KE_NONE)
         return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
     facts->brokers = arena_zalloc(&a->arena, ((size_t)cluster.brokers_count + 1) * sizeof *facts->brokers);
-    struct kclient_errands errands = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena};
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
         struct broker_listing *l = &facts->brokers[facts->brokers_count++];
         l->broker = cluster.brokers[i].broker_id;
         l->is_missing = cluster.brokers[i].is_fenced;
         if (!l->is_missing && (with_files || with_sizes))
-            kclient_errands_add(&errands, l->broker, KP_API_MANAGE_SET_ASIDE, &all)->data = l;
+            kclient_calls_add(&calls, l->broker, KP_API_MANAGE_SET_ASIDE, &all)->data = l;
     }
-    for (const struct kclient_errand *e = kclient_errands_run(a->client, &errands); e; e = e->next) {
-        struct broker_listing *l = e->data;
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
+         call = call->next) {
+        struct broker_listing *l = call->data;
         struct kp_manage_set_aside_response r;
-        rc = admin_answer(a, e, &r);
+        rc = admin_answer(a, call, &r);
         if (rc == 0 && r.error_code == KE_NONE)
             l->aside = r;
         else

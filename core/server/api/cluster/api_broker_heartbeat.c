@@ -6,7 +6,7 @@
 #include "core/protocol/gen/broker_heartbeat_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/active/controller_node_priv.h"
-#include "core/server/active/controller_roll_call.h"
+#include "core/server/active/controller_liveness_check.h"
 
 CONTROLLER_API_DECIDE(broker_heartbeat, controller_broker_heartbeat)
 CONTROLLER_API_FAIL(broker_heartbeat)
@@ -20,9 +20,9 @@ static void reply(struct controller_op *op)
     if (op->committed && misses)
         controller_node_check_silence(op->node);
     if (op->committed && (misses || kp_tag_get_full_dirs(&in->unknown_tags, &full, 1) > 0))
-        controller_node_check_fitness(op->node);
-    if (op->committed && !op->node->stopping && op->node->sessions.pace.due == 0)
-        controller_node_review_pace(op->node);
+        controller_node_check_penalties(op->node);
+    if (op->committed && !op->node->stopping && op->node->sessions.latency.due == 0)
+        controller_node_review_latency(op->node);
     REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }
 
@@ -37,7 +37,7 @@ void api_broker_heartbeat(struct request *rq)
         return;
     // It may have to wait for a slow disk, with the tick before it that looks for silent brokers.
     controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
-    controller_roll_call_excuse(cn, in->broker_id);
+    controller_liveness_check_excuse(cn, in->broker_id);
     controller_node_watch_broker(cn, rq, in->broker_id, in->broker_epoch);
     controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
 }

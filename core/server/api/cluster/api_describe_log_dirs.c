@@ -10,7 +10,7 @@
 #include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/format/known_dirs.h"
-#include "storage/log/log_presence.h"
+#include "storage/log/log_deleted_files.h"
 #include "storage/undo/kept_room.h"
 #include "storage/vfs.h"
 

@@ -156,9 +156,9 @@ static void count_read(struct fetch_tally *t, const struct partition_read *r, in
     t->counted += r->range.limited && given < limit ? limit : given; // whole batches may fall short of it
 }
 
-// A new leader and a follower hold back what they cannot vouch for yet (tell_end in partition_read.c). A
-// reader that does not wait would get empty responses in a tight loop, and could not say why. A mirror that
-// compares two logs would take an empty response for a gap, and miss where they differ. So both get an error.
+// A new leader and a follower hold back what they cannot confirm yet (tell_end in partition_read.c). A reader
+// that does not wait would get empty responses in a tight loop, and could not say why. A mirror that compares
+// two logs would take an empty response for a gap, and miss where they differ. So both get an error.
 static bool must_learn_of_hold_back(const struct fetch_op *op, const struct fetch_slot *s)
 {
     const struct partition_read *r = &s->read;

@@ -19,8 +19,8 @@ CONTROLLER_API_DENY(alter_user_scram_credentials)
 
 // The controller may not know this broker's password, and Kafka's tools send no proof that it stays the same.
 // Hashing takes milliseconds, so only the first change of the login is looked at. True: it has got the proof.
-static bool vouch(struct request *rq, const struct scram_login *own,
-                  struct kp_alter_user_scram_credentials_request *in)
+static bool add_proof(struct request *rq, const struct scram_login *own,
+                      struct kp_alter_user_scram_credentials_request *in)
 {
     for (int32_t i = 0; own->password && i < in->upsertions_count; i++) {
         struct kp_alter_user_scram_credentials_request_scram_credential_upsertion *u = &in->upsertions[i];
@@ -49,10 +49,10 @@ void api_alter_user_scram_credentials_on_broker(struct request *rq)
     if (!in)
         return;
     const struct scram_login *logins = request_broker(rq)->own_logins;
-    bool vouched = false;
+    bool proven = false;
     for (enum node_listener_kind k = 0; logins && k < NODE_LISTENER_KINDS; k++)
-        vouched |= vouch(rq, &logins[k], in);
-    if (!vouched) {
+        proven |= add_proof(rq, &logins[k], in);
+    if (!proven) {
         forward_decoded(rq);
         return;
     }

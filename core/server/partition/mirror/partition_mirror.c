@@ -149,7 +149,7 @@ int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset 
     err = err ? err : check_end_locked(p, log_end, why);
     if (err == 0 && move->restart >= 0) {
         MUST(p->state.log_start == log_end);
-        op.cut.keep = (struct plog_keep){.now = now, .offset = move->restart, .restart = true};
+        op.cut.cutoff = (struct plog_cutoff){.now = now, .offset = move->restart, .restart = true};
         err = partition_cut_locked(p, &op.cut, &op.wl, why);
     }
     err = err ? err : partition_append_in_steps_locked(p, move->records, now, append_step, &op, why);

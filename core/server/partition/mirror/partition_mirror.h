@@ -89,8 +89,8 @@ enum mirror_admission partition_mirror_admit_locked(struct partition *p, const s
                                                     log_offset next_offset, int16_t *error);
 struct mirror_cut partition_mirror_cut_locked(const struct partition *p); // for a follower's truncation
 // Says in `keep` under which reason that cut saves the records.
-struct plog_keep;
-void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_keep *keep);
+struct plog_cutoff;
+void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_cutoff *cutoff);
 void partition_mirror_resign_locked(struct partition *p); // another replica may change the log from now on
 
 #endif

@@ -6,7 +6,7 @@
 #include "core/server/partition/mirror/partition_mirror_priv.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "storage/aside/log_aside.h"
-#include "storage/aside/log_keep.h"
+#include "storage/aside/log_cutoff.h"
 #include "storage/log/log_visit.h"
 #include "storage/repair/log_verify.h"
 
@@ -29,10 +29,10 @@ static const struct {
                  [CUT_OF_DRILL] = {ASIDE_REPLACED, "cut the writes of a drill off the log"},
                  [CUT_OF_RECOPY] = {ASIDE_RECOPIED, "emptied the log to copy it anew"}};
 
-static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
+static void name_cut(const struct mirrored_partition *role, struct plog_cutoff *cutoff)
 {
-    keep->reason = cut_kinds[role->cut_kind].reason;
-    keep->fork = role->cut_offset;
+    cutoff->reason = cut_kinds[role->cut_kind].reason;
+    cutoff->fork = role->cut_offset;
 }
 
 struct mirror_cut partition_mirror_cut_locked(const struct partition *p)
@@ -44,10 +44,10 @@ struct mirror_cut partition_mirror_cut_locked(const struct partition *p)
                                .offset = role->cut_offset};
 }
 
-void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_keep *keep)
+void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_cutoff *cutoff)
 {
     MUST_HOLD(&p->lock);
-    name_cut(&p->mirror->role, keep);
+    name_cut(&p->mirror->role, cutoff);
 }
 
 // Finds a compacted log whose emptying a crash has interrupted, by the cutoff files of its tail. Such a log
@@ -128,14 +128,14 @@ int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
     err = whole ? 0 : await_repair_locked(op, &role, why);
     if (err != 0)
         return err;
-    op->cut = (struct partition_cut){.keep = {.now = op->now,
-                                              .offset = whole ? 0 : role.cut_offset,
-                                              .restart = whole,
-                                              .needs_room = role.cut_kind != CUT_OF_DRILL},
-                                     .keeps = true,
+    op->cut = (struct partition_cut){.cutoff = {.now = op->now,
+                                                .offset = whole ? 0 : role.cut_offset,
+                                                .restart = whole,
+                                                .needs_room = role.cut_kind != CUT_OF_DRILL},
+                                     .saves_cutoff = true,
                                      .recheck = partition_mirror__recheck,
                                      .data = op};
-    name_cut(&role, &op->cut.keep);
+    name_cut(&role, &op->cut.cutoff);
     err = partition_cut_locked(p, &op->cut, &op->wl, why);
     if (err == 0 && p->env != NULL)
         log_warn(p->env->log, "mirror", cut_kinds[role.cut_kind].event,

@@ -65,7 +65,7 @@ log_offset partition_start_to_reclaim_locked(const struct partition *p)
 
 static struct local_log describe(const struct partition *p, const struct remote_head *head)
 {
-    bool has_epoch = plog_is_loaded(p->log) && head->end > 0 && head->end != p->tier->vouched_end;
+    bool has_epoch = plog_is_loaded(p->log) && head->end > 0 && head->end != p->tier->verified_end;
     return (struct local_log){.log_start = p->state.log_start,
                               .local_start = partition_local_start_locked(p),
                               .log_end = p->state.log_end,

@@ -17,7 +17,7 @@
 struct partition_tier {
     struct remote_head head; // as committed; zero without one
     log_offset
-        vouched_end;     // the batches, unlike the epoch history, do not contradict the head that ends here
+        verified_end;    // the batches, unlike the epoch history, do not contradict the head that ends here
     time_ms rests_until; // local retention takes nothing from the idle log before then
     bool sought_epochs;  // the tier's last footer was read for lost epochs, so it is no use to wait for them
     bool has_expired;    // local segments may go once the tier resyncer has found their objects

@@ -108,7 +108,7 @@ static int begin_locked(struct attempt *a)
     if (err != 0)
         return err;
     if (partition_fit_locked(p, &a->head) == REMOTE_DIVERGED && !batch_contradicts(p, &a->head)) {
-        p->tier->vouched_end = a->head.end;
+        p->tier->verified_end = a->head.end;
         partition_tier_review_locked(p, &a->wl);
     }
     if (a->follow_epoch >= 0 && partition_fit_locked(p, &a->head) == REMOTE_FITS)
@@ -214,10 +214,10 @@ static int restart_locked(struct attempt *a)
     if (a->checked_end < shared)
         shared = a->checked_end > start ? a->checked_end : start;
     a->cut = (struct partition_cut){
-        .keep = {.reason = shared < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
-                 .now = now_of(a),
-                 .offset = shared},
-        .keeps = shared < old_end,
+        .cutoff = {.reason = shared < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
+                   .now = now_of(a),
+                   .offset = shared},
+        .saves_cutoff = shared < old_end,
         .anchor = &a->anchor,
         .recheck = recheck_restart,
         .data = a};

@@ -88,7 +88,7 @@ static bool is_settled(const struct review *r, struct uuid topic, partition_id i
     bool settled = dir != NULL && !log_dir_is_offline(dir) && partition_lock_soon(p);
     if (settled) {
         settled = !partition_must_report(p, REPORT_LOSS) && !partition_must_report(p, REPORT_MISSING) &&
-                  !partition_must_report(p, REPORT_DOUBT);
+                  !partition_must_report(p, REPORT_POSSIBLE_LOSS);
         mutex_unlock(&p->lock);
     }
     partition_unref(p);

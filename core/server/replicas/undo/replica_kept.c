@@ -245,7 +245,7 @@ static void begin_review(struct review *r, struct replica_manager *m)
     for (const struct hmap_slot *slot; (slot = hmap_next(&changed, &at)) != NULL;)
         (void)hmap_put_u64(&k->open_events, slot->key.u64, k);
     hmap_fini(&changed);
-    r->is_upgraded = r->applied && release_cluster_can(r->applied, CAPABILITY_LINKED_SEEDS, NULL);
+    r->is_upgraded = r->applied && release_cluster_can(r->applied, CAPABILITY_LINKED_REBUILDS, NULL);
     r->tells_worth &= r->is_upgraded;
     r->retired = replica_retired_up_to(m);
     if (r->applied && (node_clock(m->env->node) >= k->next_scan || (r->tells_worth && !k->told_worth)))
@@ -287,7 +287,7 @@ static void review_logs(struct review *r, const struct image *latest, log_offset
                 !event_covers(latest, &e, log->partition, r->m->env->settings->id)) {
                 log->has_changed = !kept_log_discard(d, log);
             } else if (e.type == EVENT_RECORDS_REMOVED && e.state == EVENT_KEPT) {
-                if (log->has_log) // the seed of an undo that has failed
+                if (log->has_log) // the rebuilt log of an undo that has failed
                     (void)kept_log_strip(d, &name);
                 if (r->is_upgraded && (has_changed || all_expire))
                     kept_expiry_run(r, &e, dir, log);

@@ -53,7 +53,7 @@ struct replica_removed {
     struct known_removal *known; // oldest first
     size_t known_count;
     struct hmap range_ends;               // key_of() -> struct range_end
-    struct list watched[WATCHED_BUCKETS]; // of struct doomed_segments, newest first
+    struct list watched[WATCHED_BUCKETS]; // of struct pending_segments, newest first
     struct list copies;
     unsigned copies_count;
 };
@@ -297,7 +297,8 @@ static bool is_needed(const struct broker_env *env, struct waiting_copy *copy)
     return copy->to_the_end || removed_ranges_next(&copy->ranges, s->base) < s->end;
 }
 
-// The newest event that needs a doomed segment gets the file itself, so it comes last. False: try again.
+// The newest event that needs a segment that is pending deletion gets the file itself, so it comes last.
+// False: try again.
 static bool keep_segment(const struct broker_env *env, const struct removals *all,
                          const struct segments_owner *owner, const struct segment_file *s)
 {
@@ -349,7 +350,7 @@ static void keep_live_segments(const struct broker_env *env, const struct remova
     segment_files_fini(&files);
 }
 
-// broker_env.keep_removed. A restored copy may be of another history.
+// broker_env.keep_for_undo. A restored copy may be of another history.
 static void keep_log_locked(struct partition *p, log_offset log_start)
 {
     MUST_HOLD(&p->lock);
@@ -367,7 +368,7 @@ void replica_removed_keep_stored(const struct broker_env *env, struct partition_
 {
     struct removals all = replica_removals_of(env, plog_topic_id(log));
     if (all.count > 0)
-        (void)plog_load(log, NULL); // a seed verifies every batch
+        (void)plog_load(log, NULL); // a rebuild verifies every batch
     struct segments_owner owner = {plog_topic_id(log), plog_partition(log), plog_dir(log),
                                    plog_start_offset(log)};
     log_offset watermark = plog_high_watermark(log);
@@ -376,25 +377,25 @@ void replica_removed_keep_stored(const struct broker_env *env, struct partition_
     replica_removals_fini(&all);
 }
 
-// ---- doomed segments --------------------------------------------------------------------------------------
+// ---- segments pending deletion ----------------------------------------------------------------------------
 static struct list *bucket_of(struct replica_removed *r, struct uuid topic, partition_id index)
 {
     return &r->watched[hash_pair(&topic, sizeof topic, (uint64_t)index) % WATCHED_BUCKETS];
 }
 
-void replica_removed_watch(const struct broker_env *env, struct doomed_segments *doomed)
+void replica_removed_watch(const struct broker_env *env, struct pending_segments *pending)
 {
     struct replica_removed *r = env->removed_records;
     mutex_lock(&r->lock);
-    list_add_head(bucket_of(r, doomed->owner.topic, doomed->owner.index), &doomed->link);
+    list_add_head(bucket_of(r, pending->owner.topic, pending->owner.index), &pending->link);
     mutex_unlock(&r->lock);
 }
 
-void replica_removed_unwatch(const struct broker_env *env, struct doomed_segments *doomed)
+void replica_removed_unwatch(const struct broker_env *env, struct pending_segments *pending)
 {
     struct replica_removed *r = env->removed_records;
     mutex_lock(&r->lock);
-    list_remove(&doomed->link);
+    list_remove(&pending->link);
     mutex_unlock(&r->lock);
 }
 
@@ -403,41 +404,41 @@ static bool can_keep(const struct log_dir *dir)
     return dir != NULL && !log_dir_is_offline(dir) && !log_dir_is_full(dir);
 }
 
-static bool keep_doomed(const struct broker_env *env, const struct doomed_segments *doomed)
+static bool keep_pending(const struct broker_env *env, const struct pending_segments *pending)
 {
-    struct removals all = replica_removals_of(env, doomed->owner.topic);
+    struct removals all = replica_removals_of(env, pending->owner.topic);
     struct segment_files files = {0};
     bool is_done = true;
     if (all.count > 0)
-        segment_files_doomed(doomed->files, &files);
+        segment_files_pending(pending->files, &files);
     replica_kept_hold_expiry(env->removed_records->manager, true);
     for (size_t i = 0; i < files.count; i++)
-        is_done &= keep_segment(env, &all, &doomed->owner, &files.items[i]);
+        is_done &= keep_segment(env, &all, &pending->owner, &files.items[i]);
     replica_kept_hold_expiry(env->removed_records->manager, false);
     segment_files_fini(&files);
     replica_removals_fini(&all);
     return is_done;
 }
 
-bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *doomed)
+bool replica_removed_keep(const struct broker_env *env, struct pending_segments *pending)
 {
     struct replica_removed *r = env->removed_records;
     mutex_lock(&r->lock);
     uint64_t version = r->version;
-    bool is_news = doomed->seen != version;
-    doomed->seen = is_news ? 0 : version;
+    bool is_news = pending->seen != version;
+    pending->seen = is_news ? 0 : version;
     mutex_unlock(&r->lock);
-    if (is_news && can_keep(doomed->owner.dir) && !keep_doomed(env, doomed))
+    if (is_news && can_keep(pending->owner.dir) && !keep_pending(env, pending))
         return false;
     mutex_lock(&r->lock);
-    doomed->seen = version;
+    pending->seen = version;
     mutex_unlock(&r->lock);
     return true;
 }
 
-static bool is_of_replica(const struct doomed_segments *doomed, const struct partition *p)
+static bool is_of_replica(const struct pending_segments *pending, const struct partition *p)
 {
-    const struct segments_owner *owner = &doomed->owner;
+    const struct segments_owner *owner = &pending->owner;
     return owner->index == p->index && owner->dir == p->dir && uuid_equal(owner->topic, p->topic_id);
 }
 
@@ -449,24 +450,24 @@ bool replica_removed_is_keeping(const struct partition *p)
     mutex_lock(&r->lock);
     LIST_FOR_EACH(it, bucket)
     {
-        const struct doomed_segments *doomed = LIST_ENTRY(it, struct doomed_segments, link);
-        found |= doomed->seen == 0 && is_of_replica(doomed, p);
+        const struct pending_segments *pending = LIST_ENTRY(it, struct pending_segments, link);
+        found |= pending->seen == 0 && is_of_replica(pending, p);
     }
     mutex_unlock(&r->lock);
     return found;
 }
 
 // Those that an event may still need. Compaction reuses names, so the newest come first.
-static void list_doomed(const struct partition *p, struct segment_files *out)
+static void list_pending(const struct partition *p, struct segment_files *out)
 {
     struct replica_removed *r = p->env->removed_records;
     struct list *bucket = bucket_of(r, p->topic_id, p->index);
     mutex_lock(&r->lock);
     LIST_FOR_EACH(it, bucket)
     {
-        const struct doomed_segments *doomed = LIST_ENTRY(it, struct doomed_segments, link);
-        if (doomed->seen != r->version && is_of_replica(doomed, p))
-            segment_files_doomed(doomed->files, out);
+        const struct pending_segments *pending = LIST_ENTRY(it, struct pending_segments, link);
+        if (pending->seen != r->version && is_of_replica(pending, p))
+            segment_files_pending(pending->files, out);
     }
     mutex_unlock(&r->lock);
 }
@@ -481,7 +482,7 @@ void replica_removed_hand_over(struct partition *p)
     struct removals all = replica_removals_of(p->env, p->topic_id);
     struct segment_files files = {0};
     if (all.count > 0 && can_keep(owner.dir))
-        list_doomed(p, &files);
+        list_pending(p, &files);
     for (size_t i = 0; i < files.count; i++)
         (void)keep_segment(p->env, &all, &owner, &files.items[i]);
     segment_files_fini(&files);
@@ -573,7 +574,7 @@ void replica_removed_open(struct replica_manager *m)
         list_init(&r->watched[i]);
     list_init(&r->copies);
     m->env->removed_records = r;
-    m->env->keep_removed = keep_log_locked;
+    m->env->keep_for_undo = keep_log_locked;
 }
 
 void replica_removed_set_task(const struct broker_env *env, struct task_class *class, struct task *task)
@@ -595,5 +596,5 @@ void replica_removed_close(struct replica_manager *m)
     mutex_fini(&r->lock);
     mem_free(r);
     m->env->removed_records = NULL;
-    m->env->keep_removed = NULL;
+    m->env->keep_for_undo = NULL;
 }

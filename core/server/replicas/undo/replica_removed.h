@@ -16,15 +16,16 @@ struct broker_env;
 struct log_dir;
 struct partition;
 struct partition_log;
-struct plog_doomed;
+struct plog_pending_deletion;
 struct replica_manager;
 struct task;
 struct task_class;
 
-// A trim can reach a follower before its event does, so doomed segments stay at least this long.
+// A trim can reach a follower before its event does, so segments that are pending deletion stay at least this
+// long.
 #define REMOVED_GRACE_MS 3000
 
-// Sets env->removed_records and env->keep_removed.
+// Sets env->removed_records and env->keep_for_undo.
 void replica_removed_open(struct replica_manager *m);
 void replica_removed_close(struct replica_manager *m);
 // The task to wake for copies, reports and undos. Before the first image.
@@ -54,7 +55,7 @@ void replica_removed_end_ranges_locked(const struct partition *p, log_offset log
 // Where that has ended an open range, which the controller has yet to learn; -1 nowhere.
 log_offset replica_removed_range_end(const struct broker_env *env, log_offset event, partition_id index);
 
-// The replica whose segments are doomed.
+// The replica whose segments are pending deletion.
 struct segments_owner {
     struct uuid topic;
     partition_id index;
@@ -62,19 +63,19 @@ struct segments_owner {
     log_offset log_start;
 };
 // Segments that have left their log, but still lie in its directory.
-struct doomed_segments {
+struct pending_segments {
     struct segments_owner owner;
-    const struct plog_doomed *files;
+    const struct plog_pending_deletion *files;
     // Private to replica_removed.c.
     struct list_node link;
     uint64_t seen; // the history for which all that is needed has been taken; 0 while that is under way
 };
 // Watch them before releasing the io_lock under which they left the log, and until their files are removed.
-void replica_removed_watch(const struct broker_env *env, struct doomed_segments *doomed);
-void replica_removed_unwatch(const struct broker_env *env, struct doomed_segments *doomed);
+void replica_removed_watch(const struct broker_env *env, struct pending_segments *pending);
+void replica_removed_unwatch(const struct broker_env *env, struct pending_segments *pending);
 // Takes the segments that an event needs, unless the history is as it was. With no lock held. Blocks.
 // False: descriptors were short, so the segments must stay for another call.
-bool replica_removed_keep(const struct broker_env *env, struct doomed_segments *doomed);
+bool replica_removed_keep(const struct broker_env *env, struct pending_segments *pending);
 // The same for all watched segments of a log whose directory is about to be renamed. Under io_lock alone.
 void replica_removed_hand_over(struct partition *p);
 // Whether watched segments of this replica may be on their way into a kept log.

@@ -155,7 +155,7 @@ static void retire_stored(struct applying *a, struct stored_log *s)
         int64_t bytes = (int64_t)plog_size(s->log);
         replica_random_hex(m, hex);
         (void)plog_delete_unsynced(s->log, hex, NULL); // a failure takes the directory offline
-        replica_doom_directory(m, dir, topic, index, hex, 0, bytes);
+        replica_defer_deletion_directory(m, dir, topic, index, hex, 0, bytes);
     }
     mem_free(s->name);
     mem_free(s);

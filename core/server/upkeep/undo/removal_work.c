@@ -3,8 +3,8 @@
 //
 // What is due follows from the image, so a report that fails is simply found again. Only the progress of an
 // undo is kept here: the broker goes through the partitions once for each attempt, first those that it leads,
-// after it has reported what has expired. A cluster with an older node copies each seed, so there it skips
-// the partitions for which another broker has offered a whole one.
+// after it has reported what has expired. A cluster with an older node copies each rebuilt log, so there it
+// skips the partitions for which another broker has offered a whole one.
 #include "core/server/upkeep/undo/removal_work.h"
 
 #include "core/base/mem.h"
@@ -17,28 +17,28 @@
 #include "core/server/replicas/undo/replica_removed.h"
 #include "core/server/scheduler/scheduler.h"
 #include "storage/log/tier/log_export.h"
-#include "storage/undo/kept_seed.h"
+#include "storage/undo/rebuilt_log.h"
 #include "storage/log/log_visit.h"
 
 #define AGAIN_MS 250
 #define SEGMENTS_WAIT_US ((REMOVED_GRACE_MS + 2000) * 1000ULL) // for those on their way into a kept log
 #define TRANSACTION_WAIT_US 10000000
-#define TRIES_MAX 5 // for a seed whose files keep moving
+#define TRIES_MAX 5 // for a rebuilt log whose files keep moving
 
 // This broker's part in one attempt of an undo.
-struct seeding {
+struct rebuild {
     log_offset event, attempt; // -1: none
     mono_us began;
-    enum seed_method method;
+    enum rebuild_method method;
     bool has_told_expiry;
     int32_t turn; // a partition that it leads, or UNDO_PARTITIONS_MAX plus any partition
     unsigned tries;
-    struct kept_seed *seed;      // that is being built; NULL none
-    enum seed_obstacle reason;   // why that may turn out short
-    enum seed_obstacle obstacle; // for the answer
-    bool has_offer;              // which the controller has yet to take
+    struct rebuilt_log *rebuilt;    // that is being built; NULL none
+    enum rebuild_obstacle reason;   // why that may turn out short
+    enum rebuild_obstacle obstacle; // for the answer
+    bool has_offer;                 // which the controller has yet to take
     partition_id offered;
-    struct seed_offsets offer;
+    struct rebuilt_offsets offer;
 };
 
 struct removal_work {
@@ -46,7 +46,7 @@ struct removal_work {
     struct task task;
     struct replica_manager *manager;
     log_offset reported; // the last event whose ranges this round has reported; -1 none
-    struct seeding seeding;
+    struct rebuild rebuild;
     struct hmap built;  // the partitions that have had their turn in it
     struct arena arena; // of the report
     struct kp_report_history_request report;
@@ -76,8 +76,8 @@ static void send_cb(void *data, int16_t error)
     struct removal_work *w = data;
     bool awaits_image = slice_equal_str(w->report.details[0].key, REMOVAL_ANSWERED) ||
                         slice_equal_str(w->report.details[0].key, REMOVAL_EXPIRED);
-    if (error == KE_NONE && slice_equal_str(w->report.details[0].key, REMOVAL_SEED))
-        w->seeding.has_offer = false;
+    if (error == KE_NONE && slice_equal_str(w->report.details[0].key, REMOVAL_REBUILT))
+        w->rebuild.has_offer = false;
     arena_fini(&w->arena);
     arena_init(&w->arena);
     task_resume(&w->task, error != KE_NONE || awaits_image ? task_later(AGAIN_MS) : task_next(TASK_AGAIN));
@@ -161,11 +161,11 @@ static bool prepare_ranges(struct removal_work *w, const struct removals *all, c
     return w->report.details_count > 0;
 }
 
-// ---- seeds ------------------------------------------------------------------------------------------------
+// ---- rebuilt logs -----------------------------------------------------------------------------------------
 // Where one partition's removed records are on this broker.
 struct sources {
     struct segment_files files;
-    struct log_dir *dir; // for the seed; NULL none
+    struct log_dir *dir; // for the rebuilt log; NULL none
     bool is_replica;
     bool is_keeping;           // segments are on their way from the log into a kept one
     bool has_open_transaction; // that may have begun in the ranges
@@ -205,7 +205,7 @@ static void find_live(const struct removal_work *w, const struct kept_log_name *
 }
 
 // An event that came late may have left a segment to another. The new topic takes the first kept log of this
-// name, so the seed belongs there.
+// name, so the rebuilt log belongs there.
 static void find_kept(const struct removal_work *w, const struct kept_log_name *name, struct sources *out)
 {
     struct replica_manager *m = w->manager;
@@ -228,10 +228,10 @@ static void find_kept(const struct removal_work *w, const struct kept_log_name *
 }
 
 // False: it is worth waiting. The live segments are listed first, so none slips between the two lists.
-static bool begin_seed(struct removal_work *w, const struct event *e, partition_id index,
-                       const struct removed_ranges *ranges)
+static bool begin_rebuilt_log(struct removal_work *w, const struct event *e, partition_id index,
+                              const struct removed_ranges *ranges)
 {
-    struct seeding *s = &w->seeding;
+    struct rebuild *s = &w->rebuild;
     char topic[KEPT_TOPIC_BYTES];
     struct kept_log_name name = replica_kept_name(e, index, topic);
     if (replica_is_retiring(w->manager, e->subject, index))
@@ -246,42 +246,42 @@ static bool begin_seed(struct removal_work *w, const struct event *e, partition_
     s->reason = found.has_open_transaction ? OBSTACLE_TRANSACTION : OBSTACLE_NONE;
     s->reason = found.is_incomplete ? OBSTACLE_DISK : s->reason;
     if (!waits && found.dir != NULL) {
-        if (kept_log_exists(found.dir, &name)) // it may have the seed of an earlier attempt
+        if (kept_log_exists(found.dir, &name)) // it may have the rebuilt log of an earlier attempt
             (void)kept_log_strip(found.dir, &name);
-        s->seed = kept_seed_create(found.dir, &name, &found.files, ranges, s->method);
+        s->rebuilt = rebuilt_log_create(found.dir, &name, &found.files, ranges, s->method);
     }
     segment_files_fini(&found.files);
     return !waits;
 }
 
-static void drop_seed(struct seeding *s)
+static void drop_rebuilt_log(struct rebuild *s)
 {
-    kept_seed_destroy(s->seed);
-    s->seed = NULL;
+    rebuilt_log_destroy(s->rebuilt);
+    s->rebuilt = NULL;
 }
 
-static void end_turn(struct seeding *s)
+static void end_turn(struct rebuild *s)
 {
-    drop_seed(s);
+    drop_rebuilt_log(s);
     s->tries = 0;
     s->turn++;
 }
 
-static struct task_next build_seed(struct removal_work *w, const struct event *e, partition_id index,
-                                   const struct removed_ranges *ranges)
+static struct task_next rebuild_log(struct removal_work *w, const struct event *e, partition_id index,
+                                    const struct removed_ranges *ranges)
 {
     struct replica_manager *m = w->manager;
-    struct seeding *s = &w->seeding;
+    struct rebuild *s = &w->rebuild;
     struct errmsg why = {""};
-    if (s->seed == NULL && !begin_seed(w, e, index, ranges))
+    if (s->rebuilt == NULL && !begin_rebuilt_log(w, e, index, ranges))
         return task_later(AGAIN_MS);
-    int err = s->seed != NULL
-                  ? kept_seed_step(s->seed, replica_kept_process(m), node_wall(m->env->node), &s->offer, &why)
-                  : ERR_OFFLINE;
+    int err = s->rebuilt != NULL ? rebuilt_log_step(s->rebuilt, replica_kept_process(m),
+                                                    node_wall(m->env->node), &s->offer, &why)
+                                 : ERR_OFFLINE;
     if (err == ERR_AGAIN)
         return task_next(TASK_AGAIN);
     if ((err == ERR_NOTFOUND || err == ERR_BUSY) && ++s->tries < TRIES_MAX) {
-        drop_seed(s);
+        drop_rebuilt_log(s);
         return task_later(AGAIN_MS);
     }
     s->has_offer = err == 0 && s->offer.first < s->offer.reach;
@@ -292,7 +292,8 @@ static struct task_next build_seed(struct removal_work *w, const struct event *e
                  why.text[0] != '\0' ? why.text : err_text(err));
         s->obstacle = err == ERR_NOSPACE ? OBSTACLE_ROOM : OBSTACLE_DISK;
     } else if (s->reason != OBSTACLE_NONE &&
-               !seed_is_whole(&(struct seed){.first = s->offer.first, .reach = s->offer.reach}, ranges)) {
+               !rebuilt_offer_is_whole(
+                   &(struct rebuilt_offer){.first = s->offer.first, .reach = s->offer.reach}, ranges)) {
         s->obstacle = s->reason;
     }
     (void)hmap_put_u64(&w->built, (uint64_t)index, w);
@@ -321,26 +322,26 @@ static bool prepare_expiry(struct removal_work *w, const struct image *image, co
     return w->report.details_count > 0;
 }
 
-static struct task_next go_on_seeding(struct removal_work *w, const struct image *image,
-                                      const struct event *e)
+static struct task_next go_on_rebuilding(struct removal_work *w, const struct image *image,
+                                         const struct event *e)
 {
-    struct seeding *s = &w->seeding;
+    struct rebuild *s = &w->rebuild;
     int32_t count = removal_partition_count(image, e);
-    if (s->method == SEED_LINKING && !s->has_told_expiry && prepare_expiry(w, image, e))
+    if (s->method == REBUILD_LINKING && !s->has_told_expiry && prepare_expiry(w, image, e))
         return task_next(TASK_WAIT);
     s->has_told_expiry = true;
     if (s->has_offer) {
         begin_report(w, e, 1);
-        const struct seed_offsets *o = &s->offer;
-        struct seed offer = {.first = o->first,
-                             .reach = o->reach,
-                             .end = o->end,
-                             .last_epoch = o->epoch,
-                             .digest = o->digest,
-                             .runs = o->runs};
-        add_detail(w, REMOVAL_SEED,
+        const struct rebuilt_offsets *o = &s->offer;
+        struct rebuilt_offer offer = {.first = o->first,
+                                      .reach = o->reach,
+                                      .end = o->end,
+                                      .last_epoch = o->epoch,
+                                      .digest = o->digest,
+                                      .runs = o->runs};
+        add_detail(w, REMOVAL_REBUILT,
                    arena_printf(&w->arena, "%d %lld %s", s->offered, (long long)s->attempt,
-                                seed_format_offer(&offer, &w->arena)));
+                                rebuilt_offer_format(&offer, &w->arena)));
         return task_next(TASK_WAIT);
     }
     for (; s->turn < 2 * UNDO_PARTITIONS_MAX; end_turn(s)) {
@@ -349,13 +350,13 @@ static struct task_next go_on_seeding(struct removal_work *w, const struct image
         if (index >= count || (is_own_turn && !leads(w, image, e->topic_id, index)))
             continue;
         struct removed_ranges ranges = removal_of_partition(image, e->id, index).ranges;
-        struct seed best;
+        struct rebuilt_offer best;
         if (removed_ranges_are_open(&ranges))
             return task_later(AGAIN_MS);
         if (ranges.count > 0 && hmap_get_u64(&w->built, (uint64_t)index) == NULL &&
-            !(s->method != SEED_LINKING && seed_find(image, e->id, index, s->attempt, &best) &&
-              seed_is_whole(&best, &ranges)))
-            return build_seed(w, e, index, &ranges);
+            !(s->method != REBUILD_LINKING && rebuilt_offer_find(image, e->id, index, s->attempt, &best) &&
+              rebuilt_offer_is_whole(&best, &ranges)))
+            return rebuild_log(w, e, index, &ranges);
     }
     begin_report(w, e, 1);
     add_detail(w, REMOVAL_ANSWERED, arena_printf(&w->arena, "%lld %d", (long long)s->attempt, s->obstacle));
@@ -365,12 +366,12 @@ static struct task_next go_on_seeding(struct removal_work *w, const struct image
 // The undo that is under way here, or else the oldest that waits for this broker; NULL none.
 static const struct event *find_undo(struct removal_work *w, const struct removals *all)
 {
-    struct seeding *s = &w->seeding;
+    struct rebuild *s = &w->rebuild;
     const struct event *oldest = NULL;
     for (int32_t i = all->count - 1; i >= 0; i--) {
         const struct event *e = &all->events[i];
         log_offset attempt = removal_attempt(all->image, e);
-        enum seed_obstacle ignored;
+        enum rebuild_obstacle ignored;
         if (attempt < 0 ||
             removal_answer_find(all->image, e->id, w->manager->env->settings->id, attempt, &ignored))
             continue;
@@ -378,14 +379,14 @@ static const struct event *find_undo(struct removal_work *w, const struct remova
             return e;
         oldest = e;
     }
-    drop_seed(s);
+    drop_rebuilt_log(s);
     hmap_fini(&w->built);
     hmap_init(&w->built, HMAP_U64);
-    *s = (struct seeding){.event = oldest != NULL ? oldest->id : -1,
+    *s = (struct rebuild){.event = oldest != NULL ? oldest->id : -1,
                           .attempt = oldest != NULL ? removal_attempt(all->image, oldest) : -1,
                           .began = node_clock(w->manager->env->node)};
-    if (oldest != NULL && !release_cluster_can(all->image, CAPABILITY_LINKED_SEEDS, NULL))
-        s->method = SEED_RENUMBERING;
+    if (oldest != NULL && !release_cluster_can(all->image, CAPABILITY_LINKED_REBUILDS, NULL))
+        s->method = REBUILD_RENUMBERING;
     return oldest;
 }
 
@@ -402,7 +403,7 @@ static struct task_next next_work(struct removal_work *w, const struct removals 
     w->reported = -1;
     const struct event *e = find_undo(w, all);
     if (e != NULL)
-        return go_on_seeding(w, all->image, e);
+        return go_on_rebuilding(w, all->image, e);
     return has_reported ? task_later(AGAIN_MS) : task_next(TASK_DONE);
 }
 
@@ -420,7 +421,7 @@ static struct task_next step(struct task *t)
 struct removal_work *removal_work_create(struct broker *b)
 {
     struct removal_work *w = mem_alloc(sizeof *w);
-    *w = (struct removal_work){.manager = b->replicas, .reported = -1, .seeding.event = -1};
+    *w = (struct removal_work){.manager = b->replicas, .reported = -1, .rebuild.event = -1};
     arena_init(&w->arena);
     hmap_init(&w->built, HMAP_U64);
     task_class_init(&w->class, b->env.scheduler,
@@ -432,7 +433,7 @@ struct removal_work *removal_work_create(struct broker *b)
 void removal_work_destroy(struct removal_work *w)
 {
     replica_removed_set_task(w->manager->env, NULL, NULL);
-    drop_seed(&w->seeding);
+    drop_rebuilt_log(&w->rebuild);
     hmap_fini(&w->built);
     arena_fini(&w->arena);
     mem_free(w);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// This broker's background work for removals (core/controller/undo/removal.h): it copies segments, tells
-// the controller where its leaders' ranges begin and end, and builds and offers the seeds of an undo.
+// This broker's background work for removals (core/controller/undo/removal.h): it copies segments, tells the
+// controller where its leaders' ranges begin and end, and rebuilds and offers the logs of an undo.
 #ifndef KRAFT_SERVER_REMOVAL_WORK_H
 #define KRAFT_SERVER_REMOVAL_WORK_H
 

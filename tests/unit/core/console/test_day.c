@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A day of plots: what is kept, how exactly, and in how much memory.
+// A day of time series: what is kept, how exactly, and in how much memory.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

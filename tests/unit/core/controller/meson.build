@@ -14,7 +14,7 @@ groups = [
   'elections',
   'forced_removal',
   'demotion',
-  'leader_fitness',
+  'election_penalty',
   'lockout',
   'given_up',
   'hand_over',

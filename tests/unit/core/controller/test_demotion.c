@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Who is demoted for which pace reports, and how it returns.
+// Who is demoted for which latency reports, and how it returns.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -43,7 +43,7 @@ static void start(broker_id count)
     cluster_init(&k);
     cluster_brokers(&k, 1, brokers = count);
     cluster_create_on(&k, "t", (int32_t[]){1, 2, 3}, 3);
-    k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
+    k.sessions.latency.mode = DEMOTION_MODE_DEMOTE;
     memset(machines, 0, sizeof machines);
 }
 
@@ -191,8 +191,8 @@ static void if_most_are_slow_nobody_is_demoted(void **state)
     start(3);
     machines[1].in_ms = machines[2].in_ms = SLOW_MS;
     assert_int_equal(pass(60), 0);
-    assert_int_equal(session_of(2)->pace.verdict, PACE_MOST_ARE_SLOW);
-    assert_int_equal(session_of(3)->pace.verdict, PACE_WELL);
+    assert_int_equal(session_of(2)->latency.verdict, LATENCY_MOST_ARE_SLOW);
+    assert_int_equal(session_of(3)->latency.verdict, LATENCY_WELL);
     machines[3].in_ms = SLOW_MS;
     assert_int_equal(pass(60), 0);
 }
@@ -251,7 +251,7 @@ static void a_heavy_load_is_moved_only_once(void **state)
             demotions += pass(1);
         }
         assert_int_equal(demotions, 1);
-        assert_int_equal(session_of(1)->pace.verdict, PACE_LOAD_IS_HEAVY);
+        assert_int_equal(session_of(1)->latency.verdict, LATENCY_LOAD_IS_HEAVY);
         cluster_fini(&k);
     }
 }
@@ -290,7 +290,7 @@ static void a_fault_that_moves_later_is_followed(void **state)
 static void a_hang_counts_at_once_unless_the_others_begin_to_hang_too(void **state)
 {
     start(3);
-    machines[1].own = (struct kp_pace_report){.hang = PACE_HANG_NODE, .disk_ms = 5000};
+    machines[1].own = (struct kp_pace_report){.hang = LATENCY_HANG_NODE, .disk_ms = 5000};
     machines[2].own.disk_ms = 3000;
     assert_int_equal(pass(5), 0);
     machines[2].own.disk_ms = 1;
@@ -309,7 +309,7 @@ static void a_disk_is_demoted_alone_until_the_whole_broker_is_slow(void **state)
     r->log_dirs = dirs;
     r->log_dirs_count = 2;
     cluster_commit(&k);
-    machines[1].own = (struct kp_pace_report){.hang = PACE_HANG_DIR, .slow_dir = dirs[0], .disk_ms = 5000};
+    machines[1].own = (struct kp_pace_report){.hang = LATENCY_HANG_DIR, .slow_dir = dirs[0], .disk_ms = 5000};
     assert_int_equal(pass(30), 1);
     assert_int_equal(cluster_part(&k, "t", 0)->leader, 1);
     machines[1].in_ms = SLOW_MS;
@@ -351,10 +351,10 @@ static void advising_ends_automatic_demotions_but_not_maintenance(void **state)
     machines[1].in_ms = SLOW_MS;
     assert_int_equal(pass(10), 1);
     assert_int_equal(cluster_part(&k, "t", 0)->leader, 3);
-    k.sessions.pace.mode = DEMOTION_MODE_ADVISE;
+    k.sessions.latency.mode = DEMOTION_MODE_ADVISE;
     assert_int_equal(pass(60), 0);
     assert_int_equal(state_of(1), DEMOTION_NONE);
-    assert_int_equal(session_of(1)->pace.verdict, PACE_OUTLIER);
+    assert_int_equal(session_of(1)->latency.verdict, LATENCY_OUTLIER);
     assert_int_equal(state_of(2), DEMOTION_MAINTENANCE);
 }
 
@@ -433,9 +433,9 @@ static void the_mode_leaders_takes_only_the_first_step(void **state)
     start(3);
     machines[1].in_ms = SLOW_MS;
     assert_int_equal(seconds_until(1, DEMOTION_SLOW), 6);
-    k.sessions.pace.mode = DEMOTION_MODE_LEADERS;
+    k.sessions.latency.mode = DEMOTION_MODE_LEADERS;
     assert_int_equal(seconds_until(1, DEMOTION_REJOINED), 1);
-    machines[1].own = (struct kp_pace_report){.hang = PACE_HANG_NODE, .disk_ms = 5000};
+    machines[1].own = (struct kp_pace_report){.hang = LATENCY_HANG_NODE, .disk_ms = 5000};
     assert_int_equal(pass(100), 0);
     assert_int_equal(state_of(1), DEMOTION_REJOINED);
 }
@@ -454,7 +454,7 @@ static void a_broker_is_not_blamed_while_its_own_catch_up_loads_it(void **state)
         start(3);
         machines[1] = (struct machine){.in_ms = SLOW_MS, .backlog = cases[i].backlog};
         assert_int_equal(pass(60), cases[i].demotions);
-        assert_int_equal(session_of(1)->pace.verdict, PACE_WELL);
+        assert_int_equal(session_of(1)->latency.verdict, LATENCY_WELL);
         machines[1].backlog.bytes = 0;
         assert_int_equal(pass(6), 1 - cases[i].demotions);
         cluster_fini(&k);
@@ -466,7 +466,7 @@ static void the_backlog_tells_how_long_writes_would_stop(void **state)
     start(3);
     machines[1].in_ms = SLOW_MS;
     assert_int_equal(pass(10), 1);
-    const struct broker_backlog *b = &session_of(1)->pace.backlog;
+    const struct broker_backlog *b = &session_of(1)->latency.backlog;
     machines[1].backlog =
         (struct kp_pace_report_backlog){.bytes = 50 * MB, .needed_bytes = 20 * MB, .copy_rate = MB};
     (void)pass(20);
@@ -480,8 +480,8 @@ static void the_backlog_tells_how_long_writes_would_stop(void **state)
     (void)pass(1);
     assert_true(backlog_is_critical(b));
     controller_sessions_reset(&k.sessions, k.c.now); // the leaders tell the next controller its age
-    k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
-    b = &session_of(1)->pace.backlog;
+    k.sessions.latency.mode = DEMOTION_MODE_DEMOTE;
+    b = &session_of(1)->latency.backlog;
     assert_false(b->is_whole);
     (void)pass(1);
     assert_true(backlog_is_critical(b));
@@ -498,9 +498,9 @@ static void a_backlog_that_is_not_copied_becomes_critical_with_its_age(void **st
     start(3);
     machines[1] = (struct machine){.in_ms = SLOW_MS, .backlog = {.bytes = 100, .needed_bytes = 100}};
     (void)pass(LAG_LIMIT_MS / 1000);
-    assert_false(backlog_is_critical(&session_of(1)->pace.backlog));
+    assert_false(backlog_is_critical(&session_of(1)->latency.backlog));
     (void)pass(1);
-    assert_true(backlog_is_critical(&session_of(1)->pace.backlog));
+    assert_true(backlog_is_critical(&session_of(1)->latency.backlog));
 }
 
 static void a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cost(void **state)
@@ -512,7 +512,7 @@ static void a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cos
     (void)pass(100);
     assert_int_equal(state_of(1), DEMOTION_REJOINED);
     controller_sessions_reset(&k.sessions, k.c.now); // the next controller knows only the mark
-    k.sessions.pace.mode = DEMOTION_MODE_DEMOTE;
+    k.sessions.latency.mode = DEMOTION_MODE_DEMOTE;
     (void)pass(100);
     assert_int_equal(state_of(1), DEMOTION_REJOINED);
     machines[1].backlog.bytes = 0;
@@ -548,7 +548,7 @@ static void the_mark_tells_whether_all_leaders_see_the_broker_caught_up(void **s
     session_of(1)->missed[0] = 2; // it is cut off from that leader
     session_of(1)->missed_count = 1;
     assert_false(has_caught_up_after(1));
-    assert_false(session_of(1)->pace.backlog.is_whole);
+    assert_false(session_of(1)->latency.backlog.is_whole);
     session_of(1)->missed_count = 0;
     assert_true(has_caught_up_after(3));
     machines[2].mute = true;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The controller's part in a planned change of leader.
-#include "core/controller/leader_fitness.h"
+#include "core/controller/election_penalty.h"
 #include "core/metadata/demotion.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
@@ -112,7 +112,7 @@ static void a_move_that_keeps_only_a_demoted_replica_ends(void **state)
     for (int second = 0; second < 3; second++) {
         cluster_report_intact(k, 2, "a", 0, a0(k)->partition_epoch);
         cluster_hand_over(k);
-        leader_fitness_hand_over(cluster_op(k), 2, &k->records);
+        election_penalty_hand_over(cluster_op(k), 2, &k->records);
         cluster_commit(k);
         cluster_hand_over(k);
     }
@@ -127,7 +127,7 @@ static void a_demotion_does_not_end_a_move_that_lacks_an_intact_replica(void **s
     (void)cluster_op(k);
     demotion_write(&k->records, 1, &(struct demotion){.state = DEMOTION_MAINTENANCE});
     cluster_commit(k);
-    leader_fitness_hand_over(cluster_op(k), 1, &k->records);
+    election_penalty_hand_over(cluster_op(k), 1, &k->records);
     cluster_commit(k);
     cluster_hand_over(k);
     assert_int_equal(a0(k)->leader, 2);

@@ -139,7 +139,7 @@ static void the_last_in_sync_replica_loses_what_no_other_has(void **state)
     assert_string_equal(listed(), "t-0 log_lost 1 60 100;");
 }
 
-static void a_loss_that_another_log_makes_up_for_is_a_doubt_after_a_restart(void **state)
+static void a_loss_that_another_log_makes_up_for_is_only_possible_after_a_restart(void **state)
 {
     assert_int_equal(set_isr(k, "t", ON(1)), KE_NONE);
     report_short_log(1, 100);
@@ -294,7 +294,7 @@ TEST_GROUP("losses")
         BOTH(so_is_a_cancelled_move_without_an_original_in_sync),
         BOTH(the_best_log_after_a_power_failure_may_be_short),
         BOTH(the_last_in_sync_replica_loses_what_no_other_has),
-        BOTH(a_loss_that_another_log_makes_up_for_is_a_doubt_after_a_restart),
+        BOTH(a_loss_that_another_log_makes_up_for_is_only_possible_after_a_restart),
         BOTH(an_only_replica_may_lose_records_in_a_power_failure),
         BOTH(not_if_it_had_synced_them_and_is_no_old_copy),
         BOTH(a_process_that_dies_before_it_learns_its_epoch_loses_nothing),

@@ -314,7 +314,7 @@ static void a_broker_that_dies_before_it_is_unfenced_makes_way_for_the_elr(void 
     assert_int_equal(partition()->isr_count, 0);
 }
 
-static void intact_batches_that_were_cut_leave_a_doubt_for_a_day(void **state)
+static void intact_batches_that_were_cut_leave_a_possible_loss_for_a_day(void **state)
 {
     all_die();
     return_synced(3);
@@ -357,7 +357,7 @@ TEST_GROUP("promises")
         ONCE(a_replica_that_has_caught_up_needs_no_second_log),
         BOTH(the_wait_ends_when_a_replica_outside_the_isr_is_fenced),
         ONCE(a_broker_that_dies_before_it_is_unfenced_makes_way_for_the_elr),
-        ONCE(intact_batches_that_were_cut_leave_a_doubt_for_a_day),
+        ONCE(intact_batches_that_were_cut_leave_a_possible_loss_for_a_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The roll call, quick fencing and the reasons for fencing.
+// The liveness check, quick fencing and the reasons for fencing.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,43 +15,43 @@
 #include "tests/unit/test_group.h"
 
 #define TIMEOUT_MS 250
-#define POLL_MS (TIMEOUT_MS / ROLL_CALL_POLLS_PER_TIMEOUT)
+#define POLL_MS (TIMEOUT_MS / LIVENESS_CHECK_POLLS_PER_TIMEOUT)
 
-// ---- roll call ----
+// ---- liveness check ----
 struct caller {
-    struct roll_call table; // node 2 has answered
-    mono_us now;            // a second later at first
-    unsigned questions;     // asked so far
+    struct liveness_check table; // node 2 has answered
+    mono_us now;                 // a second later at first
+    unsigned questions;          // asked so far
 };
 
 static int start_caller(void **state)
 {
     struct caller *c = *state = calloc(1, sizeof *c);
-    roll_call_init(&c->table);
-    roll_call_answered(&c->table, 2, uuid_number(2), 1000000);
+    liveness_check_init(&c->table);
+    liveness_check_answered(&c->table, 2, uuid_number(2), 1000000);
     c->now = 2000000;
     return 0;
 }
 
 static int stop_caller(void **state)
 {
-    roll_call_fini(&((struct caller *)*state)->table);
+    liveness_check_fini(&((struct caller *)*state)->table);
     free(*state);
     return 0;
 }
 
-static enum attendance poll_after(struct caller *c, uint32_t ms)
+static enum node_liveness poll_after(struct caller *c, uint32_t ms)
 {
     c->now += (mono_us)ms * 1000;
-    struct roll_call_result r = roll_call_poll(&c->table, 2, NULL, TIMEOUT_MS, c->now);
+    struct liveness_check_result r = liveness_check_poll(&c->table, 2, NULL, TIMEOUT_MS, c->now);
     c->questions += r.ask;
-    return r.attendance;
+    return r.liveness;
 }
 
 static uint32_t ms_until_missing(struct caller *c)
 {
     uint32_t ms = POLL_MS;
-    while (poll_after(c, POLL_MS) != ATTENDANCE_MISSING && ms < 10 * TIMEOUT_MS)
+    while (poll_after(c, POLL_MS) != NODE_LIVENESS_MISSING && ms < 10 * TIMEOUT_MS)
         ms += POLL_MS;
     return ms;
 }
@@ -59,11 +59,11 @@ static uint32_t ms_until_missing(struct caller *c)
 static void a_node_is_missing_one_timeout_after_the_question(void **state)
 {
     struct caller *c = *state;
-    assert_int_equal(poll_after(c, 0), ATTENDANCE_ASKED);
+    assert_int_equal(poll_after(c, 0), NODE_LIVENESS_ASKED);
     assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
     assert_int_equal(c->questions, 1);
-    roll_call_answered(&c->table, 2, uuid_number(2), c->now);
-    assert_int_equal(poll_after(c, POLL_MS), ATTENDANCE_PRESENT);
+    liveness_check_answered(&c->table, 2, uuid_number(2), c->now);
+    assert_int_equal(poll_after(c, POLL_MS), NODE_LIVENESS_ALIVE);
 }
 
 static void a_node_that_answers_late_but_in_time_is_never_missing(void **state)
@@ -71,10 +71,10 @@ static void a_node_that_answers_late_but_in_time_is_never_missing(void **state)
     struct caller *c = *state;
     for (unsigned round = 1; round <= 20; round++) {
         while (c->questions < round)
-            assert_int_not_equal(poll_after(c, POLL_MS), ATTENDANCE_MISSING);
+            assert_int_not_equal(poll_after(c, POLL_MS), NODE_LIVENESS_MISSING);
         for (uint32_t ms = POLL_MS; ms < TIMEOUT_MS; ms += POLL_MS)
-            assert_int_not_equal(poll_after(c, POLL_MS), ATTENDANCE_MISSING);
-        roll_call_answered(&c->table, 2, uuid_number(2), c->now);
+            assert_int_not_equal(poll_after(c, POLL_MS), NODE_LIVENESS_MISSING);
+        liveness_check_answered(&c->table, 2, uuid_number(2), c->now);
     }
 }
 
@@ -82,18 +82,18 @@ static void one_heartbeat_restarts_the_wait_and_a_second_excuses_the_node(void *
 {
     struct caller *c = *state;
     (void)ms_until_missing(c);
-    roll_call_heard(&c->table, 2, c->now);
+    liveness_check_heard(&c->table, 2, c->now);
     assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
-    roll_call_heard(&c->table, 2, c->now);
-    assert_int_equal(poll_after(c, POLL_MS), ATTENDANCE_UNKNOWN);
+    liveness_check_heard(&c->table, 2, c->now);
+    assert_int_equal(poll_after(c, POLL_MS), NODE_LIVENESS_UNKNOWN);
 }
 
 static void a_paused_controller_waits_the_whole_timeout_again(void **state)
 {
     struct caller *c = *state;
     for (uint32_t ms = 0; ms < TIMEOUT_MS; ms += POLL_MS)
-        assert_int_equal(poll_after(c, POLL_MS), ATTENDANCE_ASKED);
-    assert_int_equal(poll_after(c, TIMEOUT_MS), ATTENDANCE_ASKED);
+        assert_int_equal(poll_after(c, POLL_MS), NODE_LIVENESS_ASKED);
+    assert_int_equal(poll_after(c, TIMEOUT_MS), NODE_LIVENESS_ASKED);
     assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
 }
 
@@ -101,16 +101,16 @@ static void a_verdict_outlasts_a_short_pause_but_not_a_long_one(void **state)
 {
     struct caller *c = *state;
     (void)ms_until_missing(c);
-    assert_int_equal(poll_after(c, TIMEOUT_MS), ATTENDANCE_ASKED);
+    assert_int_equal(poll_after(c, TIMEOUT_MS), NODE_LIVENESS_ASKED);
     assert_int_equal(ms_until_missing(c), POLL_MS);
-    assert_int_equal(poll_after(c, 5 * TIMEOUT_MS), ATTENDANCE_ASKED);
+    assert_int_equal(poll_after(c, 5 * TIMEOUT_MS), NODE_LIVENESS_ASKED);
     assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
 }
 
 static uint32_t ms_until_no_pause(struct caller *c)
 {
     uint32_t ms = 0;
-    for (; roll_call_may_be_paused(&c->table, 2, 2000, c->now); ms += POLL_MS)
+    for (; liveness_check_may_be_paused(&c->table, 2, 2000, c->now); ms += POLL_MS)
         (void)poll_after(c, POLL_MS);
     return ms;
 }
@@ -120,17 +120,17 @@ static void a_pause_counts_from_the_question_whatever_heartbeat_was_under_way(vo
     struct caller *c = *state;
     (void)poll_after(c, 0);
     assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
-    roll_call_heard(&c->table, 2, c->now);
+    liveness_check_heard(&c->table, 2, c->now);
     assert_int_equal(ms_until_no_pause(c), 2000 - TIMEOUT_MS);
 }
 
 static void a_node_that_has_hung_up_is_not_paused_until_it_answers_again(void **state)
 {
     struct caller *c = *state;
-    roll_call_hung_up(&c->table, 2);
+    liveness_check_hung_up(&c->table, 2);
     (void)ms_until_missing(c);
     assert_int_equal(ms_until_no_pause(c), 0);
-    roll_call_answered(&c->table, 2, uuid_number(2), c->now);
+    liveness_check_answered(&c->table, 2, uuid_number(2), c->now);
     (void)poll_after(c, TIMEOUT_MS);
     assert_int_equal(ms_until_no_pause(c), 2000);
 }
@@ -139,32 +139,34 @@ static void only_the_process_that_has_answered_takes_part(void **state)
 {
     struct caller *c = *state;
     struct uuid other = uuid_number(3);
-    assert_int_equal(roll_call_poll(&c->table, 3, NULL, TIMEOUT_MS, c->now).attendance, ATTENDANCE_UNKNOWN);
-    assert_int_equal(roll_call_poll(&c->table, 2, &other, TIMEOUT_MS, c->now).attendance, ATTENDANCE_UNKNOWN);
-    assert_int_equal(poll_after(c, 60000), ATTENDANCE_UNKNOWN);
+    assert_int_equal(liveness_check_poll(&c->table, 3, NULL, TIMEOUT_MS, c->now).liveness,
+                     NODE_LIVENESS_UNKNOWN);
+    assert_int_equal(liveness_check_poll(&c->table, 2, &other, TIMEOUT_MS, c->now).liveness,
+                     NODE_LIVENESS_UNKNOWN);
+    assert_int_equal(poll_after(c, 60000), NODE_LIVENESS_UNKNOWN);
 }
 
 static void the_table_is_bounded_and_makes_room_again(void **state)
 {
     struct caller *c = *state;
-    for (node_id id = 10; id < 10 + 2 * ROLL_CALL_NODES_MAX; id++)
-        roll_call_answered(&c->table, id, UUID_ZERO, c->now);
-    assert_int_equal(hmap_count(&c->table.nodes), ROLL_CALL_NODES_MAX);
-    roll_call_answered(&c->table, 5, UUID_ZERO, c->now + 60000000);
+    for (node_id id = 10; id < 10 + 2 * LIVENESS_CHECK_NODES_MAX; id++)
+        liveness_check_answered(&c->table, id, UUID_ZERO, c->now);
+    assert_int_equal(hmap_count(&c->table.nodes), LIVENESS_CHECK_NODES_MAX);
+    liveness_check_answered(&c->table, 5, UUID_ZERO, c->now + 60000000);
     assert_int_equal(hmap_count(&c->table.nodes), 1);
 }
 
 // ---- fencing; the controller is on node 1 ----
-static void attend(struct cluster *k, broker_id id, enum attendance attendance)
+static void set_liveness(struct cluster *k, broker_id id, enum node_liveness liveness)
 {
-    controller_session_of(&k->sessions, id, image_broker(k->img, id)->epoch)->attendance = attendance;
+    controller_session_of(&k->sessions, id, image_broker(k->img, id)->epoch)->liveness = liveness;
 }
 
 static void add_brokers(struct cluster *k, broker_id first, broker_id last)
 {
     cluster_brokers(k, first, last);
     for (broker_id id = first; id <= last; id++)
-        attend(k, id, ATTENDANCE_PRESENT);
+        set_liveness(k, id, NODE_LIVENESS_ALIVE);
 }
 
 static int start(void **state)
@@ -202,7 +204,7 @@ static void report(struct cluster *k, broker_id witness, const broker_id *silent
 
 static void fall_silent(struct cluster *k, broker_id id, broker_id witness)
 {
-    attend(k, id, ATTENDANCE_MISSING);
+    set_liveness(k, id, NODE_LIVENESS_MISSING);
     report(k, witness, &id, 1);
 }
 
@@ -280,11 +282,11 @@ static void neither_the_controller_nor_a_witness_decides_alone(void **state)
 {
     struct cluster *k = *state;
     report(k, 2, (broker_id[]){3}, 1);
-    for (enum attendance a = ATTENDANCE_UNKNOWN; a < ATTENDANCE_MISSING; a++) {
-        attend(k, 3, a);
+    for (enum node_liveness a = NODE_LIVENESS_UNKNOWN; a < NODE_LIVENESS_MISSING; a++) {
+        set_liveness(k, 3, a);
         assert_int_equal(decide(k, 3), 0);
     }
-    attend(k, 3, ATTENDANCE_MISSING);
+    set_liveness(k, 3, NODE_LIVENESS_MISSING);
     (void)cluster_beat(k, 2, false, false); // no longer names it
     assert_int_equal(decide(k, 3), 0);
 }
@@ -296,7 +298,7 @@ static void a_witness_must_be_present_and_on_another_node(void **state)
     fall_silent(k, 3, 1);
     assert_int_equal(decide(k, 3), 0);
     fall_silent(k, 3, 2);
-    attend(k, 2, ATTENDANCE_ASKED);
+    set_liveness(k, 2, NODE_LIVENESS_ASKED);
     assert_int_equal(decide(k, 3), 0);
 }
 
@@ -306,15 +308,15 @@ static void most_brokers_are_never_fenced_together_or_one_by_one(void **state)
     add_brokers(k, 4, 5);
     cluster_create_on(k, "wide", (int32_t[]){5, 4, 3, 2, 1}, 5);
     for (broker_id id = 3; id <= 5; id++)
-        attend(k, id, ATTENDANCE_MISSING);
+        set_liveness(k, id, NODE_LIVENESS_MISSING);
     report(k, 2, (broker_id[]){3, 4, 5}, 3);
     for (broker_id id = 3; id <= 5; id++)
         assert_int_equal(decide(k, id), 0);
-    attend(k, 3, ATTENDANCE_PRESENT);
+    set_liveness(k, 3, NODE_LIVENESS_ALIVE);
     (void)decide(k, 5);
     (void)decide(k, 4);
     assert_int_equal(cluster_part(k, "wide", 0)->leader, 3);
-    attend(k, 3, ATTENDANCE_MISSING);
+    set_liveness(k, 3, NODE_LIVENESS_MISSING);
     assert_int_equal(decide(k, 3), 0);
 }
 
@@ -345,16 +347,16 @@ static void the_last_in_sync_replica_waits_for_its_session_while_the_rest_moves(
     assert_reason(k, 3, FENCE_SESSION_EXPIRED);
 }
 
-static void a_partition_does_not_move_to_a_replica_that_is_in_doubt_too(void **state)
+static void a_partition_does_not_move_to_a_replica_that_is_suspected_too(void **state)
 {
     struct cluster *k = *state;
     add_brokers(k, 4, 5);
     cluster_create_on(k, "pair", (int32_t[]){3, 4}, 2);
     fall_silent(k, 3, 2);
-    attend(k, 4, ATTENDANCE_ASKED);
+    set_liveness(k, 4, NODE_LIVENESS_ASKED);
     (void)decide(k, 3);
     assert_int_equal(cluster_part(k, "pair", 0)->isr_count, 2);
-    attend(k, 4, ATTENDANCE_UNKNOWN); // an older release, which nobody misses
+    set_liveness(k, 4, NODE_LIVENESS_UNKNOWN); // an older release, which nobody misses
     (void)decide(k, 3);
     assert_int_equal(cluster_part(k, "pair", 0)->leader, 4);
     assert_reason(k, 3, FENCE_SILENT);
@@ -419,7 +421,7 @@ TEST_GROUP("silent_brokers")
         T(most_brokers_are_never_fenced_together_or_one_by_one),
         T(retired_brokers_do_not_count),
         T(the_last_in_sync_replica_waits_for_its_session_while_the_rest_moves),
-        T(a_partition_does_not_move_to_a_replica_that_is_in_doubt_too),
+        T(a_partition_does_not_move_to_a_replica_that_is_suspected_too),
         T(a_heartbeat_cannot_name_more_than_the_limit),
         T(every_fencing_has_its_reason),
         T(a_pause_of_the_controller_counts_against_no_session),

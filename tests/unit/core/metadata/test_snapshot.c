@@ -136,7 +136,7 @@ static void the_unclean_epoch_outlasts_changes_and_snapshots(void **state)
     history_fini(&h);
 }
 
-static void only_elections_that_say_so_are_vouched_for(void **state)
+static void only_elections_that_say_so_count_as_clean(void **state)
 {
     struct history h;
     history_init(&h, 1);
@@ -149,10 +149,10 @@ static void only_elections_that_say_so_are_vouched_for(void **state)
         struct kp_partition_change_record *r = history_change(&h, 1, 0);
         r->leader = 2;
         if (i != 1)
-            kp_tag_add_flag(&r->unknown_tags, KP_TAG_VOUCHED, &h.arena);
+            kp_tag_add_flag(&r->unknown_tags, KP_TAG_CLEAN_ELECTION, &h.arena);
         assert_int_equal(history_apply(&h), 0);
         struct image *copy = history_through_snapshot(h.img, &h.msg);
-        assert_int_equal(image_partition(copy, uuid_number(1), 0)->vouched_after, first + expected[i]);
+        assert_int_equal(image_partition(copy, uuid_number(1), 0)->clean_after, first + expected[i]);
         image_unref(copy);
     }
     history_fini(&h);
@@ -246,7 +246,7 @@ TEST_GROUP("snapshot")
         cmocka_unit_test(the_unclean_epoch_is_stored_as_exactly_four_bytes),
         cmocka_unit_test(the_fence_reason_is_stored_as_exactly_one_known_byte),
         cmocka_unit_test(the_unclean_epoch_outlasts_changes_and_snapshots),
-        cmocka_unit_test(only_elections_that_say_so_are_vouched_for),
+        cmocka_unit_test(only_elections_that_say_so_count_as_clean),
         cmocka_unit_test(an_old_image_stays_as_it_was),
         cmocka_unit_test(one_builder_for_many_records_gives_the_same_as_one_each),
         cmocka_unit_test(records_are_written_at_versions_that_the_metadata_version_allows),

@@ -49,7 +49,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-// Call it in the order of topic, partition and id. Without an end, an unclean shutdown is a doubt.
+// Call it in the order of topic, partition and id. Without an end, an unclean shutdown is a possible loss.
 static void lose(const char *topic, partition_id index, int64_t id, time_ms time, const char *cause,
                  log_offset to)
 {

@@ -16,7 +16,7 @@
 
 static const broker_id ids[] = {1, 2, 3, 4, 5};
 static const struct follower_standing silent = {.silent = true}, barred = {.barred = true}, fine = {0};
-static const struct follower_standing doubtful = {.doubtful = true}, absent = {.absent = true};
+static const struct follower_standing suspected = {.suspected = true}, absent = {.absent = true};
 static const struct ack_lease_times times = {.period_ms = PERIOD_MS, .session_ms = 9000};
 static struct partition_state s;
 static broker_id left[5];
@@ -221,13 +221,13 @@ static void a_paused_leader_has_no_lease(void **state)
     }
 }
 
-static void a_slow_follower_is_excused_soon_and_a_doubtful_one_when_the_doubt_ends(void **state)
+static void a_slow_follower_is_excused_soon_and_a_suspected_one_when_the_suspicion_ends(void **state)
 {
     lead(2, 1);
     assert_false(is_acked_at(NOW));
     assert_false(is_acked_at(NOW + 2 * PERIOD_MS - 1));
     assert_true(is_acked_at(NOW + 2 * PERIOD_MS));
-    partition_state_set_standing(&s, 2, doubtful);
+    partition_state_set_standing(&s, 2, suspected);
     assert_false(is_acked_at(NOW + 3 * PERIOD_MS));
     assert_false(is_acked_at(NOW + 60000));
     partition_state_set_standing(&s, 2, fine);
@@ -437,7 +437,7 @@ TEST_GROUP("isr_removal")
         cmocka_unit_test_teardown(appends_with_rests_between_them_never_have_a_lease, release),
         cmocka_unit_test_teardown(a_lease_does_not_outlive_the_leadership, release),
         cmocka_unit_test_teardown(a_paused_leader_has_no_lease, release),
-        cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_when_the_doubt_ends,
+        cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_suspected_one_when_the_suspicion_ends,
                                   release),
         cmocka_unit_test_teardown(a_first_write_waits_for_the_followers_that_are_not_absent, release),
         cmocka_unit_test_teardown(a_long_period_holds_no_longer_than_a_session, release),

@@ -62,9 +62,9 @@ static unsigned ms_until_one_way(void)
     return ms;
 }
 
-static bool is_doubted(void)
+static bool is_suspected(void)
 {
-    return liveness_doubt_us(&peer, false, now) >= 0;
+    return liveness_suspicion_us(&peer, false, now) >= 0;
 }
 
 static int connect_peer(void **state)
@@ -221,7 +221,7 @@ static void a_peer_that_is_heard_but_never_replies_cannot_reach_the_observer(voi
 {
     (void)ms_from_probe_to_verdict();
     liveness_heard(&peer, now);
-    assert_true(is_doubted());
+    assert_true(is_suspected());
     assert_int_equal(ms_until_one_way(), PERIOD_MS);
     liveness_heard(&peer, now);
     pass(5000); // a pause of the observer
@@ -240,14 +240,14 @@ static void a_peer_that_wakes_up_is_not_taken_for_one_way(void **state)
     assert_int_not_equal(peer.state, PEER_ONE_WAY);
     liveness_replied(&peer, now);
     round_trip(1);
-    assert_false(is_doubted());
+    assert_false(is_suspected());
     assert_int_equal(ms_until_missed(), NEVER);
 }
 
 static void a_peer_that_is_heard_but_never_connects_gets_longer(void **state)
 {
     liveness_init(&peer, PERIOD_MS);
-    assert_false(is_doubted());
+    assert_false(is_suspected());
     for (int i = 0; i < 10; i++) { // an idle follower's fetches
         liveness_heard(&peer, now);
         listen_for(500);
@@ -289,25 +289,25 @@ static void a_peer_that_is_heard_must_replace_its_connection_in_the_usual_time(v
     assert_int_equal(ms_until_missed(), NEVER);
 }
 
-static void a_doubt_lasts_from_the_probe_to_the_next_round_trip(void **state)
+static void a_suspicion_lasts_from_the_probe_to_the_next_round_trip(void **state)
 {
     (void)ms_from_probe_to_verdict();
-    assert_int_equal(liveness_doubt_us(&peer, false, now), 200000);
+    assert_int_equal(liveness_suspicion_us(&peer, false, now), 200000);
     listen_for(8800);
-    assert_int_equal(liveness_doubt_us(&peer, false, now), 9000000);
+    assert_int_equal(liveness_suspicion_us(&peer, false, now), 9000000);
     liveness_replied(&peer, now);
     round_trip(1);
-    assert_false(is_doubted());
+    assert_false(is_suspected());
 }
 
-static void a_pause_of_the_observer_starts_a_doubt_but_is_no_part_of_it(void **state)
+static void a_pause_of_the_observer_starts_a_suspicion_but_is_no_part_of_it(void **state)
 {
     liveness_probed(&peer, now);
     pass(60000);
     liveness_listen(&peer, now);
-    assert_int_equal(liveness_doubt_us(&peer, true, now), 0);
+    assert_int_equal(liveness_suspicion_us(&peer, true, now), 0);
     listen_for(1000);
-    assert_int_equal(liveness_doubt_us(&peer, false, now), 1000000);
+    assert_int_equal(liveness_suspicion_us(&peer, false, now), 1000000);
 }
 
 // ---- isolation
@@ -323,7 +323,7 @@ static enum isolation_phase after_periods(unsigned count, bool replicas_silent)
 
 static void an_isolated_broker_turns_clients_away_once(void **state)
 {
-    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(3, true), ISOLATION_SUSPECTING);
     assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
     assert_int_equal(after_periods(7, true), ISOLATION_TURNING_AWAY);
     assert_int_equal(after_periods(1, true), ISOLATION_ALONE);
@@ -336,25 +336,25 @@ static void an_isolated_broker_turns_clients_away_once(void **state)
 static void a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients(void **state)
 {
     assert_int_equal(after_periods(100, false), ISOLATION_CONNECTED);
-    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(3, true), ISOLATION_SUSPECTING);
     isolation_heard(&isolation);
-    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(3, true), ISOLATION_SUSPECTING);
     assert_int_equal(after_periods(1, false), ISOLATION_CONNECTED);
 }
 
 static void clients_stay_for_as_long_as_the_broker_keeps_its_leaders(void **state)
 {
     isolation.grace = 1650000;
-    assert_int_equal(after_periods(8, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(8, true), ISOLATION_SUSPECTING);
     assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
     isolation.grace = 0;
 }
 
-static void a_paused_broker_begins_to_doubt_anew(void **state)
+static void a_paused_broker_begins_its_suspicion_anew(void **state)
 {
-    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(3, true), ISOLATION_SUSPECTING);
     pass(5000);
-    assert_int_equal(after_periods(3, true), ISOLATION_DOUBTING);
+    assert_int_equal(after_periods(3, true), ISOLATION_SUSPECTING);
     assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
 }
 
@@ -382,12 +382,12 @@ TEST_GROUP("liveness")
         cmocka_unit_test_setup(a_peer_that_is_heard_instead_of_its_reply_gains_half_a_period, connect_peer),
         cmocka_unit_test_setup(a_peer_that_is_heard_must_replace_its_connection_in_the_usual_time,
                                connect_peer),
-        cmocka_unit_test_setup(a_doubt_lasts_from_the_probe_to_the_next_round_trip, connect_peer),
-        cmocka_unit_test_setup(a_pause_of_the_observer_starts_a_doubt_but_is_no_part_of_it, connect_peer),
+        cmocka_unit_test_setup(a_suspicion_lasts_from_the_probe_to_the_next_round_trip, connect_peer),
+        cmocka_unit_test_setup(a_pause_of_the_observer_starts_a_suspicion_but_is_no_part_of_it, connect_peer),
         cmocka_unit_test_setup(an_isolated_broker_turns_clients_away_once, connect_peer),
         cmocka_unit_test_setup(a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients,
                                connect_peer),
-        cmocka_unit_test_setup(a_paused_broker_begins_to_doubt_anew, connect_peer),
+        cmocka_unit_test_setup(a_paused_broker_begins_its_suspicion_anew, connect_peer),
         cmocka_unit_test_setup(clients_stay_for_as_long_as_the_broker_keeps_its_leaders, connect_peer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -204,7 +204,7 @@ static void a_replica_joins_below_the_minimum_only_with_the_backlog(void **unuse
     partition_state_fini(&s);
 }
 
-static void a_replica_that_keeps_pace_joins_although_the_backlog_grows(void **unused)
+static void a_replica_that_keeps_up_joins_although_the_backlog_grows(void **unused)
 {
     struct partition_state s = leader_with_backlog();
     (void)fetched(&s, 2, 100, 1002);
@@ -263,7 +263,7 @@ static void a_committed_shrink_lets_the_high_watermark_go_on(void **unused)
     partition_state_fini(&s);
 }
 
-static void a_follower_that_keeps_pace_under_load_is_not_dropped(void **unused)
+static void a_follower_that_keeps_up_under_load_is_not_dropped(void **unused)
 {
     (void)unused;
     struct partition_state s = leader_with(all, 3);
@@ -471,11 +471,11 @@ TEST_GROUP("partition_state")
         cmocka_unit_test(a_pending_expansion_counts_before_it_is_committed),
         cmocka_unit_test(a_replica_below_the_high_watermark_may_not_join),
         cmocka_unit_test(a_replica_joins_below_the_minimum_only_with_the_backlog),
-        cmocka_unit_test(a_replica_that_keeps_pace_joins_although_the_backlog_grows),
+        cmocka_unit_test(a_replica_that_keeps_up_joins_although_the_backlog_grows),
         cmocka_unit_test(above_the_minimum_only_acknowledged_records_are_a_backlog),
         cmocka_unit_test(a_pending_shrink_keeps_the_committed_isr),
         cmocka_unit_test(a_committed_shrink_lets_the_high_watermark_go_on),
-        cmocka_unit_test(a_follower_that_keeps_pace_under_load_is_not_dropped),
+        cmocka_unit_test(a_follower_that_keeps_up_under_load_is_not_dropped),
         cmocka_unit_test(a_replica_joins_only_past_high_watermark_and_epoch_start),
         cmocka_unit_test(a_replica_with_an_old_broker_epoch_may_not_join),
         cmocka_unit_test(a_restarted_member_of_the_isr_counts_only_once_the_leader_has_heard_of_it),

@@ -159,7 +159,7 @@ static void the_search_goes_down_one_epoch_for_each_refusal(void **state)
 }
 
 // The source still has records of epoch 4 where this log has epoch 6.
-static void an_earlier_epoch_vouches_only_for_its_own_committed_offsets(void **state)
+static void an_earlier_epoch_proves_only_its_own_committed_offsets(void **state)
 {
     struct scene s;
     for (int leads = 0; leads < 2; leads++) {
@@ -381,7 +381,7 @@ TEST_GROUP("repair_rules")
         cmocka_unit_test(a_leader_takes_from_a_stale_source_that_has_the_epoch_behind_the_range),
         cmocka_unit_test(another_epoch_history_is_refused),
         cmocka_unit_test(the_search_goes_down_one_epoch_for_each_refusal),
-        cmocka_unit_test(an_earlier_epoch_vouches_only_for_its_own_committed_offsets),
+        cmocka_unit_test(an_earlier_epoch_proves_only_its_own_committed_offsets),
         cmocka_unit_test(an_unknown_epoch_agrees_only_if_it_is_committed_and_the_source_in_sync),
         cmocka_unit_test(a_flipped_epoch_in_front_of_the_fetch_offset_does_not_end_the_agreement),
         cmocka_unit_test(no_flipped_bit_of_a_base_offset_is_taken),

@@ -3,7 +3,7 @@
 //
 // A state leaves out the order of the replicas, the controller's timers and whom it has heard. They are
 // chosen anew for each request, in every way. The order also stands for each choice that demotions and
-// leader_fitness.c can make.
+// election_penalty.c can make.
 #ifndef KRAFT_TEST_SEARCH_DECISIONS_H
 #define KRAFT_TEST_SEARCH_DECISIONS_H
 
@@ -13,7 +13,7 @@ struct decision {
     struct metadata metadata; // afterwards
     uint8_t new_epochs;       // by how much the leader epoch has risen
     bool changes_partition;   // the partition epoch has risen
-    bool lists_loss;          // a loss or a doubt is stored
+    bool lists_loss;          // a certain or possible loss is stored
     uint8_t error;            // enum kafka_error, for the partition of an AlterPartition request
 };
 

@@ -103,7 +103,7 @@ struct history_of_partition {
     struct log_copy committed; // the records that any leader has had below its high watermark
     uint8_t acknowledged;      // the records for which acks=1 was answered, with one bit for each
     uint8_t records, min_isr_changes, moves, power_cuts, lost_logs;
-    bool loss_is_listed; // the controller has stored a loss or a doubt since the last whole leader began
+    bool loss_is_listed; // a certain or possible loss was stored since the last whole leader began
     bool has_led_alone;  // the ISR has been one broker with no ELR beside it, and has not grown since
 };
 

@@ -350,7 +350,7 @@ static void waiting_producers_are_refused_when_the_directory_fails(void **state)
 }
 
 // Returns how many syncs it takes.
-static uint64_t commit_a_large_group(void)
+static uint64_t sync_a_large_group(void)
 {
     for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
         produce("wide", i, 10);
@@ -367,9 +367,9 @@ static uint64_t commit_a_large_group(void)
     return calls(VFS_CALL_SYNC) - before;
 }
 
-static void a_group_commit_syncs_neither_each_log_nor_other_dirty_pages(void **state)
+static void a_group_sync_writes_neither_each_log_nor_other_dirty_pages(void **state)
 {
-    assert_in_range(commit_a_large_group(), 1,
+    assert_in_range(sync_a_large_group(), 1,
                     4); // the first append, the others, a seal, the sync checkpoint
     assert_int_equal(calls(VFS_CALL_SYNC_FS), 0);
 }
@@ -397,7 +397,7 @@ TEST_GROUP("broker_write_behind")
         cmocka_unit_test_setup_teardown(a_full_backlog_does_not_slow_another_directory, setup_two_dirs,
                                         teardown),
         TEST(waiting_producers_are_refused_when_the_directory_fails),
-        TEST(a_group_commit_syncs_neither_each_log_nor_other_dirty_pages),
+        TEST(a_group_sync_writes_neither_each_log_nor_other_dirty_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

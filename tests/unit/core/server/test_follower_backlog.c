@@ -155,7 +155,7 @@ static mono_us time_writes(struct sim_node *leader, const char *topic, int count
     return world_now(leader->all->world) - began;
 }
 
-static void a_followers_slow_commit_delays_no_unsynced_topic(void **state)
+static void a_followers_slow_sync_delays_no_unsynced_topic(void **state)
 {
     struct nodes n;
     nodes_init(&n, 1, 1, 2, false, "kraft.log.journal.bytes=65536");
@@ -177,7 +177,7 @@ static void a_followers_slow_commit_delays_no_unsynced_topic(void **state)
     nodes_free(&n);
 }
 
-static void followers_commit_beside_the_leader_and_consumers_wait_for_both(void **state)
+static void followers_sync_beside_the_leader_and_consumers_wait_for_both(void **state)
 {
     struct nodes n;
     nodes_init(&n, 1, 1, 2, false, "kraft.log.journal.bytes=65536");
@@ -260,8 +260,8 @@ TEST_GROUP("follower_backlog")
         cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
         cmocka_unit_test(a_follower_copies_into_a_hung_directory_only_where_the_isr_needs_it),
         cmocka_unit_test(the_first_synced_write_waits_for_no_sync_of_its_files),
-        cmocka_unit_test(a_followers_slow_commit_delays_no_unsynced_topic),
-        cmocka_unit_test(followers_commit_beside_the_leader_and_consumers_wait_for_both),
+        cmocka_unit_test(a_followers_slow_sync_delays_no_unsynced_topic),
+        cmocka_unit_test(followers_sync_beside_the_leader_and_consumers_wait_for_both),
         cmocka_unit_test(a_large_synced_write_holds_up_no_fetch),
         cmocka_unit_test(a_stop_does_not_wait_for_the_files_of_a_new_synced_topic)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -266,9 +266,9 @@ static void a_malformed_report_is_ignored(void **state)
 {
     struct reach *r = reach_create(1, true, false, 250);
     reach_take_report(r, 2, SLICE_LIT("\0\0\0\7\0\xff\xff\xff\x7f"), 1000);
-    assert_int_equal(reach_handicap(r, 2, 1000), 0);
+    assert_int_equal(reach_penalty(r, 2, 1000), 0);
     reach_take_report(r, 2, SLICE_LIT("\0\0\0\7\0\1\1\0"), 1000);
-    assert_int_equal(reach_handicap(r, 2, 1000), 7);
+    assert_int_equal(reach_penalty(r, 2, 1000), 7);
     reach_free(r);
 }
 

@@ -222,8 +222,8 @@ static void a_failed_write_rolls_its_acknowledgements_back(void **unused)
     assert_string_equal(member_fetch(m), "0-2x2");
 }
 
-// KAFKA-18494, KAFKA-19954: holes in the stored state, and a start offset inside a batch.
-static void a_new_leader_delivers_the_holes_of_the_stored_state(void **unused)
+// KAFKA-18494, KAFKA-19954: gaps in the stored state, and a start offset inside a batch.
+static void a_new_leader_delivers_the_gaps_of_the_stored_state(void **unused)
 {
     static const struct share_batch stored[] = {{5, 7, SHARE_ACKNOWLEDGED, 1},
                                                 {10, 11, SHARE_AVAILABLE, 2},
@@ -510,7 +510,7 @@ TEST_GROUP("share_delivery")
         SHARE_TEST(stuck_dead_letters_go_with_their_group),
         SHARE_TEST(acknowledgements_share_a_write_and_are_answered_after_it),
         SHARE_TEST(a_failed_write_rolls_its_acknowledgements_back),
-        SHARE_TEST(a_new_leader_delivers_the_holes_of_the_stored_state),
+        SHARE_TEST(a_new_leader_delivers_the_gaps_of_the_stored_state),
         SHARE_TEST(offsets_that_compaction_removed_are_archived),
         SHARE_TEST(a_trim_takes_the_start_offset_along),
         SHARE_TEST(read_committed_archives_aborted_records),

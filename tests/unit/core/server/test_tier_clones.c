@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "core/server/health/tier_report.h"
-#include "storage/tier/presence.h"
+#include "storage/tier/store_lease.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/tier_fixture.h"
 #include "tests/unit/test_group.h"
@@ -190,7 +190,7 @@ static void an_outage_does_not_count_as_silence(void **state)
         bucket.down = true;
         run_both(TIER_SETTLE_MS / 2);
         bucket.down = false;
-        tier_run(3 * TIER_PRESENCE_MS);
+        tier_run(3 * TIER_LEASE_MS);
     }
     check_removal_spares_other();
 }
@@ -237,7 +237,7 @@ static void restarts_leave_nothing_behind(void **state)
     for (unsigned i = 0; i < 6; i++) {
         node_crash(&nodes.node[1 + i % 3], false);
         start(&nodes.node[1 + i % 3]);
-        tier_run(TIER_PRESENCE_MS);
+        tier_run(TIER_LEASE_MS);
     }
     tier_delete_records(TIER_PER_SEGMENT);
     tier_run(TIER_SETTLE_MS);
@@ -281,25 +281,25 @@ static void a_replaced_broker_only_delays_deletions(void **state)
 static void a_round_costs_two_requests_and_none_without_a_tier(void **state)
 {
     start_idle_original(3);
-    unsigned calls = bucket.presence_calls;
-    tier_run(30 * TIER_PRESENCE_MS);
-    assert_in_range(bucket.presence_calls - calls, 3 * 2 * 29, 3 * 2 * 30);
+    unsigned calls = bucket.lease_calls;
+    tier_run(30 * TIER_LEASE_MS);
+    assert_in_range(bucket.lease_calls - calls, 3 * 2 * 29, 3 * 2 * 30);
     turn_off();
     tier_run(TIER_SETTLE_MS);
-    calls = bucket.calls + bucket.presence_calls;
+    calls = bucket.calls + bucket.lease_calls;
     node_crash(tier_leader(), false);
     tier_run(TIER_SETTLE_MS);
-    assert_true(bucket_is_empty() && bucket.calls + bucket.presence_calls == calls);
+    assert_true(bucket_is_empty() && bucket.calls + bucket.lease_calls == calls);
 }
 
-static void an_unreadable_presence_object_is_removed(void **state)
+static void an_unreadable_lease_is_removed(void **state)
 {
     char key[REMOTE_KEY_BYTES];
     start_idle_original(0);
-    bucket_put(remote_presence_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key),
+    bucket_put(store_lease_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key),
                SLICE_LIT("rotten"));
     delete_records();
-    tier_run(3 * TIER_PRESENCE_MS);
+    tier_run(3 * TIER_LEASE_MS);
     assert_int_equal(bucket_count(".segment"), SEGMENTS);
     tier_run(TIER_SETTLE_MS);
     assert_true(bucket_count(".segment") == 0 && !bucket_has(key));
@@ -312,19 +312,19 @@ static uint64_t held_branch;
 static void run_beside(const char *key, bool readable, uint64_t ms)
 {
     static int64_t round;
-    struct remote_presence p = {.interval_ms = TIER_PRESENCE_MS};
+    struct store_lease p = {.interval_ms = TIER_LEASE_MS};
     struct strbuf bytes = {0};
     remote_branches_add(&p.used, held_branch);
-    for (uint64_t i = 0; i < ms / TIER_PRESENCE_MS; i++) {
+    for (uint64_t i = 0; i < ms / TIER_LEASE_MS; i++) {
         p.round = ++round;
         strbuf_clear(&bytes);
-        remote_presence_encode(&p, &bytes);
+        store_lease_encode(&p, &bytes);
         bytes.data[0] = readable ? bytes.data[0] : '?';
         bucket_put(key, strbuf_slice(&bytes));
-        tier_run(TIER_PRESENCE_MS);
+        tier_run(TIER_LEASE_MS);
     }
     strbuf_fini(&bytes);
-    remote_presence_fini(&p);
+    store_lease_fini(&p);
 }
 
 static void check_lasting_hold(bool readable)
@@ -332,8 +332,8 @@ static void check_lasting_hold(bool readable)
     char key[REMOTE_KEY_BYTES];
     start_idle_original(0);
     held_branch = tier_head().branch;
-    run_beside(remote_presence_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key), readable,
-               TIER_PRESENCE_MS);
+    run_beside(store_lease_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key), readable,
+               TIER_LEASE_MS);
     delete_records();
     run_beside(key, readable, TIER_SETTLE_MS / 2);
     assert_string_equal(tier_figures().error, "");
@@ -354,7 +354,7 @@ static void a_lasting_hold_is_reported_and_uploads_go_on(void **state)
 }
 
 // A later release may have written it.
-static void an_unreadable_presence_object_holds_while_it_changes(void **state)
+static void an_unreadable_lease_holds_while_it_changes(void **state)
 {
     check_lasting_hold(false);
 }
@@ -368,7 +368,7 @@ static void a_former_peer_that_keeps_writing_holds_its_branches(void **state)
     struct remote_process old = {follower->server->broker.settings.id, follower->server->incarnation};
     node_crash(follower, false);
     start(follower);
-    run_beside(remote_presence_key(tier_place().cluster, &old, key), true, 4 * TIER_PRESENCE_MS);
+    run_beside(store_lease_key(tier_place().cluster, &old, key), true, 4 * TIER_LEASE_MS);
     delete_records();
     run_beside(key, true, TIER_SETTLE_MS);
     assert_int_equal(bucket_count(".segment"), SEGMENTS);
@@ -409,15 +409,15 @@ static void a_lasting_hold_of_a_deleted_head_is_reported(void **state)
     struct tier_counters counters;
     start_idle_original(0);
     held_branch = tier_head().branch;
-    run_beside(remote_presence_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key), true,
-               TIER_PRESENCE_MS);
+    run_beside(store_lease_key(tier_place().cluster, &(struct remote_process){7, {{7}}}, key), true,
+               TIER_LEASE_MS);
     tier_delete_topic();
     run_beside(key, true, 2 * TIER_SETTLE_MS);
     tier_counters_of(&nodes_get(&nodes, 1)->server->broker, &counters);
     assert_true(counters.delete_errors > 0 && bucket_count(".segment") == SEGMENTS);
     struct status status = read_status();
     assert_true(status.failing && strstr(status.error, "deletions wait for broker 7"));
-    assert_in_range(status.age_ms, 0, 2 * TIER_PRESENCE_MS);
+    assert_in_range(status.age_ms, 0, 2 * TIER_LEASE_MS);
     tier_run(TIER_SETTLE_MS);
     assert_true(bucket_is_empty());
     assert_false(read_status().failing);
@@ -440,9 +440,9 @@ TEST_GROUP("tier_clones")
         TEST(a_broker_that_keeps_crashing_holds_no_deletions),
         TEST(a_replaced_broker_only_delays_deletions),
         TEST(a_round_costs_two_requests_and_none_without_a_tier),
-        TEST(an_unreadable_presence_object_is_removed),
+        TEST(an_unreadable_lease_is_removed),
         TEST(a_lasting_hold_is_reported_and_uploads_go_on),
-        TEST(an_unreadable_presence_object_holds_while_it_changes),
+        TEST(an_unreadable_lease_holds_while_it_changes),
         TEST(a_former_peer_that_keeps_writing_holds_its_branches),
         TEST(a_lasting_hold_of_a_deleted_head_is_reported),
     };

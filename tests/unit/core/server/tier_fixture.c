@@ -89,9 +89,9 @@ bool bucket_is_empty(void)
 
 static int fault(const char *key, struct errmsg *msg)
 {
-    bool is_presence = strstr(key, "/presence/") != NULL;
-    bucket.presence_calls += is_presence;
-    return (!is_presence && !strstr(key, "/store/") && ++bucket.calls == bucket.failing_call) || bucket.down
+    bool is_lease = strstr(key, "/presence/") != NULL;
+    bucket.lease_calls += is_lease;
+    return (!is_lease && !strstr(key, "/store/") && ++bucket.calls == bucket.failing_call) || bucket.down
                ? err_set(msg, ERR_TIMEOUT, "the bucket is silent")
                : 0;
 }
@@ -270,7 +270,7 @@ void tier_start(unsigned brokers, const char *properties, const char *configs)
         "remote.log.manager.task.interval.ms=2000\nremote.log.manager.task.retry.backoff.max.ms=2000\n"
         "log.retention.check.interval.ms=1000\nlog.retention.ms=-1\n"
         "transaction.partition.verification.enable=false\nkraft.remote.log.presence.interval.ms=%d\n%s",
-        TIER_DELAY_MS, TIER_PRESENCE_MS, properties);
+        TIER_DELAY_MS, TIER_LEASE_MS, properties);
     nodes_init(&nodes, 1, 1, brokers, brokers == 0, all);
     nodes.store = &bucket.store;
     nodes_start_all(&nodes);

@@ -9,11 +9,11 @@
 #include "tests/unit/core/server/node_fixture.h"
 
 #define BUCKET_OBJECTS_MAX 4096
-#define TIER_VALUE_BYTES 400  // of a record
-#define TIER_PER_SEGMENT 2    // records
-#define TIER_DELAY_MS 5000    // before anything is deleted
-#define TIER_PRESENCE_MS 2000 // kraft.remote.log.presence.interval.ms
-#define TIER_SETTLE_MS 60000  // enough for uploads, sweeps and deletions
+#define TIER_VALUE_BYTES 400 // of a record
+#define TIER_PER_SEGMENT 2   // records
+#define TIER_DELAY_MS 5000   // before anything is deleted
+#define TIER_LEASE_MS 2000   // kraft.remote.log.presence.interval.ms
+#define TIER_SETTLE_MS 60000 // enough for uploads, sweeps and deletions
 
 struct bucket {
     struct object_store store; // first, so that pointers convert
@@ -23,7 +23,7 @@ struct bucket {
     } objects[BUCKET_OBJECTS_MAX];
     unsigned count;
     unsigned calls;                      // so far, without the next and those about the identity
-    unsigned presence_calls;             // about presence objects
+    unsigned lease_calls;                // about leases
     unsigned failing_call;               // the call of this number fails; 0 none
     bool failure_lands;                  // but takes effect
     bool down;                           // every call fails
@@ -66,7 +66,7 @@ struct tier_figures tier_figures(void);
 const struct remote_entry *tier_segments(void);
 struct remote_footer tier_footer(const struct remote_entry *segment);
 // The same, and the bucket holds nothing but the head's objects, its head copy, the topic object, its
-// identity and presence objects.
+// identity and leases.
 void tier_check_exact(void);
 
 #endif

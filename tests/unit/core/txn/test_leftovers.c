@@ -10,7 +10,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
-#include "core/shard/families.h"
+#include "core/shard/name_patterns.h"
 #include "core/shard/shard.h"
 #include "tests/unit/test_group.h"
 
@@ -29,7 +29,7 @@ struct name {
 
 struct fixture {
     struct budget_share share;
-    struct families *families;
+    struct pattern_table *pattern_table;
     struct shard shards[SHARDS];
     struct name names[3 * FLOOD];
     int count; // also the time
@@ -55,11 +55,11 @@ static int setup(void **state)
 {
     struct fixture *f = *state = mem_zalloc(sizeof *f);
     f->share.limit = 2LL * ROOM * NAME_BYTES;
-    f->families = families_create(&f->share);
+    f->pattern_table = pattern_table_create(&f->share);
     for (struct shard *s = f->shards; s < f->shards + SHARDS; s++) {
         shard_init(s);
         s->budget = &f->share;
-        s->families = f->families;
+        s->pattern_table = f->pattern_table;
     }
     return 0;
 }
@@ -76,7 +76,7 @@ static int teardown(void **state)
     }
     assert_int_equal(f->share.used, 0);
     assert_int_equal(f->share.surplus, 0);
-    families_free(f->families);
+    pattern_table_free(f->pattern_table);
     mem_free(f);
     return 0;
 }
@@ -135,7 +135,7 @@ static void numbers_and_uuids_become_stars(void **state)
             slice_equal_str(name_pattern_of(slice_str(rows[i][0]), &f->shards->scratch).text, rows[i][1]));
 }
 
-static void the_largest_family_loses_its_oldest_and_is_named(void **state)
+static void the_largest_pattern_loses_its_oldest_and_is_named(void **state)
 {
     struct fixture *f = *state;
     take(f, "prod-orders-%d", 5);
@@ -144,11 +144,11 @@ static void the_largest_family_loses_its_oldest_and_is_named(void **state)
     assert_int_equal(kept(f, 0, 900), 900);
     assert_int_equal(kept(f, 900, FLOOD - ROOM), 0);
     assert_int_equal(kept(f, f->count - 800, 800), 800);
-    struct family_notice notices[FAMILY_NOTICES_MAX];
-    assert_int_equal(families_notices(f->families, f->count, notices), 1);
+    struct pattern_notice notices[PATTERN_NOTICES_MAX];
+    assert_int_equal(pattern_table_notices(f->pattern_table, f->count, notices), 1);
     assert_string_equal(notices->label, "prod-clicks-*");
     assert_in_range(notices->idle_ms, 800, 1500);
-    assert_int_equal(families_notices(f->families, f->count + 3600000, notices), 0);
+    assert_int_equal(pattern_table_notices(f->pattern_table, f->count + 3600000, notices), 0);
 }
 
 static void names_with_random_letters_count_together(void **state)
@@ -163,7 +163,7 @@ static void names_with_random_letters_count_together(void **state)
     assert_int_equal(kept(f, f->count - 100, 100), 100);
 }
 
-static void many_busy_families_share_the_cost(void **state)
+static void many_busy_patterns_share_the_cost(void **state)
 {
     struct fixture *f = *state;
     take(f, "prod-orders-%d", 5);
@@ -195,7 +195,7 @@ static void few_names_stay_in_a_share_that_lasting_state_fills(void **state)
     assert_int_equal(kept(f, 0, 200), 200);
 }
 
-static void random_names_of_many_lengths_pay_as_one_family(void **state)
+static void random_names_of_many_lengths_pay_as_one_pattern(void **state)
 {
     struct fixture *f = *state;
     take(f, "nightly-billing", 1);
@@ -215,7 +215,7 @@ static void a_shared_word_sets_a_flood_apart_at_any_position(void **state)
     assert_int_equal(kept(f, 0, 2), 2);
 }
 
-static void many_small_families_do_not_fill_the_share(void **state)
+static void many_small_patterns_do_not_fill_the_share(void **state)
 {
     struct fixture *f = *state;
     take(f, "nightly-billing", 1);
@@ -248,14 +248,14 @@ TEST_GROUP("leftovers")
 {
     const struct CMUnitTest tests[] = {
         LEFTOVER_TEST(numbers_and_uuids_become_stars),
-        LEFTOVER_TEST(the_largest_family_loses_its_oldest_and_is_named),
+        LEFTOVER_TEST(the_largest_pattern_loses_its_oldest_and_is_named),
         LEFTOVER_TEST(names_with_random_letters_count_together),
-        LEFTOVER_TEST(many_busy_families_share_the_cost),
+        LEFTOVER_TEST(many_busy_patterns_share_the_cost),
         LEFTOVER_TEST(a_user_does_not_pay_for_the_same_names_of_another),
         LEFTOVER_TEST(few_names_stay_in_a_share_that_lasting_state_fills),
-        LEFTOVER_TEST(random_names_of_many_lengths_pay_as_one_family),
+        LEFTOVER_TEST(random_names_of_many_lengths_pay_as_one_pattern),
         LEFTOVER_TEST(a_shared_word_sets_a_flood_apart_at_any_position),
-        LEFTOVER_TEST(many_small_families_do_not_fill_the_share),
+        LEFTOVER_TEST(many_small_patterns_do_not_fill_the_share),
         LEFTOVER_TEST(a_login_for_each_pod_does_not_fill_the_share),
         LEFTOVER_TEST(other_state_displaces_leftovers_only_from_the_last_eighth),
     };
