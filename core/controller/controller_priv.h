@@ -63,8 +63,7 @@ void controller__stage_begin(struct controller *c, struct stage *s, const struct
 void controller__staged(struct controller *c, struct stage *s, const struct record_list *records);
 void controller__stage_end(struct controller *c, struct stage *s);
 
-// ---- placement (controller_placement.c)
-// ---------------------------------------------------------------------------
+// ---- placement (controller_placement.c) ----
 struct placement {
     broker_id *brokers; // count * factor ids, replica lists one after the other, leaders first
     int32_t count;      // partitions
@@ -88,8 +87,7 @@ struct refusal controller__check_assignment(struct controller *c, const broker_i
 // The upgrade gate for partitions of `factor` replicas.
 struct refusal controller__check_factor(struct controller *c, int32_t factor);
 
-// ---- change of a partition (partition_change.c)
-// ----------------------------------------------------------------------
+// ---- change of a partition (partition_change.c) ----
 enum election {
     ELECTION_ONLINE,    // any replica that is in sync
     ELECTION_PREFERRED, // the preferred one if it is in sync, else leave it; by a hand-over if possible
@@ -166,9 +164,9 @@ void controller__lose_unassigned(struct controller *c, broker_id id, struct reco
 void controller__leave_directories(struct controller *c, broker_id id, const struct uuid *dirs, int32_t count,
                                    struct record_list *records);
 
-// ---- configs (controller_configs.c)
-// ------------------------------------------------------------------------------------ Judges the configs of
-// a topic that is being made. Entries go to `entries` (room for `count`), sorted by key.
+// ---- configs (controller_configs.c) ----
+// Judges the configs of a topic that is being made.
+// Entries go to `entries` (room for `count`), sorted by key.
 struct refusal controller__check_configs(struct controller *c, int8_t type, struct slice name,
                                          const struct image_config_entry *entries, int32_t count);
 // IncrementalAlterConfigs for a mirror's copy, which follows its source even if it is protected.

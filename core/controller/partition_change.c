@@ -137,8 +137,7 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
     return id == b->added ? image_broker_dir_online(broker, dir) : image_broker_serves(broker, dir);
 }
 
-// ---- ELR
-// -----------------------------------------------------------------------------------------------------
+// ---- ELR ----
 // What the leader asks for if no replica is eligible. New replicas count from the change that ends their
 // move. Those that this change removes still count, as in Kafka; if all others are in sync, none can be
 // eligible.
@@ -400,9 +399,8 @@ static bool lost_an_isr_member(const struct partition_change *b)
     return false;
 }
 
-// ---- the record
-// ---------------------------------------------------------------------------------------------- Directories
-// go into the record where they were set or where the list of replicas changes.
+// ---- the record ----
+// Directories go into the record where they were set or where the list of replicas changes.
 static void write_directories(struct partition_change *b, struct kp_partition_change_record *r,
                               bool replicas_changed)
 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The heads of tiered partitions in an image.
 //
-// Each partition has the private section "tier/TOPIC-ID/PARTITION" (private_state.h), whose
-// key "head" holds the head. A deleted head is the last head of a branch whose objects are still to be
-// removed: the head itself once its topic is deleted, or a key "deleted-BRANCH" after tiering was turned off.
+// Each partition has the private section "tier/TOPIC-ID/PARTITION" (private_state.h), whose key "head" holds
+// the head. A deleted head is the last head of a branch whose objects are still to be removed: the head
+// itself once its topic is deleted, or a key "deleted-BRANCH" after tiering was turned off.
 #ifndef KRAFT_METADATA_TIER_HEADS_H
 #define KRAFT_METADATA_TIER_HEADS_H
 

@@ -271,8 +271,8 @@ static void borrow_tier(struct restore *r, const struct candidate *c, partition_
     tier_head_set(&r->records, c->id, index, &head);
 }
 
-// A partition that no copy and no disk has was never written to. It goes to the brokers of
-// `model`. Counts a partition whose replicas have changed in `*moved`.
+// A partition that no copy and no disk has was never written to. It goes to the brokers of `model`. Counts a
+// partition whose replicas have changed in `*moved`.
 static int restore_partition(struct restore *r, const struct candidate *c, partition_id index,
                              struct holders h, struct holders model, int32_t *moved)
 {

@@ -120,9 +120,8 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
 // reach, and the partition has lost records below that.
 void follower_check_reach(const struct follower_position *at, const struct follower_response *r,
                           struct follower_action *a);
-// Call it with the result of that. Turns `a` into a full resync if the leader has purged a
-// tombstone or marker that the follower's records may need. `source` begins zeroed and is kept between
-// responses.
+// Call it with the result of that. Turns `a` into a full resync if the leader has purged a tombstone or
+// marker that the follower's records may need. `source` begins zeroed and is kept between responses.
 void follower_check_purged(struct follower_source *source, const struct follower_position *at,
                            const struct follower_response *r, struct follower_action *a);
 // The ListOffsets response to `asked`, which is one of the FOLLOWER_ASK steps.

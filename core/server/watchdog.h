@@ -4,11 +4,9 @@
 // Every tick it reads the ages of the calls on each directory and posts a probe to each loop.
 // - Heartbeats carry what it has measured, and the controller demotes a hung directory or a stalled node.
 // - The node is stalled while a loop is blocked, or it cannot do without the hung directory. stall_step_of
-// says what
-//   the broker then does by itself, until the disk or loop responds again.
+//   says what the broker then does by itself, until the disk or loop responds again.
 // - A hung directory goes offline only if that frees the others, or after a long time. Once it responds, the
-// node
-//   restarts in its process to open it again.
+//   node restarts in its process to open it again.
 // - A metadata directory that does not respond gives its controller an election penalty (liveness/reach.h).
 #ifndef KRAFT_SERVER_WATCHDOG_H
 #define KRAFT_SERVER_WATCHDOG_H

@@ -12,8 +12,8 @@
 extern const struct shard_type share_shard_type;
 
 // One step; returns an enum kafka_error. A refused step changes nothing. `state` is taken and given as
-// enum share_state_op says, and batches that it gives are in the call's arena. A write gives the
-// number of stored batches, without the batches: its cost grows with that number.
+// enum share_state_op says, and batches that it gives are in the call's arena. A write gives the number of
+// stored batches, without the batches: its cost grows with that number.
 int16_t share_state_run(struct shard *s, struct shard_call *call, enum share_state_op op,
                         const struct share_key *key, struct share_state *state);
 

@@ -277,8 +277,7 @@ bool producer_states_make_room(struct producer_states *p, time_ms now)
 }
 
 // ---- sequences --------------------------------------------------------------------------------------------
-// First
-// sequence of a remembered batch: sequences wrap from INT32_MAX to 0.
+// First sequence of a remembered batch: sequences wrap from INT32_MAX to 0.
 static int32_t first_sequence(const struct producer_batch_meta *m)
 {
     int64_t first = (int64_t)m->last_sequence - m->offset_delta;

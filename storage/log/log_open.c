@@ -118,8 +118,7 @@ static void write_id_again(struct vfs *fs, const char *dir)
 }
 
 // ---- open -------------------------------------------------------------------------------------------------
-// The
-// topic id on disk against the one that is expected; a missing file is written anew and reported.
+// The topic id on disk against the one that is expected; a missing file is written anew and reported.
 static int check_metadata(struct partition_log *log, bool clean, struct plog_recovery *report,
                           struct errmsg *msg)
 {

@@ -6,9 +6,8 @@
 //      4 number of pages, then an entry for each
 //      4 number of segments, then an entry for each
 //
-//   entry: 24 cluster, 16 topic id, 8 branch, 8 sequence, 8 nonce, 8 base, 8 end, 8 bytes, 8 largest
-//   timestamp,
-//          8 time of the upload, 4 footer bytes, 4 objects
+//   entry: 24 cluster, 16 topic id, 8 branch, 8 sequence, 8 nonce, 8 base, 8 end, 8 bytes,
+//          8 largest timestamp, 8 time of the upload, 4 footer bytes, 4 objects
 #include "storage/tier/manifest.h"
 
 #include "core/base/mem.h"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks what the tree promises about itself: rooms, purpose lines, licences, banned calls, file sizes.
+"""Checks what the tree promises about itself: rooms, purpose lines, licences, banned calls, retired words, file sizes.
 
 Usage: lint.py [--gen DIR] [--stamp FILE]    from anywhere; exits 1 with one line a finding.
 The table of rooms is the one in docs/architecture.md; generated headers (--gen) are held to it as well.
@@ -120,6 +120,12 @@ RAW_READS = {
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
         'storage/log/log_sync_point.c', 'storage/tier/directory_store.c'},
 }
+# Words that no identifier of the product may have, each with the word to use. The glossary has one word for each thing.
+RETIRED_WORDS = {'errand': 'call', 'doom': 'pending deletion', 'handicap': 'election penalty', 'fitness': 'election penalty',
+                 'attendance': 'liveness', 'heir': 'eligible replica', 'vouch': 'prove or confirm', 'hole': 'damaged range'}
+# ReachReport's generated field `handicap` may be accessed, and Linux has names for the holes of sparse files.
+RETIRED_WORD = re.compile(r'(?:(?:\.|->)handicap|SEEK_HOLE|FALLOC_FL_PUNCH_HOLE)\b|'
+                          rf'(?<![a-z])({"|".join(RETIRED_WORDS)})(?:s|es|ed|ing)?(?![a-z])', re.I)
 PROBLEM_TABLE, PROBLEM_CASES = 'core/health/problem_list.h', 'tests/cluster/health/cases_*.py'
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 
@@ -216,6 +222,11 @@ class Lint:
             if m:
                 self.fail(path, code.count('\n', 0, m.start()) + 1, 'unverified read: use storage/log/segment_reader.h or log_verify.h')
 
+    def words(self, path: str, code: str) -> None:
+        for m in RETIRED_WORD.finditer(code):
+            if m.group(1):
+                self.fail(path, code.count('\n', 0, m.start()) + 1, f'"{m.group()}" is a retired word; say {RETIRED_WORDS[m.group(1).lower()]}')
+
     def locks(self, path, code):
         for m in UNASSERTED_LOCK.finditer(code):
             self.fail(path, code.count('\n', 0, m.start()) + 1, f'{m.group(1)}() must begin with MUST_HOLD(its mutex)')
@@ -252,6 +263,8 @@ class Lint:
             self.tool_includes(path, text)
         code = strip(text)
         self.calls(path, code, room)
+        if not generated and not path.startswith('tests/'):
+            self.words(path, code)
         if path.startswith(('tests/sim/check/', 'tests/sim/load/')) and (found := re.search(r'counts\[(PLAN_|kind\])', code)):
             self.fail(path, code.count('\n', 0, found.start()) + 1, 'a fault anywhere in the run excuses nothing; use a row of check/excuses.c')
         if room:

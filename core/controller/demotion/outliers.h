@@ -2,11 +2,11 @@
 // Finds, in one second's latency reports, the brokers that are far slower than their peers. Pure.
 //
 // - A leader is slow if it waits far longer than usual for all followers that other leaders find nothing
-// wrong with.
+//   wrong with.
 // - A follower is slow if leaders wait far longer for it than for the other replicas of the same partitions.
-// - A broker that is written to is also slow if its threads get the processor far later than those of its
-// peers. A link is slow at both ends, so what a slow broker says against an otherwise quick one is not
-// counted.
+// - A broker that is written to is also slow if its threads get the processor far later than its peers' do.
+//
+// A link is slow at both ends, so what a slow broker says against an otherwise quick one is not counted.
 #ifndef KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
 #define KRAFT_CONTROLLER_DEMOTION_OUTLIERS_H
 

@@ -15,8 +15,8 @@ bool switched_offsets_come_late(const struct image *image, const struct image_to
 bool switched_offsets_is_cut_off(const struct image *image, struct uuid topic, partition_id index,
                                  log_offset offset, leader_epoch epoch);
 
-// To the fork of a promotion. A copy that was made anew, or has lost records, can end below the
-// offsets that a mirror has written for it.
+// To the fork of a promotion. A copy that was made anew, or has lost records, can end below the offsets that
+// a mirror has written for it.
 void switched_offsets_limit(struct group *g);
 // To the cuts that have been stored since the image `before`. The mirror has lowered what it could, which
 // leaves groups with members and the offsets of open transactions. A new coordinator passes NULL, and knows

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The controller half of a node: the quorum, the active controller's queue, and what observers of the log
-// see.
+// The controller half of a node: the quorum, the active controller's queue, and what the log's observers see.
 //
 // Happy path of an operation: a handler submits it; at the end of the turn the queue is worked off in order,
 // each operation decided against the latest image (uncommitted changes included), its records replayed on it
 // and added to the batch; the batch is proposed; when it is committed every operation that was decided on it
 // is answered. Failures:
 //  - not active: the operation is failed with NOT_CONTROLLER at once; while the barrier or the first records
-//  of a new
-//    term are under way it waits;
+//    of a new term are under way it waits;
 //  - leadership lost: the uncommitted image is dropped and everything pending is failed with NOT_CONTROLLER;
 //  - the quorum is busy: the operation stays queued and is decided anew after the next commit;
 //  - no disk space: failed with KAFKA_STORAGE_ERROR.

@@ -3,7 +3,7 @@
 //
 // 1. The replica reports it. With a copy it serves and fetches nothing until the metadata shows the decision.
 // 2. The controller raises the leader epoch above the log's, and stores the copy
-// (core/controller/loss/restores.h).
+//    (core/controller/loss/restores.h).
 // 3. A diverged follower sets its whole log aside, reports that, and fetches the leader's.
 //
 // A controller before release 0.4 does none of this, so the report is repeated until a later one takes it.

@@ -4,8 +4,7 @@
 // 1. The records that go into cutoff files are saved and synced, without the partition's lock. So is the
 //    caller's report of their removal (partition_report.h).
 // 2. The caller checks again that the cut is still wanted.
-// 3. The log is cut, and the partition's state, its waiting requests and a move between directories follow
-// it.
+// 3. The log is cut. The partition's state, its waiting requests and a move between directories follow it.
 // 4. Without the locks, the log directory's checkpoints are written if they are ahead of the log.
 #ifndef KRAFT_SERVER_PARTITION_CUT_H
 #define KRAFT_SERVER_PARTITION_CUT_H

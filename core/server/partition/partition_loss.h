@@ -27,8 +27,7 @@
 //   LOST_LOG_REMOVED     no     yes          The controller has removed it from the ISR and the ELR, so any
 //                                            later election has been made with knowledge of the loss.
 //   LOST_LOG_REFILLING   yes    no           It has reached a high watermark below its former end, or an
-//   older
-//                                            controller cannot confirm its removal.
+//                                            older controller cannot confirm its removal.
 //
 //   any state --partition_report_loss_locked--> FOUND
 //   FOUND     --partition_loss_taken_locked, as a follower that was not the last in the ISR--> REMOVED

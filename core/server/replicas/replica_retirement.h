@@ -50,8 +50,7 @@ bool replica_is_retiring(struct replica_manager *m, struct slice topic, partitio
 log_offset
 replica_retired_up_to(struct replica_manager *m); // no log of an event up to it waits; may be INT64_MAX
 
-// replica_undo.c: keeps the log, and frees it. False: it is
-// not kept, and still the caller's.
+// replica_undo.c: keeps the log, and frees it. False: it is not kept, and still the caller's.
 bool replica_keep_log(struct replica_manager *m, struct keeping keeping, struct partition_log *log,
                       log_offset watermark, struct log_loss loss);
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides which replicas a catch-up fetches next, in how large a response, and when it rests.
 //
-// Within a fetcher, partitions are ranked by their need, and except in moves by the bytes
-// that they lack. A fetch asks for the first rank. The others are *held*: they stay in the session, so both
-// sides know their lag, but they get no records.
+// Within a fetcher, partitions are ranked by their need, and except in moves by the bytes that they lack. A
+// fetch asks for the first rank. The others are *held*: they stay in the session, so both sides know their
+// lag, but they get no records.
 //
 // A broker's fetchers share its link, and tell each other through `struct catch_up_signals`:
 // - One that copies for a lesser need than another rests for most of the time.

@@ -2,9 +2,9 @@
 // Takes the sync points of a log directory together, once in each interval.
 //
 // The file system is synced once in each interval, however long a pass takes, so no record waits longer. A
-// pass then writes the side files that are due, syncs the file system again, and ends with the
-// checkpoint, which tells recovery of the new points. Where that sync would hide errors, the logs are flushed
-// one by one. The task rests as long as it works on single logs.
+// pass then writes the side files that are due, syncs the file system again, and ends with the checkpoint,
+// which tells recovery of the new points. Where that sync would hide errors, the logs are flushed one by one.
+// The task rests as long as it works on single logs.
 #include "core/server/upkeep/sync_points.h"
 
 #include "core/base/mem.h"

@@ -2,8 +2,8 @@
 // last-copy-survives: no broker destroys the last intact copy of a committed record.
 //
 // It watches each truncation and removal of a segment, so no fault and no election excuses anything: a record
-// that the leader has lost must stay in another replica's log or in a cutoff file, or be in a
-// committed remote segment.
+// that the leader has lost must stay in another replica's log or in a cutoff file, or be in a committed
+// remote segment.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/hash.h"

@@ -3,8 +3,9 @@
 //
 //   accepted-stays-accepted   no record comes again after its acceptance was confirmed
 //   one-holder-per-record     within a leader epoch, one member at a time holds a record
-//   only-visible-records      members get no record that a reader with the group's isolation level does not
-//   get every-record-ends         each record is accepted or has a dead letter, and a letter has a reason
+//   only-visible-records      members get no record that a reader with the group's isolation level does
+//                             not get
+//   every-record-ends         each record is accepted or has a dead letter, and a letter has a reason
 //
 // As in Kafka, acquiring is not stored, so a deposed leader that does not know it yet may still hand out
 // records.

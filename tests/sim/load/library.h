@@ -6,8 +6,7 @@
 // connected to.
 //  - Java repeats that question at the pace of its retries, and sends to a new leader without waiting.
 //  - librdkafka asks once when a connection fails, and then once a second. A batch that was sent waits for
-//  its
-//    retry even if there is a new leader.
+//    its retry even if there is a new leader.
 #ifndef KRAFT_SIM_LIBRARY_H
 #define KRAFT_SIM_LIBRARY_H
 

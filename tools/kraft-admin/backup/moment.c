@@ -2,8 +2,8 @@
 // Reads where all partitions start and end, and the offsets of all groups, while no transaction commits.
 //
 // 1. Every transaction coordinator puts off new commits, and finishes those that it has begun.
-// 2. The starts are read, then the groups, then the ends. So a group without transactions skips no record
-// either.
+// 2. The starts are read, then the groups, then the ends.
+//    So a group without transactions skips no record either.
 // 3. The coordinators release the commits, and confirm that they have held them throughout.
 //
 // If a step fails, it all begins again. After --timeout it reads without a hold, and the snapshot says so.

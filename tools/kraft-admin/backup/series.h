@@ -4,7 +4,7 @@
 //   TOPIC/NUMBER/PARTITION/BASE.RUN.log        batches as in a segment
 //   TOPIC/NUMBER/SNAPSHOT.TIME.RUN.partial     a manifest, from which the next run goes on if this one dies
 //   TOPIC/NUMBER/manifest.json                 the manifest of 0.5.0. Later ones are in snapshots
-//   (snapshot.h)
+//                                              (snapshot.h)
 //
 // RUN is random, so no run overwrites a file of another.
 #ifndef KRAFT_TOOLS_ADMIN_SERIES_H

@@ -208,9 +208,8 @@ bool leader_tells_end(const struct state *s, broker_id id)
     return tells;
 }
 
-// ---- a planned change of leader
-// ---------------------------------------------------------------------------- The time is one at which a
-// named successor alone holds no answers.
+// ---- a planned change of leader ----
+// The time is one at which a named successor alone holds no answers.
 void leader_acknowledge(struct state *s, broker_id id)
 {
     const struct replica *r = &s->replicas[id];
