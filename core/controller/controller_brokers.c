@@ -194,11 +194,12 @@ static const char *address_of(struct controller *c, const struct image_broker *b
 
 // A disk that was copied to another machine has the registered directory ids, but is known to end earlier.
 // Other brokers cannot reclaim an id, and Kafka's may send an old epoch after a start that was interrupted.
-static bool was_left_behind(const struct kp_broker_registration_request *in, const struct image_broker *old)
+static bool was_left_behind(const struct controller *c, const struct kp_broker_registration_request *in,
+                            const struct image_broker *old)
 {
     return release_asking(in) >= RELEASE_0_4 && predecessor_shares_dirs(in, old) &&
            !same_endpoints(old, in) && in->previous_broker_epoch >= 0 &&
-           in->previous_broker_epoch < old->epoch && !predecessor_left_all_records(in, old);
+           in->previous_broker_epoch < old->epoch && !predecessor_left_all_records(c->image, in, old);
 }
 
 static struct refusal check_superseded(struct controller *c, const struct kp_broker_registration_request *in,
@@ -210,7 +211,7 @@ static struct refusal check_superseded(struct controller *c, const struct kp_bro
     const char *why = NULL;
     if (former_dirs_are_superseded(c->image, in->broker_id, in->log_dirs, in->log_dirs_count))
         why = "other log directories";
-    else if (old && was_left_behind(in, old))
+    else if (old && was_left_behind(c, in, old))
         why = "a copy of these log directories, or on those of which they are a backup";
     else
         return NO_REFUSAL;

@@ -70,6 +70,19 @@ bool former_dirs_are_superseded(const struct image *img, broker_id id, const str
            !are_of_present_machine(img, id, dirs, counted(count));
 }
 
+broker_epoch former_dirs_last_epoch(const struct image *img, broker_id id, struct uuid dir,
+                                    broker_epoch previous)
+{
+    char key[KEY_BYTES];
+    struct slice value = private_state_get(img, PRIVATE_FORMER_DIRS, key_of(id, dir, key));
+    if (!says(value, ABSENT))
+        return previous;
+    (void)private_state_take_word(&value);
+    (void)private_state_take_number(&value);
+    broker_epoch last = private_state_take_number(&value); // releases before 0.7.0 did not store it
+    return last > 0 && last < previous ? last : previous;
+}
+
 struct entry {
     struct slice key;
     bool superseded;
@@ -127,7 +140,9 @@ void former_dirs_update(const struct image *img, broker_id id, const struct uuid
             private_state_set(records, PRIVATE_FORMER_DIRS, section->entries[i].key, value);
     make_room(section, leaving_count + (registered ? 0 : counted(count)), records);
     for (int32_t i = 0; i < leaving_count; i++)
-        private_state_set(records, PRIVATE_FORMER_DIRS, key_of(id, leaving[i], key), value);
+        private_state_set(records, PRIVATE_FORMER_DIRS, key_of(id, leaving[i], key),
+                          slice_str(arena_printf(records->arena, SLICE_FMT " %lld", SLICE_ARG(value),
+                                                 (long long)old->epoch)));
     for (int32_t i = 0; i < counted(count); i++) {
         struct slice stored = private_state_get(img, PRIVATE_FORMER_DIRS, key_of(id, dirs[i], key));
         if (!registered)

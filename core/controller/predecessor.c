@@ -5,6 +5,7 @@
 #include "core/base/broker_list.h"
 #include "core/base/log_digest.h"
 #include "core/controller/best_log.h"
+#include "core/controller/former_dirs.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/metadata/fence_reason.h"
@@ -12,30 +13,53 @@
 #include "core/protocol/kraft_tags.h"
 
 // ---- what the registration proves -----------------------------------------------------------------------
+// A registration's KP_TAG_CLEAN_MARKS, and the metadata from before it.
+struct clean_marks {
+    struct slice tag;
+    const struct image *image;
+    broker_id broker;
+};
+
+static struct clean_marks marks_of(const struct image *img, const struct kp_broker_registration_request *in)
+{
+    return (struct clean_marks){kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS), img, in->broker_id};
+}
+
+// A disk that could not be opened for a whole run of its broker keeps the clean mark of the run before. It
+// has lost nothing, so its mark is compared with the last registration that had it.
+static bool is_outdated(const struct clean_marks *m, struct uuid dir, broker_epoch epoch,
+                        broker_epoch previous)
+{
+    return epoch < previous && epoch < former_dirs_last_epoch(m->image, m->broker, dir, previous);
+}
+
 // Whether the directory's clean mark is from before the broker's previous registration. A replica whose
 // directory is not known may be in any of them.
-static bool is_old_copy(struct slice marks, struct uuid dir, broker_epoch previous)
+static bool is_old_copy(const struct clean_marks *m, struct uuid dir, broker_epoch previous)
 {
     struct uuid marked;
     broker_epoch epoch;
-    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
-        if (epoch >= 0 && epoch < previous && (uuid_is_reserved(dir) || uuid_equal(marked, dir)))
+    for (struct slice rest = m->tag; kp_tag_next_clean_mark(&rest, &marked, &epoch);) {
+        if (epoch >= 0 && (uuid_is_reserved(dir) || uuid_equal(marked, dir)) &&
+            is_outdated(m, marked, epoch, previous))
             return true;
     }
     return false;
 }
 
 // Whether the directory is online, but not known to hold all that registration `previous` wrote. A replica
-// whose directory is not known may lack records if that holds for all directories.
-static bool may_lack_records(struct slice marks, struct uuid dir, broker_epoch previous)
+// whose directory is not known may lack records if all directories do. One that was absent does not count
+// then, since the replica may have been created meanwhile.
+static bool may_lack_records(const struct clean_marks *m, struct uuid dir, broker_epoch previous)
 {
     struct uuid marked;
     broker_epoch epoch;
     bool online = false;
-    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
+    for (struct slice rest = m->tag; kp_tag_next_clean_mark(&rest, &marked, &epoch);) {
         if (!uuid_is_reserved(dir) && !uuid_equal(marked, dir))
             continue;
-        if (epoch >= 0 && epoch >= previous)
+        bool is_current = uuid_is_reserved(dir) ? epoch >= previous : !is_outdated(m, dir, epoch, previous);
+        if (epoch >= 0 && is_current)
             return false;
         online = true;
     }
@@ -64,15 +88,15 @@ bool predecessor_shares_dirs(const struct kp_broker_registration_request *in, co
 }
 
 // A process that was stopped while it registered may not have learned its epoch, and hands on the one before.
-bool predecessor_left_all_records(const struct kp_broker_registration_request *in,
+bool predecessor_left_all_records(const struct image *img, const struct kp_broker_registration_request *in,
                                   const struct image_broker *old)
 {
     if (in->previous_broker_epoch == old->epoch)
         return true;
-    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
+    const struct clean_marks marks = marks_of(img, in);
     return in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
-           broker_was_never_unfenced(old) && !slice_is_null(marks) &&
-           !is_old_copy(marks, UUID_ZERO, old->epoch);
+           broker_was_never_unfenced(old) && !slice_is_null(marks.tag) &&
+           !is_old_copy(&marks, UUID_ZERO, old->epoch);
 }
 
 static bool has_other_dirs(const struct kp_broker_registration_request *in, const struct image_broker *old)
@@ -86,8 +110,8 @@ struct crash {
     broker_id broker;
     const struct image_broker *old; // NULL none
     broker_epoch previous;          // its epoch; 0 none
-    struct slice marks;             // KP_TAG_CLEAN_MARKS
-    struct hmap flagged;            // the keys of the logs with a valid durability flag
+    struct clean_marks marks;
+    struct hmap flagged; // the keys of the logs with a valid durability flag
 };
 
 struct log_key {
@@ -110,7 +134,7 @@ static void take_flags(struct crash *x, const struct kp_broker_registration_requ
 
 static bool has_old_copy(const struct crash *x, const struct image_walk *w)
 {
-    return is_old_copy(x->marks, partition_directory_of(w->partition, x->broker), x->previous);
+    return is_old_copy(&x->marks, partition_directory_of(w->partition, x->broker), x->previous);
 }
 
 static bool has_valid_flag(const struct crash *x, const struct image_walk *w)
@@ -202,7 +226,7 @@ static void note_only_replicas(const struct crash *x, struct record_list *record
     bool has_stopped = x->old && x->old->fence_reason == FENCE_SHUTDOWN;
     for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_REPLICA, x->broker, &w, records);) {
         struct uuid dir = partition_directory_of(w.partition, x->broker);
-        if (w.partition->replicas_count > 1 || !may_lack_records(x->marks, dir, last_writer_of(x->old)) ||
+        if (w.partition->replicas_count > 1 || !may_lack_records(&x->marks, dir, last_writer_of(x->old)) ||
             (has_valid_flag(x, &w) && !has_stopped))
             continue;
         struct record_loss loss = controller__loss(
@@ -219,13 +243,13 @@ static void note_only_replicas(const struct crash *x, struct record_list *record
 void predecessor_retire(struct controller *c, const struct kp_broker_registration_request *in,
                         const struct image_broker *old, struct record_list *records)
 {
-    bool clean = old && (predecessor_shares_dirs(in, old) ? predecessor_left_all_records(in, old)
+    bool clean = old && (predecessor_shares_dirs(in, old) ? predecessor_left_all_records(c->image, in, old)
                                                           : in->previous_broker_epoch == old->epoch);
     struct crash x = {.c = c,
                       .broker = in->broker_id,
                       .old = old,
                       .previous = old ? old->epoch : 0,
-                      .marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS)};
+                      .marks = marks_of(c->image, in)};
     hmap_init_for_peers(&x.flagged, HMAP_SLICE);
     struct stage stage;
     controller__stage_begin(c, &stage, records);
@@ -241,7 +265,8 @@ void predecessor_retire(struct controller *c, const struct kp_broker_registratio
         controller__staged(c, &stage, records);
         controller__lose_unassigned(c, in->broker_id, records);
     }
-    if (!clean && !slice_is_null(x.marks)) { // also after an unregistration, which leaves a last ISR member
+    if (!clean &&
+        !slice_is_null(x.marks.tag)) { // also after an unregistration, which leaves a last ISR member
         controller__staged(c, &stage, records);
         mark_logs(&x, records);
         if (in->previous_broker_epoch < x.previous)

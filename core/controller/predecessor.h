@@ -16,7 +16,7 @@ void predecessor_retire(struct controller *c, const struct kp_broker_registratio
 // Whether the new process has one of its log directories.
 bool predecessor_shares_dirs(const struct kp_broker_registration_request *in, const struct image_broker *old);
 // Whether a new process on the same directories is known to have all that it had.
-bool predecessor_left_all_records(const struct kp_broker_registration_request *in,
+bool predecessor_left_all_records(const struct image *img, const struct kp_broker_registration_request *in,
                                   const struct image_broker *old);
 // Whether the registered process is still starting, and so has acknowledged nothing.
 bool broker_was_never_unfenced(const struct image_broker *b);

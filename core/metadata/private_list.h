@@ -37,7 +37,7 @@ PRIVATE(TOPIC_DEFAULTS, "topic.defaults", CLUSTER, KEPT, "NAME = LINE", "metadat
 PRIVATE(EDITED_DEFAULTS, "topic.defaults.edited/", NUMBER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
 PRIVATE(RETAINED_DEFAULTS, "topic.defaults/", NUMBER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
 PRIVATE(DRAINED, "drained", CLUSTER, KEPT, "BROKER = true", "controller/moves/drain.h")
-PRIVATE(FORMER_DIRS, "former.dirs", CLUSTER, KEPT, "BROKER/DIRECTORY-ID = STATE OFFSET", "controller/former_dirs.h")
+PRIVATE(FORMER_DIRS, "former.dirs", CLUSTER, KEPT, "BROKER/DIRECTORY-ID = STATE OFFSET [BROKER-EPOCH]", "controller/former_dirs.h")
 PRIVATE(NODE_LOGINS, "node.logins", CLUSTER, KEPT, "NODE.LISTENER = MECHANISM STAMP GUARD HOST USER", "controller/security/node_logins.h")
 
 PRIVATE(TIER, "tier/", PARTITION, KEPT, "head = HEAD; deleted-BRANCH = HEAD", "metadata/tier_heads.h")

@@ -207,6 +207,43 @@ static void an_only_replica_loses_records_with_an_old_copy_of_its_disk(void **st
     assert_string_equal(listed(), "alone-0 log_lost 3 -1 -1;");
 }
 
+// Broker 3 returns with these directories, each with the clean mark of that registration.
+static broker_epoch return_with_dirs(const struct uuid *dirs, const broker_epoch *epochs, int32_t count)
+{
+    cluster_gone(k, 3);
+    struct kp_broker_registration_request *in =
+        cluster_registration(k, 3, 1000 + (uint64_t)image_offset(k->img), NULL);
+    uint8_t marks[2][sizeof(struct uuid) + sizeof(int64_t)];
+    struct uuid own[2];
+    for (int32_t i = 0; i < count; i++) {
+        own[i] = dirs[i];
+        memcpy(marks[i], &dirs[i], sizeof dirs[i]);
+        bytes_store_be64(marks[i] + sizeof dirs[i], (uint64_t)epochs[i]);
+    }
+    in->log_dirs = own;
+    in->log_dirs_count = count;
+    in->previous_broker_epoch = -1;
+    kp_tag_add(&in->unknown_tags, KP_TAG_CLEAN_MARKS, slice_of(marks, (size_t)count * sizeof *marks),
+               &k->arena);
+    join(in);
+    return image_broker(k->img, 3)->epoch;
+}
+
+static void a_disk_that_missed_a_run_is_an_old_copy_only_if_its_mark_is_older_still(void **state)
+{
+    cluster_create_on(k, "alone", (int32_t[]){3}, 1);
+    const struct uuid dirs[] = {image_broker(k->img, 3)->log_dirs[0], uuid_number(7000)};
+    broker_epoch first = image_broker(k->img, 3)->epoch;
+    broker_epoch with_both = return_with_dirs(dirs, (broker_epoch[]){first, first}, 2);
+    broker_epoch without = return_with_dirs(dirs + 1, &with_both, 1);
+    broker_epoch again = return_with_dirs(dirs, (broker_epoch[]){with_both, without}, 2);
+    assert_string_equal(listed(), "");
+
+    without = return_with_dirs(dirs + 1, &again, 1);
+    (void)return_with_dirs(dirs, (broker_epoch[]){with_both, without}, 2);
+    assert_string_equal(listed(), "alone-0 log_lost 3 -1 -1;");
+}
+
 // ---- the list -------------------------------------------------------------------------------------------
 static void a_loss_takes_in_an_earlier_one_and_survives_a_snapshot(void **state)
 {
@@ -300,6 +337,7 @@ TEST_GROUP("losses")
         BOTH(a_process_that_dies_before_it_learns_its_epoch_loses_nothing),
         BOTH(so_it_may_in_a_power_failure_between_a_kill_and_its_return),
         BOTH(an_only_replica_loses_records_with_an_old_copy_of_its_disk),
+        BOTH(a_disk_that_missed_a_run_is_an_old_copy_only_if_its_mark_is_older_still),
         ONCE(a_loss_takes_in_an_earlier_one_and_survives_a_snapshot),
         ONCE(a_confirmation_leaves_other_partitions_and_newer_losses),
         ONCE(a_loss_goes_with_its_topic),
