@@ -486,7 +486,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     struct errmsg why;
     bool must_scan = false;
     if (rc == 0)
-        rc = log_dir__read_checkpoints(d, &sums, &must_scan);
+        rc = log_dir__read_checkpoints(d, &sums, &must_scan, msg);
     if (rc == 0)
         rc = log_tiered__hold(d, opts->tiering, msg);
     if (rc == 0 && log_origin_is_other(d->origin))

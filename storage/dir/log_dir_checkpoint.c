@@ -108,7 +108,8 @@ static int note_entry(void *data, const struct checkpoint_entry *e)
     return 0;
 }
 
-static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t *sum, bool *bad)
+static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t *sum, bool *bad,
+                    struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES], *text;
     size_t len;
@@ -130,7 +131,7 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
             d->origin = ORIGIN_OTHER;
         mem_free(text);
     } else if (rc != ERR_IO) {
-        return rc == ERR_NOTFOUND ? 0 : rc;
+        return rc == ERR_NOTFOUND ? 0 : err_set(msg, rc, "%s", why.text);
     }
     if (rc)
         (void)err_set(&d->warning, rc, "%s cannot be read (%s): treating it as empty", path, why.text);
@@ -138,11 +139,12 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
     return 0;
 }
 
-int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan)
+int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan,
+                              struct errmsg *msg)
 {
     bool bad = false;
     int rc = read_one(d, CHECKPOINT_RECOVERY_POINT, offsetof(struct log_dir_saved, recovery), &sums->recovery,
-                      must_scan);
+                      must_scan, msg);
     if (*must_scan) { // no recovery point can be trusted: everything is read
         size_t at = 0;
         const struct hmap_slot *slot;
@@ -151,15 +153,15 @@ int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, boo
     }
     if (rc == 0)
         rc = read_one(d, CHECKPOINT_HIGH_WATERMARK, offsetof(struct log_dir_saved, watermark),
-                      &sums->watermark, &bad);
+                      &sums->watermark, &bad, msg);
     if (rc == 0)
         rc = read_one(d, CHECKPOINT_LOG_START, offsetof(struct log_dir_saved, start), &sums->start,
-                      &d->lacks_starts);
+                      &d->lacks_starts, msg);
     d->lacks_starts |= rc == 0 && sums->start == 0;
     uint32_t cleaner_sum = 0;
     if (rc == 0)
-        rc =
-            read_one(d, CHECKPOINT_CLEANER, offsetof(struct log_dir_saved, clean_offset), &cleaner_sum, &bad);
+        rc = read_one(d, CHECKPOINT_CLEANER, offsetof(struct log_dir_saved, clean_offset), &cleaner_sum, &bad,
+                      msg);
     d->has_cleaner_file = cleaner_sum != 0;
     return rc;
 }

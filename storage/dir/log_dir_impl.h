@@ -142,7 +142,8 @@ int log_dir__remove_chosen(struct log_dir *d, bool (*chosen)(const char *name), 
                            struct errmsg *msg);
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
 // Into `saved`; sets `warning` and `origin`. Sets *must_scan if the recovery points cannot be read.
-int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan);
+int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan,
+                              struct errmsg *msg);
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);
