@@ -73,9 +73,16 @@ static bool has_epoch(const struct log_answer *a, leader_epoch epoch)
 
 // Whether the partition went on along the branch on which `a` leaves `older` at `fork`. Any log on that
 // branch can show it.
+//
+// So can an unclean election between the two last epochs. It has given up the records of `older` although
+// they were committed, so that log's high watermark proves nothing. To go back to it would erase what has
+// been acknowledged since.
 static bool is_branch_taken(const struct log_tally *t, const struct log_answer *a,
                             const struct log_answer *older, log_offset fork)
 {
+    leader_epoch unclean = t->b->p->unclean_epoch;
+    if (log_answer_last_epoch(older) < unclean && unclean <= log_answer_last_epoch(a))
+        return true;
     for (int32_t i = 0; i < t->survey->answers_count; i++) {
         const struct log_answer *witness = &t->survey->answers[i];
         leader_epoch last = log_answer_last_epoch(witness);

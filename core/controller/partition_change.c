@@ -549,7 +549,9 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     partition_change__set_leader(b->c, r, leader);
     write_lists(b, r);
     bool replaced = replaces_isr(b);
-    if ((replaced || may_lack_records(b, r->leader)) && autopilot_keeps_notes(b->c->image))
+    // A comparison of logs needs the epoch of an unclean election. Only the autopilot needs the other cases.
+    bool is_noted = autopilot_keeps_notes(b->c->image) || (b->p->replicas_count > 1 && r->leader >= 0);
+    if ((replaced || may_lack_records(b, r->leader)) && is_noted)
         unclean_epoch_add(&r->unknown_tags, b->p->epoch + (replaced || r->leader != LEADER_NO_CHANGE),
                           b->c->arena);
     bool changes = asks || r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||

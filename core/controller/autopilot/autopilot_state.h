@@ -64,7 +64,7 @@ enum autopilot_mode autopilot_mode(const struct image *img);
 bool autopilot_paused(const struct image *img);
 // Whether it may heal: the mode allows it, it is not paused, and the upgrade gate is open.
 bool autopilot_engaged(const struct image *img);
-// Whether unclean epochs and deleted topics are noted. Where it never ran, the records stay as Kafka's.
+// Whether clean elections and deleted topics are noted. Where it never ran, their records stay as Kafka's.
 bool autopilot_keeps_notes(const struct image *img);
 // Whether `since` may stand.
 bool autopilot_knows_elections(const struct image *img);

@@ -69,6 +69,25 @@ static void the_best_log_leads_as_soon_as_all_have_answered(void **state)
     }
 }
 
+// Broker 3 is elected with 60 of broker 1's 100 committed records, and broker 2 copies 10 new ones from it.
+static void an_unclean_election_is_not_undone_by_the_log_that_it_gave_up(void **state)
+{
+    all_die();
+    restart(2, 3);
+    answer(2, (struct log){.end = 60});
+    answer(3, (struct log){.end = 60});
+    pass_ms(WAIT_MS);
+    assert_int_equal(leader(), 3);
+    leader_epoch unclean = partition()->epoch;
+    cluster_gone(k, 2);
+    cluster_gone(k, 3);
+    restart(1, 3);
+    answer(1, (struct log){.end = 100, .committed = 100});
+    answer(2, (struct log){.end = 70, .epoch = unclean, .epoch_start = 60});
+    answer(3, (struct log){.end = 60});
+    assert_int_equal(leader(), 2);
+}
+
 static void a_replica_that_stopped_cleanly_leads_without_a_question(void **state)
 {
     all_die();
@@ -405,6 +424,8 @@ TEST_GROUP("best_log")
     }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_best_log_leads_as_soon_as_all_have_answered),
+        cmocka_unit_test_setup_teardown(an_unclean_election_is_not_undone_by_the_log_that_it_gave_up,
+                                        with_elr, stop),
         T(a_replica_that_stopped_cleanly_leads_without_a_question),
         T(a_last_leader_that_was_unregistered_is_compared_too),
         T(the_answer_of_an_unregistered_broker_still_shows_who_is_behind),
