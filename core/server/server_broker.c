@@ -750,6 +750,9 @@ void server_broker_stop(struct server *s)
         return;
     }
     close_lines(s);
+    // The rest of the stop waits for the disk. If that hangs, a client that stayed would get only timeouts
+    // and outdated metadata from a broker that leads nothing.
+    admission_shut_down_all(s->broker_quotas.admission);
     if (s->controller_loop)
         node_loop_post(s->controller_loop, &s->stop_controller);
     else
