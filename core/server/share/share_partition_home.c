@@ -76,11 +76,14 @@ static void note_failure(struct share_partition *sp, struct wake_list *wl)
     }
 }
 
-// A group that is deleted and created again may reach the same state epoch.
+// A group that is deleted and created again may reach the same state epoch, so the start offset is compared
+// too. A write that has failed may have been stored all the same, and a stored start offset never falls. So
+// any start up to the highest that was ever written is this window's own, also after later writes of a lower
+// one. To take it for a reset would release the records that members hold.
 static bool was_reset(const struct share_partition *sp, const struct share_state *stored)
 {
     return stored->state_epoch != sp->state_epoch || stored->start < sp->stored_start ||
-           (stored->start > sp->stored_start && !sp->window.restate);
+           (stored->start > sp->stored_start && stored->start > sp->highest_written_start);
 }
 
 static void finish_read(struct share_partition *sp, struct wake_list *wl)
@@ -159,6 +162,8 @@ static bool prepare_call(struct share_partition *sp)
     }
     struct window_write write = window_write_begin(&sp->window);
     sp->call.state.start = sp->written_start = write.start;
+    if (write.start > sp->highest_written_start)
+        sp->highest_written_start = write.start;
     sp->call.state.complete = write.complete;
     sp->call.state.batches = sp->written = write.batches;
     sp->call.state.batches_count = write.batches_count;

@@ -68,6 +68,7 @@ struct share_partition {
     bool calling;
     struct share_batch *written; // of the write in flight
     log_offset written_start;
+    log_offset highest_written_start; // of all writes, also those that have failed
     int32_t state_epoch;
     log_offset stored_start;                        // as last confirmed; SHARE_UNSET none
     uint32_t reads_wanted, reads_begun, reads_done; // of the stored state
