@@ -438,6 +438,10 @@ uint32_t reach_penalty(struct reach *r, node_id id, mono_us now)
     mutex_lock(&r->lock);
     const struct contact *c = find_contact(r, id);
     uint32_t reported = has_report(c, now) && c->penalty > 0 ? (uint32_t)c->penalty : 0;
+    // The other end of a broken link may notice it a moment later. If it took over because it still reports
+    // nothing, it would have to hand over again at once. So the link counts there as soon as it counts here.
+    if (c && c->cut && !c->has_bad_network && reported < LIGHT_END)
+        reported = LIGHT_END;
     uint32_t penalty = id == r->self ? own_penalty(r, false, now) : reported;
     mutex_unlock(&r->lock);
     return penalty;
