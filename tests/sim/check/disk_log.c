@@ -167,13 +167,15 @@ struct walk {
     log_offset next;    // the end of that batch
 };
 
-// Behind rot, only a committed batch in its own epoch shows that the log goes on.
+// A batch of another branch may begin below the committed end and reach beyond it, so its last committed
+// offset is compared. Behind rot, only a committed batch in its own epoch shows that the log goes on.
 static bool agrees(const struct walk *w, struct slice b)
 {
     log_offset last = batch_last_offset(b.data);
     if (last < w->next)
         return true;
-    leader_epoch committed = last < w->p->committed ? w->p->commits[last].epoch : -1;
+    log_offset compared = last < w->p->committed ? last : w->p->committed - 1;
+    leader_epoch committed = compared >= batch_base_offset(b.data) ? w->p->commits[compared].epoch : -1;
     if (w->is_behind_rot)
         return committed >= 0 && committed == batch_leader_epoch(b.data);
     return (batch_base_offset(b.data) <= w->next || w->has_gaps) &&
