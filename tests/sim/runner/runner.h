@@ -127,6 +127,7 @@ struct run_slow {
     mono_us struck_us;    // when the last one was added, or the operator last changed a demotion
     bool has_paused;      // a fault was over for a while
     uint64_t relapse_ms;  // when the first late write after that was made; 0: none was
+    int64_t demanded_ms;  // of all partitions together, before the faults and the producers ended
     uint64_t due, prompt; // writes that were made while service was due, and those of them that got it
 };
 

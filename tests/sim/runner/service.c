@@ -119,6 +119,7 @@ static void look_at_partition(struct run *r, struct ledger_partition *p, const s
     t->partition_ms += passed_ms;
     t->able_ms += p->able_us < now ? passed_ms : 0;
     t->demanded_ms += is_due ? passed_ms : 0;
+    r->slow.demanded_ms += is_due && !r->faults_over ? passed_ms : 0;
 }
 
 void run_service_tick(struct run *r)

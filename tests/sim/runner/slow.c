@@ -114,7 +114,7 @@ void run_slow_note(struct run *r, const struct sim_note *n)
 void run_slow_check_latency(struct run *r)
 {
     uint64_t late = r->slow.due - r->slow.prompt;
-    if (r->sim.plan->latency_ms && r->slow.due == 0 && r->sim.tally.demanded_ms > DEMANDED_MS_MIN)
+    if (r->sim.plan->latency_ms && r->slow.due == 0 && r->slow.demanded_ms > DEMANDED_MS_MIN)
         sim_fail(&r->sim, "latency-is-bounded", "service was due, and no steady producer has written");
     // The answers that a relapse still holds up are judged when they come.
     bool may_relapse =
