@@ -3,6 +3,8 @@
 #include "tests/sim/plan/plan_pauses.h"
 #include "tests/sim/plan/plan_priv.h"
 
+#define FORGETTING_STEPS 2400ULL // messages and syncs in a row, for the tasks of load/neighbours.c
+
 #define KEEPS_PROMISES_PERCENT 75
 
 // One of a list of weights, by index.
@@ -391,6 +393,9 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     p->forgets = plan_has_transactions(p) && !p->mirror && !p->mistakes && plan_chance(&r, 50);
     if (p->keeps_promises)
         configure_for_promises(p);
+    // If the faults have left it no time, the busy application does all its tasks after them.
+    if (p->forgets)
+        p->settle_ms += FORGETTING_STEPS * (p->net_us_max + p->disk_us_max) / 1000;
     if (p->mirror)
         plan_make_mirror_events(p, f);
     else
