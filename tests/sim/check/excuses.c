@@ -103,7 +103,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "undeclared-copy",
             .cause = "files are copied in without the file `restored`, in a plan with crashes",
-            .scope = "their batches below the highest start that was asked for",
+            .scope = "their batches below the highest start that was asked for, and a last batch behind "
+                     "their only gap",
             .ends = "with the next restore",
             .row = "Copying a backup in without",
         },
@@ -322,7 +323,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "false-alarm",
             .cause = "a broker cannot prove that its logs are whole",
-            .scope = "its warning, and the listing of its partitions that had no other leader",
+            .scope = "its warning, the listing of its partitions that had no other leader, and that of the "
+                     "transactions whose coordinator's log is so listed",
             .ends = "the warning: with its next undisturbed start; the listing: when it is confirmed",
             .row = "A broker cannot prove",
         },

@@ -207,16 +207,28 @@ static void owe_files(struct sim_copies *book, const struct copied_file *files)
     book->restored = book->count;
 }
 
-// A crash can leave deleted records in the files. So a copy that is not declared need not bring them back,
-// unless every stop has been clean.
-static void excuse_deleted(struct run *r)
+static bool has_its_only_gap_before_the_last_batch(const struct sim_copies *book)
+{
+    for (unsigned i = 1; i < book->count; i++)
+        if (book->owed[i].offset > book->owed[i - 1].next)
+            return i == book->count - 1;
+    return false;
+}
+
+// After a crash, a copy that is not declared can look like the broker's own files. These may hold deleted
+// records, which must stay deleted. And no checksum covers a batch's base offset, so a gap before the last
+// batch of an otherwise dense log is what a damaged one looks like.
+static void excuse_undeclared(struct run *r)
 {
     struct sim_copies *book = &r->copies->book;
     const struct plan *plan = r->sim.plan;
     int64_t way = r->copies->event->b;
     bool crashes = (way & PLAN_COPY_AFTER_KILL) || plan_has_event(plan, PLAN_CRASH);
-    while ((way & PLAN_COPY_UNDECLARED) && crashes && book->trimmed < book->count &&
-           book->owed[book->trimmed].offset < book->deleted_below &&
+    if (!(way & PLAN_COPY_UNDECLARED) || !crashes)
+        return;
+    if (has_its_only_gap_before_the_last_batch(book) && sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
+        book->restored = --book->count;
+    while (book->trimmed < book->count && book->owed[book->trimmed].offset < book->deleted_below &&
            sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->trimmed++;
 }
@@ -257,7 +269,7 @@ static void restore(struct run *r, const struct image_partition *p)
     for (int32_t i = 0; i < p->replicas_count; i++)
         put_files(r, sim_broker(&r->sim, partition_replicas(p)[i]), c->chosen);
     owe_files(&c->book, c->chosen);
-    excuse_deleted(r);
+    excuse_undeclared(r);
     c->book.epoch = p->epoch;
     r->sim.counts[PLAN_COPY]++;
     sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});

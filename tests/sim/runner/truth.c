@@ -63,6 +63,15 @@ static void note_stateless_shares(struct run *r, const struct finding *f)
     }
 }
 
+static bool has_active_broker(struct run *r)
+{
+    const struct image *image = sim_committed(&r->sim);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (image_broker_active(b))
+            return true;
+    return false;
+}
+
 // A problem that names all its partitions stops only their clients, and one of a broker only those of its
 // partitions. Groups and transactions depend on any broker and on the internal topics.
 static void look_for_causes(struct run *r)
@@ -79,6 +88,7 @@ static void look_for_causes(struct run *r)
         const struct sim_node *node = f->subject.node > 0 ? sim_broker(&r->sim, f->subject.node) : NULL;
         // A broker whose disk hangs may still take requests, and answer none.
         bool hangs = f->type == &problem_types[PROBLEM_SLOW_BROKER] && node && node->host->stuck;
+        r->stops_all |= f->type == &problem_types[PROBLEM_BROKER_DOWN] && !has_active_broker(r);
         if (!stops_clients(f) && !hangs)
             continue;
         bool names_all = f->subject.topic.len > 0 && f->count <= PROBLEM_DETAILS_MAX;
@@ -411,6 +421,33 @@ static bool was_listed_during_its_undo(struct run *r, const struct ledger_partit
     return false;
 }
 
+// Whether a certain loss is listed for a transaction coordinator's log.
+static bool lists_txn_state_as_lost(const struct image *image)
+{
+    const struct image_topic *t = image_topic_named(image, SLICE_LIT(SIM_TXN_STATE_TOPIC));
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(image, &arena, &count);
+    bool found = false;
+    for (int32_t i = 0; t && i < count; i++)
+        found |= uuid_equal(losses[i].topic_id, topic_id(t)) &&
+                 !loss_is_only_possible(losses[i].cause, losses[i].to);
+    arena_fini(&arena);
+    return found;
+}
+
+// A coordinator goes by such a listing, and cannot know that its log has in fact lost nothing. The listing is
+// judged like any other, and may have been confirmed since.
+static bool was_txn_state_listed_as_lost(struct run *r)
+{
+    const struct sim_reference *reference = sim_checks_reference(r->sim.checks);
+    for (size_t i = 0; i < sim_reference_count(reference); i++)
+        if (lists_txn_state_as_lost(sim_reference_batch(reference, i)->after))
+            return true;
+    return false;
+}
+
 // A broker of a cluster that syncs proves that a power cut took nothing, unless recovery has cut the log.
 static bool may_be_listed(struct run *r, const struct ledger_partition *p, const struct record_loss *loss)
 {
@@ -421,7 +458,8 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
         return true;
     if (slice_equal_str(loss->cause, LOSS_UNKNOWN_OUTCOME)) // the partition itself has lost nothing
         return sim_ledger_topic_loss_during(sim_checks_ledger(r->sim.checks), SIM_TXN_STATE_TOPIC, 0,
-                                            UINT64_MAX);
+                                            UINT64_MAX) ||
+               (was_txn_state_listed_as_lost(r) && sim_excused(&r->sim, EXCUSE_FALSE_ALARM));
     bool was_cut = strstr(r->cut_logs, name) != NULL; // its intact batches show where it has ended
     // The last leader's log is empty below its checkpoint, so a replica that was out of sync has taken over.
     bool was_gone = slice_equal_str(loss->cause, LOSS_LOG_LOST) && strstr(r->gone_logs, name);
