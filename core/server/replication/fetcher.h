@@ -68,6 +68,12 @@ struct catch_up_signals {
     _Atomic mono_us yields_until;      // in-sync partitions have waited; the later, the more often
 };
 
+// The records of one response, and for how long their append has held the loop.
+struct append_sample {
+    uint64_t bytes;
+    mono_us took;
+};
+
 // Of a FETCHER_CATCH_UP. The first six describe its last fetch.
 struct catch_up {
     enum follower_need need;           // the greatest of its partitions
@@ -81,6 +87,7 @@ struct catch_up {
     uint64_t bytes_per_ms;             // at which the last full response came; 0 not known
     mono_us measured;                  // when that was
     uint64_t append_bytes_max;         // of a response, for the sake of a slow disk; 0 no limit
+    struct append_sample last_append;  // of a response with records
     enum follower_need signalled_need; // what it has last put into `busy_until`
     mono_us signalled_until;           // the same
     mono_us gives_way_until;           // to a greater need, at the longest

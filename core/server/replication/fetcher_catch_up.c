@@ -76,17 +76,33 @@ static uint64_t least_response_bytes(const struct fetcher *f)
     return bearable > smallest ? bearable : smallest;
 }
 
+// Whether an append that was no larger than the last one has not saved even half of its share of the time.
+static bool is_no_faster(struct append_sample now, struct append_sample last)
+{
+    return last.took > APPEND_US_MAX && now.bytes <= last.bytes &&
+           2 * now.took * last.bytes >= last.took * (now.bytes + last.bytes);
+}
+
 // Appends run on the loop. Where a slow disk blocks them, a response that the link brings at once can hold
 // the loop for seconds, and the next one is there by then. The broker would learn late that it is demoted,
 // and would take as long to send its clients to the new leaders and coordinators. So a response that took too
 // long to append limits the next ones, even below the least size: the disk copies no faster in larger pieces.
 // The limit only doubles, since a slow disk also lets some appends through at once.
+//
+// Another disk takes the same time for a write of any size. Ever smaller responses would then hold the loop
+// as long as before, and the replica would never catch up. So a step down that has not helped is taken back.
 void fetcher__review_appends(struct fetcher *f, size_t record_bytes, mono_us took)
 {
     struct catch_up *c = &f->catch_up;
-    if (record_bytes > 0 && took > APPEND_US_MAX)
+    if (record_bytes == 0)
+        return;
+    struct append_sample last = c->last_append, now = {record_bytes, took};
+    c->last_append = now;
+    if (took > APPEND_US_MAX && is_no_faster(now, last))
+        c->append_bytes_max = 2 * last.bytes;
+    else if (took > APPEND_US_MAX)
         c->append_bytes_max = (record_bytes * APPEND_US_MAX / took) + 1;
-    else if (record_bytes > 0 && took < APPEND_US_MAX / 2)
+    else if (took < APPEND_US_MAX / 2)
         c->append_bytes_max = c->append_bytes_max < INT32_MAX ? 2 * c->append_bytes_max : 0;
 }
 
