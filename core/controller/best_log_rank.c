@@ -71,17 +71,25 @@ static bool has_epoch(const struct log_answer *a, leader_epoch epoch)
     return false;
 }
 
+// An unclean election gives up records although they were committed, so the high watermark of a log that
+// still has them proves nothing. To go back to that log would erase what has been acknowledged since.
+//
+// The unclean epoch alone does not say which branch was chosen: its leader may have had the log of `older`,
+// and written nothing. Only records of that epoch in `a` do. And if `older` led last, another release has
+// gone back to it in an election that it did not record.
+static bool was_given_up(const struct log_tally *t, const struct log_answer *older,
+                         const struct log_answer *a)
+{
+    leader_epoch unclean = t->b->p->unclean_epoch;
+    return log_answer_last_epoch(older) < unclean && has_epoch(a, unclean) && !led_last(t, older);
+}
+
 // Whether the partition went on along the branch on which `a` leaves `older` at `fork`. Any log on that
 // branch can show it.
-//
-// So can an unclean election between the two last epochs. It has given up the records of `older` although
-// they were committed, so that log's high watermark proves nothing. To go back to it would erase what has
-// been acknowledged since.
 static bool is_branch_taken(const struct log_tally *t, const struct log_answer *a,
                             const struct log_answer *older, log_offset fork)
 {
-    leader_epoch unclean = t->b->p->unclean_epoch;
-    if (log_answer_last_epoch(older) < unclean && unclean <= log_answer_last_epoch(a))
+    if (was_given_up(t, older, a))
         return true;
     for (int32_t i = 0; i < t->survey->answers_count; i++) {
         const struct log_answer *witness = &t->survey->answers[i];
@@ -156,7 +164,9 @@ bool best_log__is_better(const struct log_tally *t, const struct log_answer *a, 
     return order != 0 ? order > 0 : a->broker == t->last_leader;
 }
 
-// A damaged log can be mended from a shorter one, but its end counts only as far as it is committed.
+// Whether `a` should lead in place of the whole replica `b`, whose disk may be a snapshot. That must erase no
+// committed record, so `a` has to show committed records that `b` lacks, or to contain all of `b`. In the
+// second case it must also be undamaged, since no other replica might have the records of a damaged range.
 bool best_log__continues(const struct log_tally *t, const struct log_answer *a, const struct log_answer *b)
 {
     if (best_log__is_lost(t->b, a->broker) || best_log__is_foreign(t->b, a->broker) ||

@@ -550,7 +550,7 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     write_lists(b, r);
     bool replaced = replaces_isr(b);
     // A comparison of logs needs the epoch of an unclean election. Only the autopilot needs the other cases.
-    bool is_noted = autopilot_keeps_notes(b->c->image) || (b->p->replicas_count > 1 && r->leader >= 0);
+    bool is_noted = autopilot_keeps_notes(b->c->image) || b->p->replicas_count > 1;
     if ((replaced || may_lack_records(b, r->leader)) && is_noted)
         unclean_epoch_add(&r->unknown_tags, b->p->epoch + (replaced || r->leader != LEADER_NO_CHANGE),
                           b->c->arena);

@@ -88,6 +88,26 @@ static void an_unclean_election_is_not_undone_by_the_log_that_it_gave_up(void **
     assert_int_equal(leader(), 2);
 }
 
+// Broker 3 is elected with all 100 records and writes nothing. Broker 2's record is of a later, deposed
+// leader.
+static void an_unclean_election_does_not_vouch_for_a_branch_that_began_later(void **state)
+{
+    all_die();
+    restart(2, 3);
+    answer(2, (struct log){.end = 60});
+    answer(3, (struct log){.end = 100});
+    pass_ms(WAIT_MS);
+    assert_int_equal(leader(), 3);
+    leader_epoch later = partition()->epoch + 1;
+    cluster_gone(k, 2);
+    cluster_gone(k, 3);
+    restart(1, 3);
+    answer(1, (struct log){.end = 100, .committed = 100});
+    answer(2, (struct log){.end = 61, .epoch = later, .epoch_start = 60});
+    answer(3, (struct log){.end = 40});
+    assert_int_equal(leader(), 1);
+}
+
 static void a_replica_that_stopped_cleanly_leads_without_a_question(void **state)
 {
     all_die();
@@ -425,6 +445,8 @@ TEST_GROUP("best_log")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_best_log_leads_as_soon_as_all_have_answered),
         cmocka_unit_test_setup_teardown(an_unclean_election_is_not_undone_by_the_log_that_it_gave_up,
+                                        with_elr, stop),
+        cmocka_unit_test_setup_teardown(an_unclean_election_does_not_vouch_for_a_branch_that_began_later,
                                         with_elr, stop),
         T(a_replica_that_stopped_cleanly_leads_without_a_question),
         T(a_last_leader_that_was_unregistered_is_compared_too),
