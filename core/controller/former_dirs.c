@@ -75,7 +75,9 @@ broker_epoch former_dirs_last_epoch(const struct image *img, broker_id id, struc
 {
     char key[KEY_BYTES];
     struct slice value = private_state_get(img, PRIVATE_FORMER_DIRS, key_of(id, dir, key));
-    if (!says(value, ABSENT))
+    // A controller of another release does not clear the entry when the directory returns.
+    const struct image_broker *b = image_broker(img, id);
+    if (!says(value, ABSENT) || (b && is_among(dir, b->log_dirs, b->log_dirs_count)))
         return previous;
     (void)private_state_take_word(&value);
     (void)private_state_take_number(&value);
