@@ -8,11 +8,13 @@
 //
 //   the last leader                 who leads after the wait
 //   has answered                    the best log of those that have answered
+//   runs, but has not answered      the last leader itself, as in Kafka
 //   is absent, or cannot read       nobody, until it returns
 //   has lost records                the best log if it reaches the last leader's former end; otherwise nobody
 //
-// A log that is known to be behind an absent replica's does not lead. An unclean election ignores all these
-// reasons for nobody, and takes the best log that can lead now. best_log_rank.c says which log is better.
+// If every replica has lost records, the last leader counts as if it had lost none. A log that is known to be
+// behind an absent replica's does not lead. An unclean election ignores all these reasons for nobody, but it
+// too waits (best_log__waits_until). best_log_rank.c says which log is better.
 #include "core/controller/best_log.h"
 
 #include "core/controller/best_log_priv.h"

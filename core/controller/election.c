@@ -75,6 +75,7 @@ static bool may_be_last_resort(const struct partition_change *b, broker_id id)
 }
 
 // The last leader of a partition whose ISR and ELR are both empty, or the last ISR member despite its mark.
+// Kafka's field for it is LastKnownElr, which holds nothing else.
 static broker_id last_known_leader(const struct partition_change *b)
 {
     if (b->isr_count == 1 && broker_list_has(BROKER_LIST(b, replicas), b->isr[0]))
@@ -85,7 +86,8 @@ static broker_id last_known_leader(const struct partition_change *b)
     return may_be_last_resort(b, b->last_elr[0]) ? b->last_elr[0] : LEADER_NONE;
 }
 
-// Who would lead without a look at the logs. A lost log comes last, and only in an unclean election.
+// Who would lead without a look at the logs. Beside a log that is not lost, a lost one comes last, and only
+// in an unclean election.
 static broker_id last_resort(const struct partition_change *b)
 {
     broker_id leader = last_known_leader(b);

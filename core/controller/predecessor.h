@@ -2,7 +2,9 @@
 // What the partitions keep of a broker's earlier process when a new one registers.
 //
 // A replica stays eligible if it is known to have all that it acknowledged: the broker knows its previous
-// epoch, or the log has a valid durability flag (storage/dir/log_synced.h).
+// epoch, or the log has a valid durability flag (storage/dir/log_synced.h). The epoch is proof because a
+// broker finds it only in the mark of a clean stop, which follows a sync, or in memory that a reboot clears
+// together with the unsynced writes.
 #ifndef KRAFT_CONTROLLER_PREDECESSOR_H
 #define KRAFT_CONTROLLER_PREDECESSOR_H
 

@@ -80,7 +80,8 @@ static bool would_lack_records(const struct truncation_facts *f, const struct fo
 // alone in the ISR, so the leader of a follower that is still a member has every committed record.
 //
 // So the records are dropped only if the follower is in the ISR and they lie above its high watermark. In
-// every other case they are saved in cutoff files, from which an operator can replay them.
+// every other case they are saved in cutoff files, from which an operator can replay them. A full disk can
+// prevent that (partition_cut.c), and such files are evicted when they take too much room (replica_aside.c).
 static struct truncation_plan plan_cut(const struct truncation_facts *f, const struct follower_action *a,
                                        log_offset offset)
 {
@@ -94,8 +95,9 @@ static struct truncation_plan plan_cut(const struct truncation_facts *f, const s
     return plan;
 }
 
-// An ordinary restart drops only records that the leader has deleted too. A full resync gives up records that
-// the leader should have, so it saves them in case the leader fails before they are copied again.
+// An ordinary restart drops only records below the leader's log start, which no reader can ask for. A full
+// resync gives up records that the leader should have, so it saves them in case the leader fails before they
+// are copied again.
 static struct truncation_plan plan_restart(const struct truncation_facts *f, const struct follower_action *a)
 {
     struct truncation_plan plan = {TRUNCATION_RESTART, a->offset, TRUNCATION_DROPS, -1};

@@ -42,7 +42,7 @@ enum truncation_step {
 enum truncation_cutoff {
     TRUNCATION_DROPS,
     TRUNCATION_SAVES_REPLACED,    // the leader has these offsets
-    TRUNCATION_SAVES_UNCONFIRMED, // the leader lacks them, and nobody here knows whether they were committed
+    TRUNCATION_SAVES_UNCONFIRMED, // the leader lacks them, and that is not known to be a loss
     TRUNCATION_SAVES_COMMITTED,   // the leader lacks them, and some are below the high watermark
     TRUNCATION_SAVES_FOR_MIRROR,  // the kind of the mirror's cut gives the reason
 };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Names of cutoff files: record batches that left a log and are saved in its directory.
 //
-//   OFFSET.cutoff[.N], BASE.log.cutoff[.N]   cut off by recovery; removed only on request
-//   OFFSET.damaged.cutoff[.N]                given up (storage/repair/log_give_up.h); the same
+//   OFFSET.cutoff[.N], BASE.log.cutoff[.N]   cut off by recovery; removed once the log has them again
+//   OFFSET.damaged.cutoff[.N]                given up (storage/repair/log_give_up.h); removed only on request
 //   BASE.found.cutoff[.N]                    in an open segment's place (log_deleted_files.h); the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //   OFFSET.committed-TIME-fork-N.cutoff      the tail that a failback has cut at N; removed only on request

@@ -315,7 +315,8 @@ static enum producer_verdict check_epoch(const struct producer_entry *e, const s
 //
 // A batch is a duplicate if its producer id, its epoch, and its first and last sequence equal those of one of
 // the last PRODUCER_BATCHES batches of that producer. Its records and timestamps are not compared. An older
-// retry is out of order, like a batch after a gap: no client has more batches in flight.
+// retry is out of order, like a batch after a gap: no client has more batches in flight. A log that may hold
+// another cluster's batches has an exception (core/server/partition/partition_retry.h).
 enum producer_verdict producer_states_check(const struct producer_states *p, const struct producer_batch *b,
                                             struct producer_duplicate *dup)
 {

@@ -312,9 +312,10 @@ static int store_findings(struct load *o, struct errmsg *msg)
 //     crash, every batch from the recovery point on is verified, and the log ends in front of a torn one.
 //  3. Bring the offsets and the other files in line with that end.
 //
-// Kafka deletes all that follows a bad batch. Kraft deletes nothing: log_recover.c says which bad bytes end
-// the log and go into a cutoff file, and which become a damaged range that a replica repairs. The load itself
-// reports no loss. The log directory later compares the new end with its checkpoints (log_dir_losses.h).
+// Kafka deletes all that follows a bad batch. Kraft keeps it unless the disk is full: log_recover.c says
+// which bad bytes end the log and go into a cutoff file, and which become a damaged range that a replica
+// repairs. The load itself reports no loss. The log directory later compares the new end with its checkpoints
+// (log_dir_losses.h).
 //
 // There are two more exceptions. Files that are not those which this broker left are a restored copy
 // (log_verdict.h), which shows after step 1 or once the end is known; the caller then adopts them and loads

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Recovery of a log after a stop that was not clean.
+// Recovery of a log after a stop that was not clean, or whose files do not fit what a clean stop has left.
 //
 // Reading begins at the last sync point: a producer snapshot at or below the recovery point, in a segment
 // whose indexes match `checksums`. Without one it begins at the start of the segment that holds the recovery
@@ -16,7 +16,8 @@
 //   differ from a valid batch in one bit      the same, since a power cut loses whole sectors
 //   are anywhere else, as in a torn tail      the end of the log
 //
-// A damaged range needs a known offset at which the log goes on. Without one, the log ends there too. What
+// A damaged range needs a known offset at which the log goes on. Without one, the log ends there too. So does
+// a broker's copy of the metadata log (`no_producers`), which is not repaired but fetched again. What
 // follows the end, with all later segments, is moved into cutoff files (log_salvage.h) and reported.
 #include <stdio.h>
 #include "core/base/assert.h"
@@ -105,9 +106,11 @@ static bool is_damage(const struct recovery *r, const struct segment *s, const s
         return false;
     if (w->flaw == FLAW_KNOWN || w->one_bit) // a power failure loses whole sectors
         return true;
-    // Such a range may span offsets that no replica has, which could be neither patched nor passed.
+    // A range that begins beyond the recovery point, or reaches beyond it at the log's end, may span offsets
+    // that no replica has. These could be neither patched nor passed, so the log ends in front of it.
     if (damage->from >= r->durable || (damage->to > r->durable && is_at_the_end(r, s, damage)))
         return false;
+    // Offsets may also be missing without any bad byte. That is no damage where compaction explains it.
     return damage->pos < damage->end || !plog__gap_is_plausible(r->log, damage->from, damage->to, w->sparse);
 }
 

@@ -97,6 +97,7 @@ int partition_cut_locked(struct partition *p, struct partition_cut *cut, struct 
     cut->old_end = p->state.log_end;
     if (err == 0) {
         log_offset local_start = plog_start_offset(p->log);
+        // A cut that empties the log would also take segments that the undo of a trim may need.
         if (p->env != NULL && p->env->keep_for_undo != NULL &&
             (cut->cutoff.restart || cut->cutoff.offset <= local_start))
             p->env->keep_for_undo(p, cut->cutoff.offset > local_start ? cut->cutoff.offset : local_start);

@@ -10,16 +10,18 @@
 // Such a replica may lead again in two ways. Usually it copies the records from the next leader and rejoins
 // the ISR, as any follower does. But if no other replica is known to have more, the controller compares the
 // logs and may elect this one with what it has; the missing records are then listed as lost (best_log.h).
+// A partition's only replica takes the second way without a comparison. So does any replica under a
+// controller that is too old to be told of the loss.
 #ifndef KRAFT_SERVER_PARTITION_LOSS_H
 #define KRAFT_SERVER_PARTITION_LOSS_H
 
 #include "core/base/log_loss.h"
 #include "core/server/partition/partition_report.h"
 
-// Two facts make the state. The log is *short* until it is back at its former end, and a short log must not
-// lead while another replica has more. The replica is *unrefilled* until a fetch has brought it to a leader's
-// high watermark. If it finds itself in the ISR before that, a leader has acted on a fetch from before the
-// loss, and the loss must be reported again.
+// Two facts make the state. The log counts as *short* until it is back at its former end or the controller
+// has removed the replica, and a short log must not lead while another replica has more. The replica is
+// *unrefilled* until a fetch has brought it to a leader's high watermark. If it finds itself in the ISR
+// before that, a leader has acted on a fetch from before the loss, and the loss must be reported again.
 //
 //   state                short  unrefilled   what holds
 //   LOST_LOG_NONE        no     no           It counts like any other replica.

@@ -49,9 +49,9 @@ static struct slice records_of(const uint8_t *batch)
     return slice_of(batch + BATCH_HEADER_BYTES, batch_size(batch) - BATCH_HEADER_BYTES);
 }
 
-// Retention or compaction may have taken the stored records, and then only the max timestamps can be
-// compared. LogAppendTime changes that timestamp, so such a topic refuses the retry: its producer may then
-// repeat a record, but loses none.
+// Retention or compaction may have taken the stored records, or the topic has recompressed them. Then only
+// the max timestamps can be compared. LogAppendTime changes that timestamp, so such a topic refuses the
+// retry: its producer may then repeat a record, but loses none.
 static bool is_retry(struct partition *p, const uint8_t *batch, const struct producer_duplicate *dup)
 {
     if (!may_be_of_namesake(p, batch, dup))

@@ -5,7 +5,8 @@
 // site of a mirror and a topic after an undo can hold such batches. Kafka takes a batch with a stored
 // producer id, epoch and sequence for a retry, and acknowledges it without a write. But another cluster gives
 // out the same producer ids, so the stored batch may be that of a *namesake*, and the new records would be
-// lost. Here a batch therefore counts as a retry only if it also has the stored records.
+// lost. Here a batch therefore counts as a retry only if it also has the stored records, or their
+// timestamp where the records cannot be compared.
 //
 // An undo adds a second case. While the topic was deleted, its producer may have gone on in another topic of
 // that name, or have begun at 0 again. Its sequence then fits none that the log has stored, and Kafka's rule

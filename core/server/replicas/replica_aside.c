@@ -177,7 +177,8 @@ static uint64_t free_bytes(struct replica_aside *a, struct log_dir *dir, struct 
     return freed + log_aside_evict(dir, list, shortage - freed, ASIDE_COMMITTED);
 }
 
-// Strays and tails do not count: one of them would leave no room for anything else.
+// Strays, tails and a mirror's old copies do not count against the limit: one of them would leave no room for
+// anything else.
 static void evict(struct replica_manager *m, unsigned index, struct aside_list *list, bool copy_waits)
 {
     struct log_dir *dir = m->dirs[index].dir;
