@@ -141,7 +141,7 @@ BUGS = [
     Bug('producer-ids-for-old-broker', 'core/controller/controller_producer_ids.c',
         'controller__check_epoch(c, in->broker_id, in->broker_epoch)', 'KE_NONE', SIM),
     Bug('unclean-stop-taken-for-clean', 'core/controller/predecessor.c',
-        'old && (predecessor_shares_dirs(in, old) ? predecessor_left_all_records(in, old) : in->previous_broker_epoch == old->epoch)', 'old', STOPS),
+        'old && (predecessor_shares_dirs(in, old) ? predecessor_left_all_records(c->image, in, old) : in->previous_broker_epoch == old->epoch)', 'old', STOPS),
     Bug('isr-change-of-old-leader', 'core/controller/controller_alter_partition.c', 'in->leader_epoch < p->epoch', 'false', PARTITIONS),
     Bug('isr-change-of-old-state', 'core/controller/controller_alter_partition.c', 'in->partition_epoch < p->partition_epoch', 'false', PARTITIONS),
     Bug('isr-takes-old-broker', 'core/controller/controller_alter_partition.c', 'epoch == -1 || epoch == b->epoch', 'true', PARTITIONS),

@@ -98,7 +98,11 @@ static void an_unclean_election_does_not_vouch_for_a_branch_that_began_later(voi
     answer(3, (struct log){.end = 100});
     pass_ms(WAIT_MS);
     assert_int_equal(leader(), 3);
-    leader_epoch later = partition()->epoch + 1;
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "t", (int32_t[]){3}, 1)).error_code, KE_NONE);
+    cluster_gone(k, 3);
+    join(new_process(3, image_broker(k->img, 3)->epoch));
+    assert_int_equal(leader(), 3);
+    leader_epoch later = partition()->epoch;
     cluster_gone(k, 2);
     cluster_gone(k, 3);
     restart(1, 3);
