@@ -110,8 +110,8 @@ static bool is_branch_taken(const struct log_tally *t, const struct log_answer *
 //     broker 2   1 1 2       led in epoch 2, and was deposed before anybody had copied its record
 //
 // Broker 2 has the highest epoch, but its election would erase two committed records. So a log loses against
-// one with a lower epoch if that one led last, or has committed beyond the offset at which they part, and no
-// log shows that the partition went on along the higher epoch.
+// one with a lower epoch that has records beyond the offset at which they part, if that one led last or has
+// committed beyond it, and nothing shows that the partition went on along the higher epoch.
 static bool is_superseded(const struct log_tally *t, const struct log_answer *a)
 {
     for (int32_t i = 0; i < t->survey->answers_count; i++) {

@@ -33,7 +33,7 @@ static bool spans_end(const struct follower_position *at, const uint8_t *batch)
 }
 
 // After DeleteRecords the leader's log may start inside a batch. A follower that is empty, or has only
-// records that the leader has deleted, resyncs in full and stores that batch whole.
+// records that the leader has deleted, restarts its log at that batch and stores it whole.
 static bool starts_inside(const struct follower_position *at, log_offset leader_start, const uint8_t *batch)
 {
     return (at->log_start == at->log_end || leader_start == at->log_end) && spans_end(at, batch);

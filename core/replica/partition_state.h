@@ -220,7 +220,8 @@ bool partition_state_waits_for(const struct partition_state *s, broker_id id, ti
 // Whether this follower may be outside the ISR for its demotion alone.
 bool partition_state_is_demoted(const struct partition_state *s, broker_id id);
 bool partition_state_refetches(const struct partition_state *s, broker_id id);
-// Members that an acks=all append needs: min(min.insync.replicas, replication factor).
+// Members that an acks=all append needs: min.insync.replicas, but at most the replicas that count
+// (min_isr.h).
 int32_t partition_state_min_isr(const struct partition_state *s);
 static inline bool partition_state_under_min_isr(const struct partition_state *s)
 {

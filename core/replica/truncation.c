@@ -60,7 +60,9 @@ bool truncation_loses_committed(const struct truncation_facts *f, const struct f
 //     follower   . b c a     a cut at 3 would leave no value for a
 //
 // The follower can get the old value only by copying the whole log again. So it does that whenever the cut
-// lies below the reach of its compaction. No compaction has used the writes of a drill.
+// lies below the reach of its compaction. A plain cut is still enough if it leaves no record that the leader
+// has, if it removes only an epoch that was compacted away, or if it ends a drill, whose writes no compaction
+// has used.
 static bool would_lack_records(const struct truncation_facts *f, const struct follower_action *a,
                                log_offset offset)
 {

@@ -85,9 +85,9 @@ struct append_entry {
     broker_id leader;       // out: leader that we know of, on error
     leader_epoch epoch;     // out: its epoch
 };
-// Appends a run of batches with one write. All fields `out` are set. Wakes what waits for the partition by
-// `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where batches were
-// refused. Blocks if the log needs a new file or a sync first: call it on partition_files_pool.
+// Appends a run of batches, usually with one write. All fields `out` are set. Wakes what waits for the
+// partition by `wl`. Answers why a write failed (ERR_NOSPACE, ERR_OFFLINE ...), for the log; 0 also where
+// batches were refused. Blocks if the log needs a new file or a sync first: call it on partition_files_pool.
 // The run begins at *rest, which is used only under the partition's lock, so another thread may withdraw
 // batches while this one waits for the disk (append_queue.h).
 int partition_append(struct partition *p, struct append_entry **rest, time_ms now, struct wake_list *wl);

@@ -47,7 +47,7 @@ static struct stored_logs look_at_stored(const struct replica_manager *m, const 
     struct stored_logs found = {.own = NULL};
     for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
         bool anonymous = uuid_is_zero(plog_topic_id(s->log));
-        if (anonymous && plog_adoption(s->log).kind != PLOG_COPIED_IN) { // about to be set aside
+        if (anonymous && plog_adoption(s->log).kind != PLOG_COPIED_IN) { // its records, if any, go aside
             found.has_unidentified |= plog_end_offset(s->log) > 0 && !is_left_by_power_failure(s);
         } else if (!anonymous && !uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
             found.has_older_topic = true;

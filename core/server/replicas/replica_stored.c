@@ -79,8 +79,9 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
 }
 
 // A topic may have been deleted and created again while the broker was away, so a directory's name does not
-// prove that its records are this topic's. Only the topic id does. A crash during a move between directories
-// can also leave two logs, of which the one in `wanted` counts. Nothing is deleted: the others become strays.
+// prove that its records are this topic's. Only the topic id does; a log without one is taken only if it is
+// empty or was copied in. A crash during a move between directories can also leave two logs, of which the one
+// in `wanted` counts. Nothing is deleted: the others become strays.
 struct partition_log *replica_claim_stored(struct replica_manager *m, const struct delta_partition *d,
                                            const char *name, struct uuid wanted, struct topic_rules *rules)
 {
