@@ -148,6 +148,14 @@ struct partition_read_args {
     struct partition_watch *watch;        // armed for changes after this read; NULL none
     uint8_t wakes_on;                     // enum watch_event bits for `watch`
 };
+
+// What a read says about the log's compaction.
+enum read_tells {
+    READ_TELLS_NOTHING,
+    READ_TELLS_PURGE, // `purge` is set: a replica or a mirror reads a compacted log
+    READ_TELLS_REACH, // `reach` is set too: a follower reads it, and the whole reach is known
+};
+
 // A fetch holds one for each of its partitions, so the small fields stand together and leave no padding.
 struct partition_read {
     int16_t error;        // enum kafka_error
@@ -161,8 +169,7 @@ struct partition_read {
     bool older_segment;   // `range` ends with its segment, and there is more after it
     bool holds_acks;      // an acks=1 write waits until the followers have `range`
     bool at_end;          // there is no batch between the offset and `bound`
-    bool tells_purge;     // `purge` is set: a replica or a mirror reads a compacted log
-    bool tells_reach;     // `reach` is set too: a follower reads it, and the whole reach is known
+    uint8_t tells;        // enum read_tells
     int32_t throttled_ms; // the records are delayed for this long; 0 not
     leader_epoch epoch;   // our leader epoch
     broker_id leader;     // leader that we know of

@@ -411,8 +411,8 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         out->reach.below = reach.below;
         out->reach.purge_below = reach.purge_below;
         out->reach.clean_offset = reach.clean_offset;
-        out->tells_reach = follower && !reach.is_partial;
-        out->tells_purge = out->purge.below > 0 || out->reach.below > 0 || p->rules->log->cleanup_compact;
+        if (out->purge.below > 0 || reach.below > 0 || p->rules->log->cleanup_compact)
+            out->tells = follower && !reach.is_partial ? READ_TELLS_REACH : READ_TELLS_PURGE;
         // A follower cannot find a divergence below the limit, so that must all be committed.
         log_offset limit = plog_epoch_limit(p->log);
         out->epoch_limit = args->offset < limit && limit <= p->state.high_watermark ? limit : 0;

@@ -115,7 +115,6 @@ def test_a_broker_is_described_only_a_few_times_in_one_request(node):
     assert [r['errorCode'] for r in results] == [wire.NONE] * 16 + [wire.INVALID_REQUEST] * 84
 
 
-@pytest.mark.slow
 def test_requests_for_100000_partitions_and_large_batches_fit(node):
     names = [f'topic-with-an-ordinary-name-{i}' for i in range(100000)]
     with wire.Client(node.port, timeout=60) as client:

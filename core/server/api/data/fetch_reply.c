@@ -89,7 +89,7 @@ static void tell_purge(struct fetch_op *op, const struct partition_read *r, part
     if (asked && purged.below > 0)
         kp_tag_add_wall_clock(&a->unknown_tags, node_wall(op->broker->node), &op->rq->arena);
     kp_tag_add_purged(&a->unknown_tags, purged, &op->rq->arena);
-    struct kp_reach reach = {.is_told = r->tells_reach,
+    struct kp_reach reach = {.is_told = r->tells == READ_TELLS_REACH,
                              .below = r->reach.below,
                              .purge_below = r->reach.purge_below,
                              .clean_offset = r->reach.clean_offset};
@@ -142,7 +142,7 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
     if (r->epoch_limit > 0 && op->reader == READER_FOLLOWER && rq->version >= TAGS_FROM) {
         kp_tag_add_epoch_limit(&a->unknown_tags, r->epoch_limit, &rq->arena);
     }
-    if (r->tells_purge && rq->version >= TAGS_FROM) {
+    if (r->tells != READ_TELLS_NOTHING && rq->version >= TAGS_FROM) {
         tell_purge(op, r, a);
     }
     if (rq->loop->stats != NULL) {
