@@ -18,10 +18,11 @@ void plog_set_high_watermark(struct partition_log *log, log_offset hw)
 }
 
 // The checkpointed recovery point is lowered before a truncated log grows again, so all below it was kept.
+// A log knows no epochs below its start, but it has no batch there either that could pass for committed.
 void plog__restore_watermark(struct partition_log *log, const struct log_dir_saved *saved)
 {
     log_offset end = plog_end_offset(log), hw = saved->watermark < end ? saved->watermark : end;
-    bool agrees = saved->watermark_epoch < 0 || !log->loaded ||
+    bool agrees = saved->watermark_epoch < 0 || !log->loaded || hw <= plog_start_offset(log) ||
                   epoch_cache_at(&log->loaded->epochs, hw - 1) == saved->watermark_epoch;
     if (!agrees && saved->recovery < hw)
         hw = saved->recovery;
