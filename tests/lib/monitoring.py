@@ -93,7 +93,7 @@ class Metrics:
                     self.add(line)
 
     def add(self, line):
-        match = re.fullmatch(rf'(?P<name>\w+)(?:\{{(?:{LABEL},?)+\}})? (?P<value>-?[\d.]+)', line)
+        match = re.fullmatch(rf'(?P<name>\w+)(?:\{{(?:{LABEL},?)+\}})? (?P<value>-?[\d.]+|NaN)', line)
         assert match, line
         self.series.setdefault(match['name'], []).append((line, float(match['value'])))
 
