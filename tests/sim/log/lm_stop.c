@@ -224,13 +224,16 @@ static bool is_forgotten(struct lm_life *f, int k)
 }
 
 // A log that has lost the last epoch of its checkpoint cannot tell its unsynced batches from truncated ones.
-static log_offset provable_end(struct lm_life *f, struct partition_log *log)
+// It can lose that epoch with its unsynced writes, or by a cut below the checkpoint since that was written.
+static log_offset provable_end(struct lm_life *f, int k, bool lost_writes)
 {
+    struct partition_log *log = f->logs[k];
     struct log_dir_saved saved;
     log_dir__saved(f->dir, plog_topic(log), plog_partition(log), &saved);
     log_offset end = plog_end_offset(log), last = (saved.watermark < end ? saved.watermark : end) - 1;
     bool is_lost = saved.watermark_epoch >= 0 && plog_epoch_of(log, last) != saved.watermark_epoch;
-    return is_lost && saved.recovery < end ? saved.recovery : end;
+    bool may_be_lost = lost_writes || f->books[k].hw_saved < saved.watermark;
+    return is_lost && may_be_lost && saved.recovery < end ? saved.recovery : end;
 }
 
 static void take_over(struct lm_life *f, int k, enum lm_stop how, const struct plog_recovery *report)
@@ -256,7 +259,7 @@ static void take_over(struct lm_life *f, int k, enum lm_stop how, const struct p
     LM_CHECK(f->run, "log-start-is-kept", start <= most && (start >= least || start >= b->start),
              "log %d starts at %lld, it should be in [%lld, %lld]", k, (long long)start, (long long)least,
              (long long)most);
-    log_offset hw = plog_high_watermark(log), hw_least = machine || lost ? provable_end(f, log) : end;
+    log_offset hw = plog_high_watermark(log), hw_least = provable_end(f, k, machine || lost);
     hw_least = b->hw_saved < hw_least ? b->hw_saved : hw_least;
     LM_CHECK(f->run, "high-watermark-monotonic", hw >= (any ? 0 : hw_least) && hw <= b->hw_tried,
              "log %d has high watermark %lld, it should be in [%lld, %lld]", k, (long long)hw,
