@@ -27,10 +27,11 @@ for name; do
         { echo "same_trace.sh: '$name' is neither a commit nor a build directory that has $sim" >&2; exit 2; }
 done
 
-# run_all PROGRAM LABEL RUNS OPTION...: prints a line for each run. A run that fails has a trace too, but one that crashes has none.
+# run_all PROGRAM LABEL RUNS OPTION...: prints a line for each run. A plan may fail in a commit from before its bug
+# was mended. Such a run prints no trace, so its step, time and checker stand for it.
 run_all() {
     local lines
-    lines=$(cd "$top" && { "$1" --hashes --go-on --repeat 0 "${@:4}" || true; } | sed -n "/ trace [0-9a-f]*\$/s/^/$2: /p" | sort)
+    lines=$(cd "$top" && { "$1" --hashes --go-on --repeat 0 "${@:4}" || true; } | sed -En "/ trace [0-9a-f]+\$|^FAILED seed /s/^/$2: /p" | sort)
     [ "$(grep -c . <<<"$lines")" -eq "$3" ] || { echo "same_trace.sh: not every run of '$2' gave a trace with $1" >&2; exit 1; }
     echo "$lines"
 }
