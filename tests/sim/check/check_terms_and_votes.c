@@ -11,6 +11,7 @@
 
 struct promised {
     unsigned disk_number; // of which disk
+    raft_id self;         // as last shown; damage to meta.properties can change it
     raft_term term;       // as last shown
     raft_id voted_for;    // in that term; 0: nobody
 };
@@ -93,8 +94,11 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     const struct raft *r = &q->raft;
     if (p->disk_number != n->disk_number)
         *p = (struct promised){.disk_number = n->disk_number};
-    if (q->state.lost == LOST_VOTE) { // it takes no part until the others have told it the term
-        *p = (struct promised){n->disk_number, p->voted_for == q->self ? 0 : p->term, 0};
+    // A member that has lost its vote takes no part until the others have told it the term. They need not
+    // know of a term in which it has only voted for itself, and nobody else can have counted that vote.
+    if (q->state.lost == LOST_VOTE) {
+        *p = (struct promised){
+            .disk_number = n->disk_number, .self = q->self, .term = p->voted_for == p->self ? 0 : p->term};
         return;
     }
     if (r->current_term < p->term && (p->term > 1 || p->voted_for != 0)) // the first snapshot implies term 1
@@ -104,6 +108,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         sim_fail(v->sim, NAME, "node %d voted for %llx in term %llu, and now for %llx", n->id,
                  (unsigned long long)p->voted_for, (unsigned long long)p->term,
                  (unsigned long long)r->voted_for);
+    p->self = q->self;
     p->term = r->current_term;
     p->voted_for = r->voted_for;
     check_durable(v, n, q);
