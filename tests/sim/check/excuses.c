@@ -369,6 +369,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "two seconds after that connection has timed out",
             .row = "A client connects to a broker whose",
         },
+    [EXCUSE_ONLY_BROKER] =
+        {
+            .name = "only-broker",
+            .cause = "a producer's last Metadata response listed one broker, and that broker fails",
+            .scope = "the pause of that producer",
+            .ends = "when its next connection has timed out, and it has asked its bootstrap brokers",
+            .row = "A client has read its metadata while only one",
+        },
     [EXCUSE_SECOND_LOG] =
         {
             .name = "second-log",

@@ -10,7 +10,6 @@
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/world/world_priv.h"
 
-#define DIAL_MS 3000
 #define FRAME_BYTES_MAX (64u << 20)
 
 struct wire_call {
@@ -255,7 +254,7 @@ static void dial(struct wire_conn *c)
     (void)snprintf(host, sizeof host, "%c%u", sim_host_letter(c->wire->sim), c->node);
     struct node_dial d = {.host = host,
                           .port = c->controller ? SIM_CONTROLLER_PORT : SIM_BROKER_PORT,
-                          .timeout_ms = DIAL_MS,
+                          .timeout_ms = WIRE_DIAL_MS,
                           .limits = {.frame_bytes_max = FRAME_BYTES_MAX},
                           .done = on_dialed,
                           .data = c};

@@ -16,6 +16,7 @@
 #include "tests/sim/sim.h"
 
 #define WIRE_NODES_MAX 24
+#define WIRE_DIAL_MS 3000 // the timeout of a new connection
 
 enum wire_outcome {
     WIRE_ANSWERED, // `answer` is the decoded response

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include "core/metadata/image.h"
 #include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/metadata_response.h"
 #include "raft/quorum.h"
 #include "tests/sim/load/library.h"
 #include "tests/sim/runner/runner.h"
@@ -30,6 +31,8 @@ struct run_pauses {
     mono_us stalled;           // sum of the stalls of this span
     mono_us died;              // when a fault of this round killed a process; 0 none did
     uint32_t scan_ms;          // what librdkafka may add to this round
+    broker_id only_known;      // the broker of the producer's last metadata if that listed no other, else -1
+    broker_id only_struck;     // that broker if this round's faults have hit it, else -1
     bool striking;             // the faults of a round last
 };
 
@@ -58,8 +61,18 @@ static bool was_told_too_early(struct run *r, const struct sim_note *n)
            world_now(r->sim.world) <= r->pauses->died + 2 * (mono_us)p->net_us_max;
 }
 
+static void note_known_brokers(struct run_pauses *p, const struct sim_note *n)
+{
+    if (n->kind != NOTE_TOLD || n->told->api != KP_API_METADATA || n->client != 0)
+        return;
+    const struct kp_metadata_response *m = n->told->answer;
+    p->only_known = m->brokers_count == 1 ? m->brokers[0].node_id : -1;
+}
+
 void run_pauses_note(struct run *r, const struct sim_note *n)
 {
+    if (r->pauses)
+        note_known_brokers(r->pauses, n);
     if (r->pauses && was_told_too_early(r, n))
         r->pauses->scan_ms = LIBRARY_SCAN_MS;
     if (!r->pauses || n->kind != NOTE_PRODUCE_ANSWER || n->error != 0)
@@ -82,13 +95,20 @@ static uint64_t take_pause_ms(struct run *r)
     return ms;
 }
 
+static bool waited_for_only_broker(struct run *r, uint64_t excess_ms)
+{
+    return r->pauses->only_struck >= 0 && excess_ms <= WIRE_DIAL_MS + LIBRARY_SCAN_MS &&
+           sim_excused(&r->sim, EXCUSE_ONLY_BROKER);
+}
+
 static void judge(struct run *r, const struct plan_event *e, const char *when)
 {
     uint64_t ms = take_pause_ms(r);
     sim_trace(&r->sim, NAME, "%" PRIu64 " ms %s event %u", ms, when, e->id);
     if (r->report && ms > r->report->result.pause_ms)
         r->report->result.pause_ms = ms;
-    if (ms > r->sim.plan->pause_ms + r->pauses->scan_ms)
+    uint64_t bound = r->sim.plan->pause_ms + r->pauses->scan_ms;
+    if (ms > bound && !waited_for_only_broker(r, ms - bound))
         sim_fail(&r->sim, NAME,
                  "the producer paused for %" PRIu64 " ms %s event %u (%s of n%d); the bound is %u ms", ms,
                  when, e->id, plan_kind_word(e->kind), e->node, r->sim.plan->pause_ms);
@@ -192,6 +212,8 @@ static void strike(struct run *r, const struct cast *c, struct plan_event *e)
     if (e->kind == PLAN_WRITE_ERROR && e->node >= 0) // a node stops if its metadata log fails
         vfs_faulty_fail_path(world_host_disk(sim_cluster_node(r->sim.cluster, (unsigned)e->node)->host),
                              "/" TOPIC "-");
+    if (e->node >= 0 && sim_cluster_node(r->sim.cluster, (unsigned)e->node)->id == r->pauses->only_known)
+        r->pauses->only_struck = r->pauses->only_known;
     if (e->kind == PLAN_CRASH)
         r->pauses->died = world_now(r->sim.world);
     run_event(r, e);
@@ -216,6 +238,7 @@ static struct plan_event *run_round(struct run *r, struct plan_event *first, con
     (void)take_pause_ms(r);
     r->pauses->striking = true;
     r->pauses->scan_ms = 0;
+    r->pauses->only_struck = -1;
     for (; e < end && e->at_ms == first->at_ms; e++) {
         strike(r, &c, e);
         for_ms = e->for_ms > for_ms ? e->for_ms : for_ms;
@@ -242,6 +265,7 @@ void run_pauses(struct run *r)
     r->pauses = calloc(1, sizeof *r->pauses);
     MUST(r->pauses != NULL);
     r->pauses->events = copy.events;
+    r->pauses->only_known = -1;
     run_show_hung_disks(r);
     const struct plan_event *end = copy.events + copy.events_count;
     for (struct plan_event *e = copy.events; e < end;)
