@@ -18,6 +18,15 @@ struct held_call {
     uint64_t answer;              // from reach_answered
 };
 
+// A report is a sign of life, and a node that lives owes every controller its answers. But a node learns from
+// the metadata which controllers there are. One that reported before it has any would look cut off from all
+// of them, and the active controller would hand its role over for nothing.
+static bool can_report(struct controller_node *cn)
+{
+    const struct image *image = controller_node_image(cn);
+    return cn->opts.config->silence_ms > 0 && image && image_controller_next(image, NULL);
+}
+
 static void respond(struct controller_node *cn, struct request *rq, node_id sender, enum kafka_error error)
 {
     struct kp_roll_call_response out;
@@ -26,7 +35,7 @@ static void respond(struct controller_node *cn, struct request *rq, node_id send
     if (error == KE_NONE) {
         out.leader_id = quorum_leader(cn->quorum);
         out.leader_epoch = quorum_term(cn->quorum);
-        if (cn->opts.config->silence_ms > 0)
+        if (can_report(cn))
             out.reach = reach_report(cn->opts.reach, sender, node_now(cn->opts.loop), &rq->arena);
     }
     REQUEST_REPLY(rq, roll_call_response, &out);
