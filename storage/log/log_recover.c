@@ -141,7 +141,10 @@ static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_rea
     struct log_dir_saved saved;
     log_dir__saved(r->log->dir, r->log->topic, r->log->partition, &saved);
     w->closed = w->end >= 0;
-    w->proven_end = w->closed ? w->end : saved.watermark > w->proven_end ? saved.watermark : w->proven_end;
+    if (w->closed)
+        w->proven_end = w->end;
+    else if (saved.watermark > w->proven_end)
+        w->proven_end = saved.watermark;
     w->end = w->end <= r->durable ? w->end : -1;
     w->epoch_behind = plog__first_epoch(r->log, i + 1, NULL);
     w->sparse = r->sparse;

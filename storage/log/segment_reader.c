@@ -330,7 +330,8 @@ static bool pass_old_message(struct segment_reader *r)
         batch_scan_legacy(&r->scan, &b, &size) != 0)
         return false;
     log_offset last = batch_base_offset(b);
-    r->damage.to = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end) ? last + 1 : r->next;
+    bool is_in_segment = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end);
+    r->damage.to = is_in_segment ? last + 1 : r->next;
     move_to(r, r->scan.pos + size);
     return true;
 }
@@ -354,7 +355,10 @@ static void find_end(struct segment_reader *r)
         segment_search__resume(r, r->damage.pos, r->next, r->flaw == FLAW_WIDE ? bad : limit);
     r->one_bit = run.after_one_bit;
     move_to(r, run.end > 0 ? run.pos : limit);
-    r->damage.to = run.end > 0 ? run.first : known && limit == known->pos ? known->from : r->end;
+    if (run.end > 0)
+        r->damage.to = run.first;
+    else
+        r->damage.to = known && limit == known->pos ? known->from : r->end;
 }
 
 static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)

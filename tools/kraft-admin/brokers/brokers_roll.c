@@ -98,7 +98,8 @@ static int by_turn(const void *a, const void *b)
     const struct roll_node *x = a, *y = b;
     if (x->demoted != y->demoted)
         return y->demoted - x->demoted;
-    int x_turn = x->voter ? x->active : 2, y_turn = y->voter ? y->active : 2;
+    int x_turn = x->voter ? x->active : 2;
+    int y_turn = y->voter ? y->active : 2;
     if (x_turn != y_turn)
         return x_turn - y_turn;
     return (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
