@@ -311,6 +311,13 @@ BUGS = [
         MISTAKES.replace('none', 'reset')),
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
 
+    # Failover
+    Bug('controller-without-metadata-looks-cut-off', 'core/server/active/controller_liveness_check.c',
+        ' && image && image_controller_next(image, NULL);', ' && (image || true);',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/controller-starts-without-metadata.plan'),
+    Bug('successor-refuses-an-early-write', 'core/server/api/data/produce_election.c', 'has_waited || !awaits_election(op)',
+        'has_waited || !awaits_election(op) || true', 'tests/sim/runner/sim_run --plan tests/sim/corpus/write-reaches-the-successor-first.plan'),
+
     # Slow nodes
     Bug('commits-wait-for-a-demoted-follower', 'core/replica/isr_removal.c', 'return followers[place].leaves;', 'return false;', SLOW.format(1)),
     Bug('demotion-has-no-memory', 'core/controller/demotion/demotions.c', 'd.state = DEMOTION_PROBATION;', 'd.state = DEMOTION_NONE;', SLOW.format(2)),

@@ -64,7 +64,7 @@ void suspects_note_silence(struct suspects *s, broker_id id, uint32_t wait_ms, m
 struct suspect suspects_find(struct suspects *s, mono_us now, broker_id id)
 {
     struct suspect found = {false, false};
-    if (!s || now >= atomic_load(&s->until))
+    if (!suspects_exist(s, now))
         return found;
     mutex_lock(&s->lock);
     const struct watched_broker *entry = hmap_get_u64(&s->lost, (uint32_t)id);

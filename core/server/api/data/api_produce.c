@@ -20,9 +20,11 @@
 #include "core/server/broker/commit.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/api/data/leader_hints.h"
+#include "core/server/api/data/produce_election.h"
 #include "core/server/api/data/produce_hold.h"
 #include "core/server/api/data/produce_op.h"
 #include "core/server/broker/preload.h"
+#include "core/server/liveness/suspects.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
 #include "core/server/partition/traffic.h"
@@ -428,10 +430,12 @@ static bool defer_for_verification(struct produce_op *op, struct slice transacti
         }
         return false;
     }
-    const struct produce_op *first_run = rq->state;
-    op->verification = first_run != NULL ? first_run->verification
-                                         : txn_verify_begin(rq, transactional_id,
-                                                            rq->version >= EPOCH_BUMP_FROM, op->parts_count);
+    const struct produce_op *earlier_run = rq->state;
+    op->verification = earlier_run != NULL ? earlier_run->verification : NULL;
+    if (op->verification == NULL) {
+        op->verification =
+            txn_verify_begin(rq, transactional_id, rq->version >= EPOCH_BUMP_FROM, op->parts_count);
+    }
     rq->state = op;
     for (struct produce_part *part = op->parts; part < op->parts + op->parts_count; part++) {
         const uint8_t *batch = part->records.data;
@@ -537,7 +541,10 @@ void api_produce(struct request *rq)
             take_topic(op, &in->topic_data[i], &op->out.responses[i]);
         }
     }
-    if (preload_defer(&op->preload) || (transactional && defer_for_verification(op, in->transactional_id))) {
+    if (preload_defer(&op->preload) ||
+        (suspects_exist(request_broker(rq)->suspects, node_now(rq->loop->loop)) &&
+         produce_defer_for_election(op)) ||
+        (transactional && defer_for_verification(op, in->transactional_id))) {
         return;
     }
     if (op->parts_count < parts) {

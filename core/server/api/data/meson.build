@@ -12,6 +12,7 @@ server_sources += files(
   'fetch_slots.c',
   'leader_hints.c',
   'nearest_replica.c',
+  'produce_election.c',
   'produce_hold.c',
   'produce_validate.c',
   'undo/trim_reports.c',

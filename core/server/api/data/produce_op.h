@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One Produce request at work; shared by api_produce.c and produce_validate.c.
+// One Produce request at work; shared by api_produce.c, produce_election.c and produce_validate.c.
 #ifndef KRAFT_SERVER_PRODUCE_OP_H
 #define KRAFT_SERVER_PRODUCE_OP_H
 
@@ -33,6 +33,7 @@ struct produce_op {
     struct produce_part *parts;            // those that went to the plane
     int32_t parts_count;                   // number of them
     struct preload preload;                // logs to load first
+    struct election_wait *election_wait;   // NULL unless it waits for a new leader
     struct txn_verification *verification; // NULL without transactional batches
     struct produce_window_entry window;    // with acks=all
     bool deferred;                         // a batch waits for new files, and the connection with it

@@ -13,10 +13,8 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "raft/voter_set.h"
-#include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
-
-#define LONG_MS 30000
 
 static void start_all(struct nodes *n)
 {
@@ -227,6 +225,41 @@ static void metadata_is_held_only_once_when_no_election_follows(void **state)
     nodes_free(&n);
 }
 
+static int16_t error_of_write(struct sim_node *to)
+{
+    const struct kp_produce_response *out = try_produce(to, "t", 1, 10, LONG_MS);
+    assert_non_null(out);
+    return out->responses[0].partition_responses[0].error_code;
+}
+
+static void a_write_that_reaches_the_successor_before_its_election_waits_for_it(void **state)
+{
+    struct nodes n;
+    struct sim_node *bystander = start_with_topic(&n, NULL);
+    assert_int_equal(error_of_write(nodes_get(&n, 12)), KE_NOT_LEADER_OR_FOLLOWER);
+    world_pause(nodes_get(&n, 1)->host);
+    kill_leader(&n);
+    mono_us killed = world_now(n.world);
+    assert_int_equal(error_of_write(bystander), KE_NOT_LEADER_OR_FOLLOWER);
+    assert_in_range(world_now(n.world) - killed, 0, 50000);
+    world_resume(nodes_get(&n, 1)->host);
+    assert_int_equal(error_of_write(nodes_get(&n, 12)), KE_NONE);
+    nodes_free(&n);
+}
+
+static void a_write_to_a_follower_is_refused_when_no_election_follows(void **state)
+{
+    struct nodes n;
+    (void)start_with_topic(&n, NULL);
+    world_pause(nodes_get(&n, 1)->host);
+    kill_leader(&n);
+    mono_us killed = world_now(n.world);
+    assert_null(try_produce(nodes_get(&n, 12), "t", 1, 10, 100)); // its client leaves while it waits
+    assert_int_equal(error_of_write(nodes_get(&n, 12)), KE_NOT_LEADER_OR_FOLLOWER);
+    assert_in_range(world_now(n.world) - killed, 450000, 650000);
+    nodes_free(&n);
+}
+
 // A paused controller still takes itself for the active one.
 static bool is_fenced_for_its_neighbor(void *node)
 {
@@ -388,6 +421,8 @@ TEST_GROUP("failover")
         cmocka_unit_test(the_first_metadata_after_a_kill_names_the_new_leader_and_lists_the_old),
         cmocka_unit_test(holding_and_lingering_can_be_turned_off),
         cmocka_unit_test(metadata_is_held_only_once_when_no_election_follows),
+        cmocka_unit_test(a_write_that_reaches_the_successor_before_its_election_waits_for_it),
+        cmocka_unit_test(a_write_to_a_follower_is_refused_when_no_election_follows),
         cmocka_unit_test(a_silent_node_is_fenced_after_two_seconds_whatever_its_role),
         cmocka_unit_test(a_silence_that_is_set_decides_when_leaders_move),
         cmocka_unit_test(a_death_is_no_pause_even_if_the_controller_cannot_dial_the_broker),
