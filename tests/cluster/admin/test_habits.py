@@ -248,10 +248,34 @@ def test_a_table_fits_the_terminal_and_says_what_it_leaves_out(scene):
     for line in 'topics list', 'clients list --client-id ' + 'é' * 70, 'tokens list {login}', 'configs describe small --all', '--help':
         for columns in (80,) if line == '--help' else (40, 80, 120):
             shown = scene.screen(line, columns)
-            assert max(map(len, shown.splitlines())) <= columns, shown
+            assert all(len(text) <= columns or ' ' not in text for text in shown.splitlines()), shown  # but for a name that is wider by itself
     line = 'configs describe small --all'
     assert 'With --wide' in scene.screen(line, 30)
     assert scene.screen(f'{line} --wide', 30).splitlines() == scene.screen(line, 500).splitlines() == scene.run(line).stdout.splitlines()
+
+
+@pytest.mark.parametrize('columns', [40, 80])
+def test_a_narrow_table_has_whole_names_and_keeps_addresses_and_states(scene, columns):
+    def words(line):
+        """Of the table itself, without the notes below it."""
+        return set(re.split('In every row:|With --wide:', scene.screen(line, columns))[0].split())
+
+    assert LONG in words('topics list')
+    scene.run(f'produce {LONG} --client-id ' + 'é' * 60, text='x')
+    assert 'é' * 60 in words(f'clients list {LONG}')
+    assert {'down', *(row['address'] for row in scene.json('brokers list'))} <= words('brokers list')
+    assert {'idle', 'Empty', 'LAG', 'TIME', 'OUTLOOK'} <= words('groups list')
+    assert {'STATE', 'LEADER', 'SYNC'} <= words('topics describe small')
+    assert {'User:alice', 'small'} <= words('acls list')
+    addresses = [row['address'] for row in scene.json('quorum describe')['replicas'] if row['role'] != 'observer']
+    assert {address.removeprefix('CONTROLLER://') for address in addresses} <= words('quorum describe')
+    assert all(address.startswith('CONTROLLER://') and address in scene.run('quorum describe').stdout for address in addresses)
+
+
+def test_one_long_name_takes_a_line_and_no_columns_from_the_others(scene):
+    head, name, rest, short = scene.screen(f'topics list {LONG} small', 80).splitlines()
+    assert head.split() == scene.run('topics list').stdout.splitlines()[0].split() and name == LONG
+    assert rest[head.index('PARTITIONS')].isdigit() and short[head.index('PARTITIONS')].isdigit()
 
 
 def test_a_number_after_wait_is_a_broker_only_where_it_was_one(scene):

@@ -161,8 +161,10 @@ static void settle(const struct apply *applied, const struct apply_entries *entr
 
 static int carry_out(struct apply *p, const struct apply_entries *entries)
 {
-    static const struct view view = {
-        .columns = {{"ACTION", "{action}"}, {"KIND", "{kind}"}, {"NAME", "{name}"}, {"DETAIL", "{detail}"}}};
+    static const struct view view = {.columns = {{"ACTION", "{action}"},
+                                                 {"KIND", "{kind}"},
+                                                 {TABLE_VITAL "NAME", "{name}"},
+                                                 {"DETAIL", "{detail}"}}};
     struct admin *a = p->a;
     bool dry_run = args_flag(&a->args, "dry-run");
     size_t total = json_array_size(p->changes), done = 0;

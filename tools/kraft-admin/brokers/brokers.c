@@ -236,7 +236,7 @@ static int list(struct admin *a)
     static const struct view view = {
         .empty = "no broker is registered",
         .columns = {{"BROKER", "{broker}"},
-                    {TABLE_MINOR "ADDRESS", "{address|-}"},
+                    {"ADDRESS", "{address|-}"},
                     {"STATE", "{status}"},
                     {TABLE_MINOR "RACK", "{rack|-}"},
                     {"REPLICAS", "{replicas}"},

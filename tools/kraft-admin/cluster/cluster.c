@@ -33,8 +33,8 @@ static int cluster(struct admin *a)
     static const struct view view = {.line = "cluster {cluster_id}  controller {controller|none}",
                                      .rows = "nodes",
                                      .columns = {{"NODE", "{node}{controller? *:}"},
-                                                 {"HOST", "{host}"},
-                                                 {"PORT", "{port}"},
+                                                 {TABLE_VITAL "HOST", "{host}"},
+                                                 {TABLE_VITAL "PORT", "{port}"},
                                                  {"RACK", "{rack|-}"},
                                                  {"STATE", "{fenced?down:running}"},
                                                  {"RELEASE", "{release|-}"}}};

@@ -10,11 +10,11 @@ static const struct view view = {
     .line = "leader {leader|none}  epoch {epoch|-}  high watermark {high_watermark|-}",
     .rows = "replicas",
     .columns = {{"NODE", "{node}"},
-                {"ROLE", "{role}"},
+                {TABLE_VITAL "ROLE", "{role}"},
                 {TABLE_MINOR "LOG END", "{log_end_offset|-}"},
                 {"LAG", "{lag|-}"},
                 {TABLE_MINOR "DIRECTORY", "{directory|-}"},
-                {"ADDRESS", "{address|-}"},
+                {"ADDRESS", "{address/address}"},
                 {"STATE", "{state}"},
                 {"LAST CONTACT", "{last_contact|-}"},
                 {"RELEASE", "{release|-}"}}};

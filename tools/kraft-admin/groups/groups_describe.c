@@ -9,7 +9,6 @@
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
-#include "tools/kraft-admin/text/table_layout.h"
 
 #define QUICK_ANSWER_MS 2000 // for each request about a lag without --lag
 #define QUICK_LAG_MS 10000   // for a batch of groups; after a slower one, the rest get no lag
@@ -316,8 +315,8 @@ int groups_list(struct group_client *g)
                                           {TABLE_MINOR "TYPE", "{type}"},
                                           {TABLE_MINOR "PROTOCOL", "{protocol_type|-}"},
                                           {TABLE_MINOR "COORDINATOR", "{coordinator}"},
-                                          {"LAG", "{lag_partial?at least :}{lag|-}"},
-                                          {"TIME LAG", "{lag_time|-}"},
+                                          {TABLE_VITAL "LAG", "{lag_partial?at least :}{lag|-}"},
+                                          {TABLE_VITAL "TIME LAG", "{lag_time|-}"},
                                           {"LAST COMMIT", "{commit_age|-}"},
                                           {TABLE_MINOR "EXPIRED", "{expired|-}"},
                                           {"READ/S", "{read_rate|-}"},

@@ -241,7 +241,7 @@ static int show(struct admin *a, json_t *mirrors, bool single, bool of_topic)
     static const struct view list = {.empty = "This cluster has no mirrors.",
                                      .columns = {{"MIRROR", "{mirror}"},
                                                  {"STATE", "{state}"},
-                                                 {"SOURCE", "{source}"},
+                                                 {TABLE_VITAL "SOURCE", "{source}"},
                                                  {"TOPICS", "{topic_count}"},
                                                  {"PARTITIONS", "{partition_count}"},
                                                  {"STOPPED", "{stopped}"},

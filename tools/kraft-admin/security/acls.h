@@ -9,10 +9,11 @@
 #include "tools/kraft-admin/session/admin.h"
 
 #define ACL_COLUMNS                                                                                          \
-    {"RESOURCE", "{resource_type}"}, {"NAME", "{name}"}, {"PATTERN", "{pattern_type}"},                      \
-        {"PRINCIPAL", "{principal}"}, {"HOST", "{host}"}, {"OPERATION", "{operation}"},                      \
+    {"RESOURCE", "{resource_type}"}, {TABLE_VITAL "NAME", "{name}"}, {"PATTERN", "{pattern_type}"},          \
+        {TABLE_VITAL "PRINCIPAL", "{principal}"}, {TABLE_VITAL "HOST", "{host}"},                            \
+        {TABLE_VITAL "OPERATION", "{operation}"},                                                            \
     {                                                                                                        \
-        "PERMISSION", "{permission}"                                                                         \
+        TABLE_VITAL "PERMISSION", "{permission}"                                                             \
     }
 
 struct acl_list {

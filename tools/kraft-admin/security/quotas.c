@@ -128,8 +128,8 @@ static int quotas_list(struct admin *a)
                                      .columns = {{"USER", "{user|-}"},
                                                  {"CLIENT", "{client_id|-}"},
                                                  {"IP", "{ip|-}"},
-                                                 {"QUOTA", "{quota}"},
-                                                 {"VALUE", "{value/exact}"}}};
+                                                 {TABLE_VITAL "QUOTA", "{quota}"},
+                                                 {TABLE_VITAL "VALUE", "{value/exact}"}}};
     quota_alteration filter;
     struct kp_describe_client_quotas_response r;
     int status = read_entity(a, false, &filter);

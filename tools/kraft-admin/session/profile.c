@@ -161,7 +161,7 @@ static int profiles_list(struct admin *a)
                               "There are no profiles. To add one, put client properties into %s/NAME.conf.",
                               directory(a)),
         .columns = {{"PROFILE", "{profile}{current? *:}"},
-                    {"SERVERS", "{bootstrap_servers|-}"},
+                    {TABLE_VITAL "SERVERS", "{bootstrap_servers|-}"},
                     {"PROTOCOL", "{security_protocol|PLAINTEXT}"},
                     {"FILE", "{file}"}}};
     json_t *names = profile_names(a), *rows = json_array();

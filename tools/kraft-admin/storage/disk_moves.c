@@ -306,8 +306,8 @@ int disks_run(struct admin *a, const struct disks *d)
     static const struct view view = {.empty = "nothing to move",
                                      .columns = {{"TOPIC", "{topic}"},
                                                  {"PARTITION", "{partition}"},
-                                                 {"FROM", "{from}"},
-                                                 {"TO", "{to}"},
+                                                 {TABLE_VITAL "FROM", "{from}"},
+                                                 {TABLE_VITAL "TO", "{to}"},
                                                  {"SIZE", "{bytes/size}"},
                                                  {"STATE", "{state}"}}};
     bool dry_run = args_flag(&a->args, "dry-run"), wait = args_flag(&a->args, "wait");

@@ -72,7 +72,7 @@ void log_dirs_print_aside(json_t *rows)
 {
     static const struct view view = {.columns = {{"BROKER", "{broker}"},
                                                  {"DIRECTORY", "{directory}"},
-                                                 {"SET ASIDE", "{name}"},
+                                                 {TABLE_VITAL "SET ASIDE", "{name}"},
                                                  {"REASON", "{reason}"},
                                                  {"SIZE", "{bytes/size}"}}};
     json_t *items = json_array();

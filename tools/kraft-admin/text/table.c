@@ -2,19 +2,23 @@
 // Gathers cells and prints them in columns.
 #include "tools/kraft-admin/text/table.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "tools/kraft-admin/text/table_layout.h"
 
-#define ELLIPSIS "..."
-
 static struct table_screen screen;
 
 void table_set_screen(struct table_screen to)
 {
     screen = to;
+}
+
+bool table_is_fitted(void)
+{
+    return screen.width > 0;
 }
 
 const char *table_head_text(const char *head)
@@ -40,7 +44,7 @@ static int width_of_byte(char c)
     return (byte & 0xc0) != 0x80;
 }
 
-static int width_of(const char *text)
+int table_text_width(const char *text)
 {
     int width = 0;
     for (; *text; text++)
@@ -48,75 +52,78 @@ static int width_of(const char *text)
     return width;
 }
 
-// The bytes of the longest beginning that fits, and at least one character.
-static size_t prefix_within(const char *text, int width)
+// The bytes of the text's first line, which ends between words or behind a comma. It is wider than `width`
+// only if its one word is.
+static size_t line_length(const char *text, int width)
 {
     size_t len = 0;
-    for (; text[len]; len++) {
-        width -= width_of_byte(text[len]);
-        if (width < 0 && len > 0 && width_of_byte(text[len]) > 0)
-            break;
+    for (size_t at = strspn(text, " "), counted = 0;; at++) {
+        for (; counted < at; counted++)
+            width -= width_of_byte(text[counted]);
+        if (width < 0 && len > 0)
+            return len;
+        if (!text[at])
+            return at;
+        if (at > 0 && (text[at] == ' ' || text[at - 1] == ','))
+            len = at;
     }
-    return len;
 }
 
-// Appends one line of the text, broken between words if possible, and returns the rest.
-static const char *add_wrapped(struct strbuf *line, const char *text, int width)
+// Moves the first line of `*text` into `line`.
+static void take_line(struct strbuf *line, const char **text, int width)
 {
-    size_t len = prefix_within(text, width), at = len;
-    while (at > 0 && text[at] && text[at] != ' ' && text[at - 1] != ',')
-        at--;
-    len = at > 0 ? at : len;
-    strbuf_add(line, text, len);
-    return text + len + (text[len] == ' ');
+    size_t len = line_length(*text, width);
+    strbuf_clear(line);
+    strbuf_add(line, *text, len);
+    *text += len + ((*text)[len] == ' ');
 }
 
-// Names tend to differ at one of their ends.
-static void add_shortened(struct strbuf *line, const char *text, int width)
+// Prints the text at position `start` of a line that is filled up to `filled`, and returns where it ends.
+// A text that would collide with its neighbour or cross the screen's edge goes whole onto the next line.
+static int print_at(const char *text, int start, int filled, FILE *out)
 {
-    int kept = width - (int)strlen(ELLIPSIS);
-    strbuf_add(line, text, prefix_within(text, kept - kept / 2));
-    strbuf_add_str(line, ELLIPSIS);
-    for (int left = width_of(text); left > kept / 2 || width_of_byte(*text) == 0; text++)
-        left -= width_of_byte(*text);
-    strbuf_add_str(line, text);
+    int width = table_text_width(text);
+    if (screen.width > 0 && start + width > screen.width)
+        start = width < screen.width ? screen.width - width : 0;
+    if (filled > 0 && start < filled + TABLE_GAP) {
+        if (width == 0)
+            return filled;
+        (void)fputc('\n', out);
+        filled = 0;
+    }
+    (void)fprintf(out, "%*s%s", start - filled, "", text);
+    return start + width;
 }
 
-// Sentences, lists and the first cell continue on further lines. Returns whether another cell was shortened.
-static bool print_row(const struct table_layout *l, const char *const *cells, int columns, FILE *out)
+// Sentences and lists continue on further lines. The first cell is a name, even if it has spaces.
+static void print_row(const struct table_layout *l, const char *const *cells, int columns, FILE *out)
 {
     const char *rest[TABLE_COLUMNS_MAX];
     struct strbuf part = {0};
-    bool shortened = false;
     for (int c = 0; c < columns; c++)
         rest[c] = cells[c];
     for (bool more = true; more; (void)fputc('\n', out)) {
         more = false;
-        for (int c = 0, padding = 0; c < columns; c++) {
+        for (int c = 0, start = 0, filled = 0; c < columns; c++) {
             if (l->places[c] != COLUMN_SHOWN)
                 continue;
-            strbuf_clear(&part);
-            if (c > 0 && !screen.keeps_all && width_of(rest[c]) > l->widths[c] && !strpbrk(cells[c], " ,")) {
-                add_shortened(&part, rest[c], l->widths[c]);
-                rest[c] = "";
-                shortened = true;
+            if (*rest[c] || !*cells[c]) {
+                take_line(&part, &rest[c], c == 0 ? INT_MAX : l->widths[c]);
+                filled = print_at(strbuf_text(&part), start, filled, out);
             }
-            rest[c] = add_wrapped(&part, rest[c], l->widths[c]);
             more |= *rest[c] != '\0';
-            (void)fprintf(out, "%*s%s", padding, "", strbuf_text(&part));
-            padding = l->widths[c] + TABLE_GAP - width_of(strbuf_text(&part));
+            start += l->widths[c] + TABLE_GAP;
         }
     }
     strbuf_fini(&part);
-    return shortened;
 }
 
 // Names the columns that have this place, if there are any.
-static bool print_note(const struct table *t, const struct table_layout *l, enum column_place place,
+static void print_note(const struct table *t, const struct table_layout *l, enum column_place place,
                        FILE *out)
 {
     const char *title = place == COLUMN_BELOW ? "In every row:" : "With --wide:";
-    struct strbuf note = {0};
+    struct strbuf note = {0}, line = {0};
     for (int c = 0; c < t->columns; c++) {
         if (l->places[c] != place)
             continue;
@@ -124,12 +131,12 @@ static bool print_note(const struct table *t, const struct table_layout *l, enum
         if (place == COLUMN_BELOW)
             strbuf_printf(&note, " %s", t->cells[c]);
     }
-    const char *text = strbuf_text(&note);
-    bool printed = note.len > 0;
-    if (printed)
-        (void)print_row(&(struct table_layout){.widths = {screen.width}}, &text, 1, out);
+    for (const char *text = strbuf_text(&note); *text;) {
+        take_line(&line, &text, screen.width);
+        (void)fprintf(out, "%s\n", strbuf_text(&line));
+    }
+    strbuf_fini(&line);
     strbuf_fini(&note);
-    return printed;
 }
 
 void table_print(const struct table *t, FILE *out)
@@ -138,19 +145,18 @@ void table_print(const struct table *t, FILE *out)
     const char *heads[TABLE_COLUMNS_MAX] = {0};
     for (int c = 0; c < t->columns; c++) {
         heads[c] = table_head_text(t->heads[c]);
-        l.widths[c] = width_of(heads[c]);
+        l.widths[c] = table_text_width(heads[c]);
         for (int i = c; i < t->filled; i += t->columns)
-            if (width_of(t->cells[i]) > l.widths[c])
-                l.widths[c] = width_of(t->cells[i]);
+            if (table_text_width(t->cells[i]) > l.widths[c])
+                l.widths[c] = table_text_width(t->cells[i]);
     }
-    if (screen.width > 0)
+    if (table_is_fitted())
         table_layout_fit(&l, t, screen);
-    bool shortened = print_row(&l, heads, t->columns, out);
+    print_row(&l, heads, t->columns, out);
     for (int i = 0; i < t->filled; i += t->columns)
-        shortened |= print_row(&l, (const char *const *)t->cells + i, t->columns, out);
-    (void)print_note(t, &l, COLUMN_BELOW, out);
-    if (!print_note(t, &l, COLUMN_HIDDEN, out) && shortened)
-        (void)fputs("With --wide: the whole names\n", out);
+        print_row(&l, (const char *const *)t->cells + i, t->columns, out);
+    print_note(t, &l, COLUMN_BELOW, out);
+    print_note(t, &l, COLUMN_HIDDEN, out);
 }
 
 void table_fini(struct table *t)

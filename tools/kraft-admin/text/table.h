@@ -8,6 +8,7 @@
 
 #define TABLE_COLUMNS_MAX 24
 #define TABLE_MINOR "~" // before a head: a narrow terminal does without this column first
+#define TABLE_VITAL "!" // before a head: this column always stays, as the first, STATE and ADDRESS do
 
 struct table {
     const char *heads[TABLE_COLUMNS_MAX]; // column heads
@@ -20,12 +21,14 @@ struct table {
 
 struct table_screen {
     int width;      // 0: no limit, as in a pipe
-    bool keeps_all; // nothing may be cut or left out, since the command cannot be repeated to see it
+    bool keeps_all; // nothing may be left out, since the command cannot be repeated to see it
 };
 
 // Applies to all tables from now on.
 void table_set_screen(struct table_screen to);
-const char *table_head_text(const char *head); // without TABLE_MINOR
+bool table_is_fitted(void);                    // to a screen, so that no script reads it
+const char *table_head_text(const char *head); // without TABLE_MINOR or TABLE_VITAL
+int table_text_width(const char *text);
 
 // Adds the next cell; rows fill from left to right.
 void table_add(struct table *t, const char *text);

@@ -5,8 +5,7 @@
 
 #include "tools/kraft-admin/text/table.h"
 
-#define TABLE_GAP 2     // spaces between columns
-#define TABLE_VITAL "!" // before a head: this column is never hidden
+#define TABLE_GAP 2 // spaces between columns
 
 enum column_place {
     COLUMN_SHOWN,

@@ -28,6 +28,13 @@ static void add_value(struct strbuf *b, const json_t *value)
     }
 }
 
+static void add_address(struct strbuf *b, const json_t *value)
+{
+    const char *address = json_is_string(value) ? json_string_value(value) : "-";
+    const char *separator = table_is_fitted() ? strstr(address, "://") : NULL;
+    terminal_escape(b, slice_str(separator ? separator + strlen("://") : address), "");
+}
+
 // `field` points behind the opening brace.
 static void add_field(struct strbuf *b, const json_t *object, const char *field)
 {
@@ -51,6 +58,8 @@ static void add_field(struct strbuf *b, const json_t *object, const char *field)
     case '/':
         if (*text == 's')
             strbuf_add_str(b, units_bytes(json_is_null(value) ? -1 : json_integer_value(value)).text);
+        else if (*text == 'a')
+            add_address(b, value);
         else
             strbuf_printf(b, "%.15g", json_number_value(value));
         break;

@@ -9,6 +9,7 @@
 //   {key#}        the plural ending: "s" unless the number is 1
 //   {key/exact}   a number with all its decimals
 //   {key/size}    bytes with a suitable unit; "-" if null or negative
+//   {key/address} NAME://HOST:PORT, on a screen without the listener's name; "-" if null
 #ifndef KRAFT_TOOLS_ADMIN_VIEW_H
 #define KRAFT_TOOLS_ADMIN_VIEW_H
 

@@ -305,7 +305,7 @@ static int configs_describe(struct admin *a)
     }
     admin_sort(rows, "key");
     struct view view = {.columns = {{"KEY", "{key}"},
-                                    {"VALUE", "{value}{sensitive?(hidden):}"},
+                                    {TABLE_VITAL "VALUE", "{value}{sensitive?(hidden):}"},
                                     {"FROM", "{source}"},
                                     {docs ? "MEANING" : NULL, "{documentation}"}}};
     if (any_overruled)

@@ -183,7 +183,7 @@ static int log_dirs(struct admin *a)
 {
     struct kp_describe_log_dirs_request q;
     static const struct view view = {.columns = {{"BROKER", "{broker}"},
-                                                 {"DIRECTORY", "{directory}"},
+                                                 {TABLE_VITAL "DIRECTORY", "{directory}"},
                                                  {"STATE", "{status}"},
                                                  {TABLE_MINOR "REPLICAS", "{replicas}"},
                                                  {"USED", "{bytes/size}"},

@@ -43,7 +43,7 @@ static int list(struct admin *a)
     static const struct view table = {.empty = "the history is empty",
                                       .columns = {{"ID", "{id}"},
                                                   {"TIME", "{time|-}"},
-                                                  {"WHAT", "{what}"},
+                                                  {TABLE_VITAL "WHAT", "{what}"},
                                                   {"BY", "{by|-}"},
                                                   {"UNDO", "{undo}"},
                                                   {"KEPT", "{bytes/size}"}}};

@@ -30,7 +30,7 @@ int history_timeline(struct admin *a)
 {
     static const struct view table = {.empty = "no change that you may see is recorded for that time",
                                       .columns = {{"TIME", "{time|-}"},
-                                                  {"WHAT", "{what}"},
+                                                  {TABLE_VITAL "WHAT", "{what}"},
                                                   {"BY", "{by|-}"},
                                                   {"CLIENT", "{client_id|-}"},
                                                   {"UNDO", "{entry|-}"}}};
