@@ -15,7 +15,7 @@ import sites
 from backups import Backup, in_bucket
 from feed import Feed
 
-pytestmark = [pytest.mark.extended, pytest.mark.timeout(2400), pytest.mark.skipif(not s3_servers.Minio.program(), reason='needs MinIO')]
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(2400)]
 SOURCES = Path(kraft.TOP, 'tests/clients/java')
 SCRAM = 'SCRAM-SHA-512'
 # Compaction and the purge of the repartition topic run all the time, so that they overtake some backups.
@@ -52,6 +52,7 @@ def assert_exact(site: sites.Site) -> int:
 
 
 def test_the_count_ends_exact_after_each_restore(background: Any, tmp_path: Path) -> None:
+    s3_servers.Minio.need()
     jars = kafka.fetch(f'{SOURCES}/streams', f'{kraft.BUILD}/streams-lib')
 
     def start_application(site: sites.Site) -> Any:

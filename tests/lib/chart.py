@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Helm chart, rendered. helm and the Kubernetes programs come from PATH, or else from conda-forge if micromamba is there."""
+import collections
 import json
 import os
 import shutil
 import subprocess
-
-import pytest
+from typing import Any
 
 import kraft
+import prerequisites
 
 CHART = os.path.join(kraft.TOP, 'deploy/helm/kraft')
 PACKAGES = {'helm': 'kubernetes-helm', 'kubectl': 'kubernetes-client', 'kube-apiserver': 'kubernetes-server', 'etcd': 'etcd'}
@@ -21,7 +22,7 @@ def program(name):
     if not os.path.exists(path) and shutil.which('micromamba'):
         subprocess.run(['timeout', '100', 'micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', PACKAGES[name]], capture_output=True)
     if not os.path.exists(path):
-        pytest.skip(f'needs {name}')
+        prerequisites.missing(name)
     return path
 
 
@@ -40,3 +41,15 @@ def objects(manifests):
 
 def template(values, **options):
     return run('helm', 'template', 'kraft', CHART, '--namespace', 'shop', '--values', '-', input=json.dumps(values), **options)
+
+
+def argo_waves(found: dict[tuple[str, str], Any]) -> list[set[tuple[str, str]]]:
+    """The keys of these objects, in the steps in which Argo CD applies them. Its own annotations take the place of Helm's."""
+    phases = {'PreSync': 0, 'pre-install': 0, 'pre-upgrade': 0, 'Sync': 1, 'PostSync': 2, 'post-install': 2, 'post-upgrade': 2}
+    waves = collections.defaultdict(set)
+    for key, one in found.items():
+        notes = one['metadata'].get('annotations') or {}
+        wave = int(notes.get('argocd.argoproj.io/sync-wave', notes.get('helm.sh/hook-weight', 0)))
+        for hook in phases.keys() & notes.get('argocd.argoproj.io/hook', notes.get('helm.sh/hook', 'Sync')).split(','):
+            waves[phases[hook], wave].add(key)
+    return [waves[step] for step in sorted(waves)]

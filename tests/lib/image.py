@@ -6,16 +6,15 @@ import pathlib
 import shutil
 import subprocess
 
-import pytest
-
 import kraft
+import prerequisites
 
 IMAGE = os.path.join(kraft.TOP, 'deploy', 'image')
 
 
 def need_docker():
     if not shutil.which('docker') or subprocess.run(['docker', 'info'], capture_output=True).returncode != 0:
-        pytest.skip('needs a running Docker engine')
+        prerequisites.missing('a running Docker engine')
 
 
 def build_with_docker():

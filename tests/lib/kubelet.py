@@ -9,9 +9,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import pytest
-
 import kraft
+import prerequisites
 
 FILES = Path(kraft.TOP, 'tests/cluster/deploy/kubelet')
 # Later releases need a newer containerd than Debian 12 has.
@@ -21,11 +20,11 @@ PACKAGES = ['kubernetes-server=1.34', 'kubernetes-node=1.34', 'kubernetes-client
 def search_path():
     """A PATH with Kubernetes: from $KRAFT_KUBERNETES/bin, or else from conda-forge."""
     if os.geteuid() or not all(map(shutil.which, ['containerd', 'iptables', 'busybox', 'jq', '/bin/nc', '/usr/lib/cni/bridge'])):
-        pytest.skip('needs root, and containerd, containernetworking-plugins, iptables, busybox, jq and netcat-openbsd')
+        prerequisites.missing('root, and containerd, containernetworking-plugins, iptables, busybox, jq and netcat-openbsd')
     prefix = Path(os.environ.get('KRAFT_KUBERNETES') or Path(kraft.BUILD, 'conda/kubelet'))
     if not (prefix / 'bin/kubelet').exists():
         if not shutil.which('micromamba'):
-            pytest.skip(f'needs micromamba, or KRAFT_KUBERNETES with {", ".join(PACKAGES)}')
+            prerequisites.missing(f'micromamba, or KRAFT_KUBERNETES with {", ".join(PACKAGES)}')
         subprocess.run(['micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', *PACKAGES], check=True)
     return f'{prefix}/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 

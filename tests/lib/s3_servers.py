@@ -10,6 +10,7 @@ import urllib.parse
 from xml.etree import ElementTree
 
 import kraft
+import prerequisites
 from s3_signature import ACCESS_KEY, REGION, SECRET_KEY, authorization, broker_settings
 
 INSTALLED = os.path.join(kraft.BUILD, 's3-servers', 'bin')  # by tests/run.sh --extended
@@ -23,6 +24,11 @@ class S3Server:
     def program(cls):
         """None if the server is not installed."""
         return shutil.which(cls.name, path=os.pathsep.join([INSTALLED, os.environ['PATH']]))
+
+    @classmethod
+    def need(cls) -> None:
+        if not cls.program():
+            prerequisites.missing(str(cls.name))
 
     def __init__(self, root, bucket='tier'):
         self.root, self.bucket, self.process = str(root), bucket, None

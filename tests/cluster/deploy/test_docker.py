@@ -11,6 +11,7 @@ import pytest
 
 import kraft
 import monitoring
+import prerequisites
 from image import build_with_docker
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
@@ -39,7 +40,7 @@ class Compose:
 @pytest.fixture(scope='module')
 def image():
     if not shutil.which('docker') or subprocess.run(['docker', 'compose', 'ls'], capture_output=True).returncode != 0:
-        pytest.skip('needs a running Docker engine and docker compose')
+        prerequisites.missing('a running Docker engine and docker compose')
     build_with_docker()
 
 
@@ -148,7 +149,7 @@ def test_the_tiered_cluster_serves_records_from_its_s3_server(compose):
     compose.overrides = ['-f', os.path.join(DEPLOY, 'compose.tiered.yaml')]
     server = json.loads(compose('config', '--format', 'json'))['services']['s3']['image']
     if subprocess.run(['docker', 'image', 'inspect', server], capture_output=True).returncode != 0:
-        pytest.skip(f'needs docker pull {server}')
+        prerequisites.missing(f'docker pull {server}')
     compose.up()
     compose.admin('kafka-1', 'topics', 'create', 'history', '-p', '1', '-c', 'remote.storage.enable=true', '-c', 'segment.bytes=1048576',
                   '-c', 'local.retention.bytes=1048576', '-c', 'file.delete.delay.ms=0')

@@ -19,6 +19,7 @@ import certificates
 import chart
 import kraft
 import kubelet
+import prerequisites
 from releases import BY_NAME, release_tools
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
@@ -43,7 +44,7 @@ def previous(earlier, tmp_path_factory):
     tree = tmp_path_factory.mktemp('previous')
     archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier.commit, 'deploy', 'LICENSE'], capture_output=True)
     if archive.returncode:
-        pytest.skip(f'commit {earlier.commit} is not in this checkout')
+        prerequisites.missing(f'commit {earlier.commit} in this checkout')
     subprocess.run(['tar', '-x'], cwd=tree, input=archive.stdout, check=True)
     return tree
 

@@ -13,6 +13,7 @@ import pytest
 import image
 import kafka
 import kraft
+import prerequisites
 
 PAGE = Path(kraft.TOP, 'docs/develop/development.md')
 PROGRAMS = Path(__file__).parent / 'testcontainers'
@@ -35,7 +36,7 @@ def docker(*args, **options):
 def project(tool, *files):
     """A folder for what `tool` installs, with copies of these files."""
     if not shutil.which(tool):
-        pytest.skip(f'needs {tool}')
+        prerequisites.missing(tool)
     folder = INSTALLED / Path(tool).name
     folder.mkdir(parents=True, exist_ok=True)
     for name in files:

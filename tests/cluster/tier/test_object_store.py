@@ -15,6 +15,7 @@ from pathlib import Path
 
 import certificates
 import kraft
+import prerequisites
 import pytest
 from s3_mock import LoopbackServer, S3Mock, elements
 from s3_servers import Garage, Minio
@@ -410,8 +411,7 @@ def test_a_broker_checks_its_settings_and_hides_its_secrets(cluster, s3):
 @pytest.mark.extended
 @pytest.mark.parametrize('kind', [Minio, Garage])
 def test_real_servers_pass_the_check_and_are_diagnosed(check, tmp_path, kind):
-    if not kind.program():
-        pytest.skip(f'{kind.name} is not installed')
+    kind.need()
     with kind(os.path.join(tmp_path, 'server')) as server:
         assert not check(server.settings() | {'rsm.config.key.prefix': 'my data/a+b&c'})
         assert not server.keys()
@@ -428,7 +428,7 @@ def test_the_compose_file_prepares_a_bucket_that_its_brokers_can_use(check, back
     """Runs the file's Garage and its script as processes on loopback."""
     has_compose = shutil.which('docker') and subprocess.run(['docker', 'compose', 'version'], capture_output=True).returncode == 0
     if not Garage.program() or not has_compose:
-        pytest.skip('needs garage, and docker compose to read the files')
+        prerequisites.missing('garage, and docker compose to read the files')
     deploy = Path(kraft.TOP, 'deploy')
     merged = subprocess.check_output(['docker', 'compose', '-f', 'compose.yaml', '-f', 'compose.tiered.yaml', 'config', '--format', 'json'], cwd=deploy)
     services = json.loads(merged)['services']

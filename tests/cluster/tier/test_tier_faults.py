@@ -194,7 +194,6 @@ def test_kills_and_an_outage_on_the_mock(cluster):
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize('kind', [Minio, Garage])
 def test_kills_and_an_outage_on_a_real_server(cluster, tmp_path, kind):
-    if not kind.program():
-        pytest.skip(f'{kind.name} is not installed')
+    kind.need()
     faults = [(SEGMENT, HALF), (SEGMENT, UNANSWERED), (SEGMENT, LATE), (MANIFEST, UNANSWERED), (MANIFEST, LATE), (MARKER, HALF), (MARKER, LATE)]
     run_trial(cluster, kind(tmp_path / 'server'), 3, faults)
