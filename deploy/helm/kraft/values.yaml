@@ -24,7 +24,7 @@ update:
   strategy: RollingUpdate # or OnDelete: a pod changes only when you delete it
 
 # Pods that wait instead of starting their node, so that you can repair their volumes, such as [kraft-controller-0].
-# A change restarts no pod. See docs/repair/container-repairs.md.
+# A change restarts no pod. Do not wait for its pods. docs/repair/container-repairs.md holds them without changing the release.
 hold: []
 
 controllers:

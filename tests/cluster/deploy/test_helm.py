@@ -4,10 +4,12 @@ import http.server
 import json
 import os
 import re
+import shlex
 import shutil
 import ssl
 import subprocess
 import threading
+from pathlib import Path
 
 import pytest
 
@@ -15,6 +17,7 @@ import backups
 import certificates
 import chart
 import kraft
+import prerequisites
 import replicated
 import s3_mock
 import wire
@@ -237,8 +240,22 @@ def test_a_list_of_held_pods_changes_no_pod_and_is_never_refused_or_followed_by_
     free, held = (chart.objects(chart.template(values | {'hold': pods})) for pods in ([''], ['kraft-broker-1']))
     assert held['ConfigMap', 'kraft-hold']['data'] == {'kraft-broker-1': ''} and ('ConfigMap', 'kraft-hold') not in free
     assert all(pod_of(free, name) == pod_of(held, name) for name in ('kraft-broker', 'kraft-controller'))
-    for job, variable in ('kraft-before-upgrade', 'REQUIRE_HEALTHY'), ('kraft-after-change', 'APPLY_FILE'):
-        assert [variable in variables_of(pod_of(found, job)) for found in (free, held)] == [True, False]
+    assert ['REQUIRE_HEALTHY' in variables_of(pod_of(found, 'kraft-before-upgrade')) for found in (free, held)] == [True, False]
+    assert 'APPLY_FILE' in variables_of(pod_of(free, 'kraft-after-change')) and ('Job', 'kraft-after-change') not in held
+
+
+@pytest.mark.parametrize('name', VARIANTS)
+def test_argo_cd_does_not_wait_for_a_held_pod(name):
+    """It waits for each wave but the last, and for the last too if that has a hook."""
+    *_, last = chart.argo_waves(chart.objects(chart.template(VARIANTS[name] | {'hold': ['kraft-broker-0']})))
+    assert {('StatefulSet', 'kraft-broker'), ('StatefulSet', 'kraft-controller'), ('ConfigMap', 'kraft-hold')} <= last
+    assert all(kind != 'Job' for kind, _ in last)
+
+
+def test_argo_cd_applies_the_file_after_the_pods_and_before_it_meets_a_failed_backup():
+    *_, pods, job, last = chart.argo_waves(chart.objects(chart.template(VARIANTS['backed-up'] | VARIANTS['extras'])))
+    assert {('StatefulSet', 'kraft-broker'), ('ConfigMap', 'kraft-apply')} <= pods
+    assert (job, last) == ({('Job', 'kraft-after-change')}, {('CronJob', 'kraft-backup')})
 
 
 def test_only_controllers_get_the_autopilots_initial_mode():
@@ -349,7 +366,7 @@ def test_the_network_policy_admits_nodes_and_hooks_and_others_only_to_their_port
 ])
 def test_a_broker_starts_only_with_the_zone_that_a_verified_server_names(name, status, labels, message, tmp_path):
     if not shutil.which('jq'):
-        pytest.skip('needs jq')
+        prerequisites.missing('jq')
     requests = []
 
     class Hosts(http.server.BaseHTTPRequestHandler):
@@ -472,3 +489,19 @@ def test_an_upgrade_sees_what_exists_and_keeps_the_files_that_pods_have_mounted(
     kubectl('delete', 'pods', '--all', '--force', '--grace-period=0')
     upgrade(ZONED | {'config': {'num.partitions': 3}})
     assert 'not found' in kubectl('get', 'configmap', mounted, check=False)
+
+
+@pytest.mark.extended
+def test_the_manual_holds_and_releases_pods_beside_the_release(api_server):
+    """Upgrades leave the manual's ConfigMap alone, so no hold needs one."""
+    def held():
+        found = chart.run('kubectl', *api_server, 'get', 'configmap/kraft-hold', '--ignore-not-found', '-o', 'jsonpath={.data}')
+        return sorted(json.loads(found or '{}'))
+
+    states = []
+    for command in re.findall(r'kubectl (\w+ configmap kraft-hold.*)', Path(kraft.TOP, 'docs/repair/container-repairs.md').read_text()):
+        chart.run('kubectl', *api_server, *shlex.split(command))
+        chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', 'kraft', chart.CHART)
+        states.append(held())
+    controllers = [f'kraft-controller-{n}' for n in range(3)]
+    assert states == [['kraft-broker-1'], [], controllers, controllers[1:], []]

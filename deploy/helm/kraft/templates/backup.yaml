@@ -1,5 +1,7 @@
 {{/* SPDX-License-Identifier: Apache-2.0 */}}
 {{/* The CronJob that takes and expires snapshots. Like a hook, it logs in as a broker. */}}
+{{/* After a failed run, Argo CD calls a CronJob degraded, and ends a sync at its wave. An expired key of the bucket would thus keep a revoked ACL */}}
+{{/* in force. But it does not ask for the health of a sync's last wave, so the CronJob comes last. While a pod is held, the pods' wave is the last. */}}
 {{- $app := include "kraft.name" . }}
 {{- $backup := .Values.backup | default dict }}
 {{- $pod := dict "root" . "role" "broker" "values" .Values.brokers "account" (include "kraft.serviceAccount" .) }}
@@ -9,6 +11,9 @@ kind: CronJob
 metadata:
   name: {{ $app }}-backup
   labels: {{- include "kraft.labels" . | nindent 4 }}
+  {{- if not (compact (.Values.hold | default list)) }}
+  annotations: {argocd.argoproj.io/sync-wave: "1001"}
+  {{- end }}
 spec:
   schedule: {{ dig "schedule" "17 * * * *" $backup | quote }}
   concurrencyPolicy: Forbid

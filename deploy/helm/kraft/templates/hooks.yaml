@@ -5,11 +5,13 @@
 {{- $app := include "kraft.name" . }}
 {{- $apply := .Values.apply | default dict }}
 {{- $holds := compact (.Values.hold | default list) }}
-{{- $applies := and (not $holds) (include "kraft.applyFile" . | ne "{}") }}
+{{- $applies := include "kraft.applyFile" . | ne "{}" }}
 {{/* An installation cannot be checked if its parts may come later: from a parent chart, or as an image that is loaded onto the hosts by hand. */}}
 {{- $checks := or (include "kraft.isSubchart" . | ne "") (eq .Values.image.pullPolicy "Never") | ternary "pre-upgrade" "pre-install,pre-upgrade" }}
 {{- $hooks := dict "check-controller" $checks "check-broker" $checks "before-upgrade" "pre-upgrade" "before-rollback" "pre-rollback"
-  "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") "after-rollback" "post-rollback" }}
+  "after-rollback" "post-rollback" }}
+{{/* Argo CD starts a later wave only when all pods are ready, and no other sync meanwhile. So nothing may follow the pods while one is held. */}}
+{{- if not $holds }}{{ $_ := set $hooks "after-change" (print ($applies | ternary "post-install," "") "post-upgrade") }}{{ end }}
 {{- $spreadRoles := list }}
 {{- if and (include "kraft.zoneLabel" .) (dig "createClusterRole" true (.Values.zones | default dict)) }}
 {{- $_ := set $hooks "check-zones" "pre-upgrade" }}
@@ -59,6 +61,10 @@ metadata:
     helm.sh/hook-weight: {{ $check | ternary "-1" "0" | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+    {{- if eq $name "after-change" }}{{/* behind the pods and a parent chart's objects, but before the CronJob; see backup.yaml */}}
+    argocd.argoproj.io/hook: Sync
+    argocd.argoproj.io/sync-wave: "1000"
+    {{- end }}
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: {{ add (dig "checkSeconds" 240 $update) $workSeconds }} # also for a pod that gets no image, host or volume
