@@ -4,14 +4,15 @@
 #
 #   deploy/release.sh [DIRECTORY]     DIRECTORY must be new or empty (default: build-release/ in this tree)
 #
-# For amd64 and arm64: a tarball, a Debian package and an image. Once: the source, the manual's site, the Helm chart, libraries.tsv and SHA256SUMS.
+# For amd64 and arm64: a tarball, a Debian package and an image. Once: the source, the manual's site, the Helm chart, libraries.tsv, the sources
+# of those libraries and SHA256SUMS.
 # It needs git, Python 3.11 with access to PyPI, and Docker with BuildKit on x86-64 Linux. arm64 is cross-compiled.
 set -euo pipefail
 say() { printf 'release: %s\n' "$*" >&2; }
 die() { say "$*"; exit 1; }
 
 case $#:${1:-} in
-1:-h | 1:--help) sed -n '3,8s/^# \{0,1\}//p' "$0" && exit 0 ;;
+1:-h | 1:--help) sed -n '3,9s/^# \{0,1\}//p' "$0" && exit 0 ;;
 0: | 1:[!-]*) out=$(realpath -m -- "${1:-$(dirname "$0")/../build-release}") ;;
 *) say "cannot understand '$*'; see deploy/release.sh --help" && exit 2 ;;
 esac
@@ -69,6 +70,8 @@ make_architecture arm64 --build-arg BASE=kraft-build:arm64-base
 tar -C "$tree/deploy/helm" --owner=0 --group=0 --sort=name -czf "$files/$name.tgz" kraft
 cd "$files"
 { printf 'in\tarchitecture\tpackage\tversion\tsource package\n' && cat libraries-*.tsv; } >libraries.tsv
+say "fetching Debian's sources"
+cut -f5 libraries-*.tsv | docker run --rm -i kraft-build:amd64 bash -c "$(<"$tree/deploy/sources.sh")" >"$name-debian-sources.tar"
 rm libraries-*.tsv
 sha256sum -- * >"$work/SHA256SUMS"
 mv "$work/SHA256SUMS" .

@@ -55,8 +55,9 @@ done
 
 legacy=/usr/lib/$multiarch/ossl-modules/legacy.so # the ciphers of older PKCS12 files
 libraries=$(needed_libraries "$top"/libexec/kraft-*) || die "a library is missing (see above)"
-# shellcheck disable=SC2046,SC2086
-packages=$(packages_of $libraries "$legacy" $(static_libraries "$libraries")) || die "use deploy/tarball.sh --docker"
+archives=$(static_libraries "$libraries")
+# shellcheck disable=SC2086
+packages=$(packages_of $libraries "$legacy" $archives) || die "use deploy/tarball.sh --docker"
 for file in $libraries; do install "$file" "$top/lib/"; done
 install "$legacy" "$top/lib/ossl-modules/"
 for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader/${program##*/}"; done
@@ -64,7 +65,11 @@ for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader
 {
     # shellcheck disable=SC1091
     echo "The libraries are unmodified files of $(. /etc/os-release && echo "$PRETTY_NAME"), which publishes their source packages."
-    printf 'To use another build of a library, replace its file in lib/.\n\npackage\tversion\tsource package\n'
+    echo "A release of Kraft has those sources beside this tarball, in ${name%-linux-*}-debian-sources.tar."
+    echo "To use another build of a library in lib/, replace its file."
+    # shellcheck disable=SC2086
+    echo "These are linked into the programs, so build Kraft from its source to replace them: $(basename -a -s .a $archives | xargs)"
+    printf '\npackage\tversion\tsource package\n'
     # shellcheck disable=SC2086
     package_rows $packages
 } >"$top/share/licenses/README"

@@ -48,6 +48,7 @@ applets=$("${emulator[@]}" "$root/usr/bin/busybox" --list)
 for applet in $applets; do [ -e "$root/usr/bin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"; done
 cp -r /usr/share/common-licenses "$root/usr/share/"
 install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
+dpkg -s ca-certificates | describe ca-certificates
 mkdir -p "$root/usr/lib/ssl" && cp -d /usr/lib/ssl/{cert.pem,certs} "$root/usr/lib/ssl/"
 cp -r --parents "/usr/lib/$multiarch/ossl-modules" "$root" # the ciphers of older PKCS12 files
 cp -L /etc/os-release "$root/etc/"

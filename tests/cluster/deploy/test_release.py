@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What deploy/release.sh refuses, and the files that it makes. KRAFT_RELEASE names a release to test instead of making one."""
+import hashlib
+import io
 import json
 import os
 import re
@@ -14,6 +16,7 @@ import pytest
 import chart
 import image
 import kraft
+import prerequisites
 import quorum
 
 VERSION = re.search(r"version: '(.*)'", Path(kraft.TOP, 'meson.build').read_text())[1]
@@ -55,6 +58,34 @@ def test_a_mistake_is_refused_before_anything_is_built(tmp_path, mistake, messag
     assert set(tmp_path.rglob('out*')) == before
 
 
+@pytest.mark.skipif(not shutil.which('apt-get'), reason='needs apt')
+@pytest.mark.parametrize('name, entry', [('one.list', 'deb [trusted=yes] copy:{} ./'), ('one.sources', 'Types: deb\nURIs: copy:{}\nSuites: ./\nTrusted: yes')])
+def test_the_sources_are_those_of_the_listed_version_or_none(tmp_path, name, entry):
+    """The mirror is a folder with two versions of one package."""
+    with (tmp_path / 'Sources').open('w') as index:
+        for version in '1.0', '2.0':
+            index.write(f'Package: shell\nBinary: shell\nVersion: {version}\nDirectory: .\nChecksums-Sha256:\n')
+            for file in f'shell_{version}.dsc', f'shell_{version}.tar.gz':
+                (tmp_path / file).write_text(file)
+                index.write(f' {hashlib.sha256(file.encode()).hexdigest()} {len(file)} {file}\n')
+            index.write('\n')
+    (tmp_path / name).write_text(entry.format(tmp_path) + '\n')
+    (tmp_path / 'config').write_text(f'Dir::Etc::sourcelist "/dev/null"; Dir::Etc::sourceparts "{tmp_path}"; Dir::Etc::parts "/dev/null";\n')
+
+    def fetch(lines):
+        return subprocess.run([f'{kraft.TOP}/deploy/sources.sh'], input=lines, capture_output=True, check=False,
+                              env=os.environ | {'APT_CONFIG': str(tmp_path / 'config')})
+
+    done = fetch(b'shell=1.0\nshell=1.0\n')
+    assert done.returncode == 0, done.stderr
+    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
+        assert [one.name for one in archive if one.isfile()] == ['debian-sources/shell_1.0.dsc', 'debian-sources/shell_1.0.tar.gz']
+    done = fetch(b'shell=1.0\nshell=2.0\n')
+    assert b'shell_1.0.dsc' in done.stdout and b'shell_2.0.dsc' in done.stdout
+    done = fetch(b'shell=1.5\n')
+    assert (done.returncode, done.stdout) == (1, b'') and b'a source is missing' in done.stderr
+
+
 @pytest.fixture(scope='module')
 def release(tmp_path_factory):
     if 'KRAFT_RELEASE' in os.environ:
@@ -73,7 +104,7 @@ def unpack_tarball(release, arch, folder):
 @pytest.mark.extended
 def test_every_file_has_its_checksum(release):
     checked = re.findall(r'(.*): OK', output('sha256sum', '--check', 'SHA256SUMS', cwd=release))
-    assert len(checked) == 10 and {*checked, 'SHA256SUMS'} == set(os.listdir(release))
+    assert len(checked) == 11 and {*checked, 'SHA256SUMS'} == set(os.listdir(release))
 
 
 @pytest.mark.extended
@@ -89,8 +120,10 @@ def test_the_libraries_are_listed(release, arch):
     assert all(len(row) == 5 and all(row) for row in rows)
     listed = {kind: {row[2] for row in rows if row[:2] == [kind, arch]} for kind in ('tarball', 'image', 'package')}
     assert {'libc6', 'libraft-dev', 'libsnappy-dev', 'libcjose0'} <= listed['tarball'] & listed['image']
-    assert {'bash', 'busybox', 'jq', 'libjq1'} <= listed['image']
+    assert {'bash', 'busybox', 'ca-certificates', 'jq', 'libjq1'} <= listed['image']
     assert listed['package'] == {'raft', 'snappy'}
+    files = output('tar', '-tf', release / f'kraft-{VERSION}-debian-sources.tar').split()
+    assert {f'debian-sources/{re.sub(r"=([0-9]+:)?", "_", row[4])}.dsc' for row in rows[1:]} <= set(files)
 
 
 @pytest.mark.extended
@@ -133,8 +166,9 @@ def test_helm_renders_the_chart_as_it_does_the_folder(release):
 
 
 @pytest.mark.extended
-@pytest.mark.skipif(not shutil.which(QEMU), reason=f'needs {QEMU}')
 def test_the_arm64_tarball_runs_a_cluster_under_qemu(release, cluster, tmp_path, monkeypatch):
+    if not shutil.which(QEMU):
+        prerequisites.missing(QEMU)
     unpack_tarball(release, 'arm64', tmp_path)
     loader, = tmp_path.glob('lib/ld-linux*')
     for link in tmp_path.glob('libexec/loader/*'):  # in place of binfmt_misc, which would change this machine

@@ -34,6 +34,8 @@ def test_every_library_has_its_licence(root):
     assert {'libc6', 'libraft0', 'libsnappy-dev', 'libcjose0', 'libexpat1', 'libgssapi-krb5-2', 'libyaml-0-2'} <= set(packages)
     assert all((top / 'share/licenses' / package).stat().st_size > 100 for package in packages)
     assert (top / 'share/licenses/common/LGPL-2.1').exists() and (top / 'LICENSE').exists() and (top / 'SECURITY.md').exists()
+    linked = set(re.search('linked into the programs.*: (.*)', (top / 'share/licenses/README').read_text())[1].split())
+    assert linked == {name for name in ('libraft', 'libsnappy', 'libstdc++') if not any(top.glob(f'lib/{name}.so*'))}
     if 'KRAFT_TARBALL' not in os.environ:
         owned = {os.path.basename(path) for path in subprocess.check_output(['dpkg', '-L', *packages], text=True).split()}
         assert {library.name for library in top.glob('lib/**/*.so*')} <= owned
