@@ -220,15 +220,24 @@ static struct slice unless_secret(const struct kp_config_record *r, struct slice
     return slice_is_null(value) || (key && !config_is_sensitive(key)) ? value : SLICE_LIT("[hidden]");
 }
 
+// A balancer sets and removes these around each batch of moves. Among the other configs, one rebalance would
+// push all of those out of their ring.
+static bool is_throttle(struct slice key)
+{
+    static const char throttled[] = ".replication.throttled.";
+    return memmem(key.data, key.len, throttled, sizeof throttled - 1) != NULL ||
+           slice_equal_str(key, "replica.alter.log.dirs.io.max.bytes.per.second");
+}
+
 static void add_config(struct step *s, const struct kp_config_record *r, struct slice former,
                        const char *noun, enum change_scope scope)
 {
-    static const char throttle[] = ".throttled.";
-    if (s->cause != CAUSE_CONFIG_REQUEST && memmem(r->name.data, r->name.len, throttle, sizeof throttle - 1))
+    enum change_kind kind = is_throttle(r->name) ? TIMELINE_THROTTLE : TIMELINE_CONFIG;
+    if (kind == TIMELINE_THROTTLE && s->cause != CAUSE_CONFIG_REQUEST)
         return;
     const char *owner = r->resource_name.len > 0 ? TEXT(s, "%s %s", noun, shown(s, r->resource_name))
                                                  : TEXT(s, "all %ss", noun);
-    set_values(timeline_add(s->draft, TIMELINE_CONFIG, r->resource_name, owner), scope, r->name,
+    set_values(timeline_add(s->draft, kind, r->resource_name, owner), scope, r->name,
                unless_secret(r, former), unless_secret(r, r->value));
 }
 

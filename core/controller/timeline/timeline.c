@@ -26,8 +26,9 @@
 
 typedef struct kp_describe_history_response_change change_row;
 
-static const char *const kind_names[TIMELINE_KINDS] = {
-    "config", "topic", "user", "acl", "quota", "node", "demotion", "autopilot", "records", "offsets"};
+static const char *const kind_names[TIMELINE_KINDS] = {"config",  "topic",   "user",     "acl",
+                                                       "quota",   "node",    "demotion", "autopilot",
+                                                       "records", "offsets", "throttle"};
 
 static const struct {
     enum acl_operation operation;

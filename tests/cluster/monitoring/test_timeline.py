@@ -168,3 +168,16 @@ def test_an_older_controller_keeps_it_and_the_tool_says_what_is_missing(cluster)
     releases.restart_as(controller, new)
     wait_told(broker, 'controller .* restarted, and went from 0.5.0')
     wait_told(broker, 'topic t was created')
+
+
+@pytest.mark.slow
+def test_a_balancers_throttles_push_out_no_other_change(cluster):
+    node = cluster.single()
+    run(node, 'topics create t0')
+    run(node, 'topics alter t0 -c max.message.bytes=2000')
+    for batch in range(250):
+        run(node, f'configs alter --topic t0 --set leader.replication.throttled.replicas={batch}:1 --set follower.replication.throttled.replicas={batch}:1')
+    run(node, 'configs alter --broker 1 --set leader.replication.throttled.rate=5000000 --set replica.alter.log.dirs.io.max.bytes.per.second=5000000')
+    rows = timeline(node)
+    assert told(rows, 'config') == ['topic t0: max.message.bytes went from the default to 2000']
+    assert len(told(rows, 'throttle')) == 500 and told(rows, 'gap') == ['earlier changes of the kind throttle are no longer kept']
