@@ -332,6 +332,12 @@ PROBLEM(FORGOTTEN_EARLY, "forgotten_early", WARNING, "brokers",
     "{count} or more families of names are forgotten early",
     "if that is too short for their savepoints or pauses, let the application reuse its names, or restart the "
     "broker with a higher kraft.memory.budget.bytes")
+PROBLEM(EXPIRED_ON_ARRIVAL, "expired_on_arrival", WARNING, "topics",
+    "records of 1 topic had expired on arrival, and were deleted",
+    "records of {count} topics had expired on arrival, and were deleted",
+    "correct the producers' timestamps, which are in milliseconds, or give the topic a longer retention.ms or "
+    "message.timestamp.type=LogAppendTime; 'kraft-admin configs describe {topic} --all --key retention.ms' shows "
+    "the limit. Then send the records again. This warning ends an hour after the last such deletion")
 PROBLEM(STANDBY_DISK_FULL, "standby_disk_full", WARNING, "quorum",
     "the disk of standby controller {node} is full, so it cannot take over",
     "the disks of {count} standby controllers are full, so they cannot take over",

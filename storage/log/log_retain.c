@@ -217,12 +217,35 @@ static int replace_active(struct partition_log *log, time_ms now, struct mutex *
     return given ? plog__roll_at_end(log, now, lock, msg) : rc;
 }
 
-static unsigned count_expired(const struct retention *r, const struct plog_retention *rules)
+// `counts` takes how many segments have expired by each rule and those before it.
+static unsigned count_expired(const struct retention *r, unsigned counts[RETENTION_RULES])
 {
     if (r->log->loaded->count == 0)
         return 0;
-    return rules->only_below_start ? count_as_follower(r)
-                                   : count_by_size(r, count_by_time(r, count_by_start(r)));
+    bool leads = !r->rules->only_below_start;
+    unsigned n = counts[RETENTION_BY_START] = leads ? count_by_start(r) : count_as_follower(r);
+    n = counts[RETENTION_BY_TIME] = leads ? count_by_time(r, n) : n;
+    return counts[RETENTION_BY_SIZE] = leads ? count_by_size(r, n) : n;
+}
+
+// The segments that have expired by time have just been asked for theirs, so this reads no index.
+static void describe_expired(struct retention r, const unsigned counts[RETENTION_RULES], unsigned chosen)
+{
+    struct segment *const *segments = r.log->loaded->segments;
+    r.lock = NULL;
+    unsigned i = 0;
+    for (enum retention_rule rule = 0; rule < RETENTION_RULES; rule++) {
+        struct plog_expired *e = &r.rules->expired[rule];
+        e->from = segments[i]->base;
+        for (; i < counts[rule] && i < chosen; i++) {
+            e->count++;
+            e->bytes += segments[i]->size;
+            e->written = segments[i]->created;
+        }
+        e->to = segments[i]->base;
+        if (rule == RETENTION_BY_TIME && e->count > 0)
+            e->newest = newest_of(&r, i - 1);
+    }
 }
 
 // Whether the load of an idle log has found other files, so that the owner's offsets are wrong.
@@ -239,7 +262,8 @@ static int examine_idle(struct partition_log *log, const struct plog_retention *
     struct retention r = {plog__lend(log, lock, &loan), rules->expiry_time, rules->high_watermark, NULL,
                           rules};
     int rc = plog__need(r.log, msg);
-    bool rests = rc == 0 && count_expired(&r, rules) == 0;
+    unsigned counts[RETENTION_RULES];
+    bool rests = rc == 0 && count_expired(&r, counts) == 0;
     time_ms until = !rests ? 0 : rules->only_below_start ? RESTS_AS_FOLLOWER : rest_of(&r);
     if (plog__give_back(log, &loan) && rests && !plog_is_damaged(log) && !was_replaced(log)) {
         plog__rest(log, loan.idle);
@@ -264,7 +288,8 @@ int plog_retain_begin(struct partition_log *log, const struct plog_retention *ru
     if (rc || !log->loaded || (was_idle && was_replaced(log)))
         return rc;
     struct retention r = {log, rules->expiry_time, rules->high_watermark, lock, rules};
-    unsigned count = count_expired(&r, rules);
+    unsigned counts[RETENTION_RULES];
+    unsigned count = count_expired(&r, counts);
     if (count == 0)
         return 0;
     if (count == log->loaded->count) { // the active one as well: an empty one takes its place
@@ -276,6 +301,8 @@ int plog_retain_begin(struct partition_log *log, const struct plog_retention *ru
         if (rc)
             return rc;
     }
+    if (rules->expired)
+        describe_expired(r, counts, count);
     move_start_past(log, count);
     *chosen = count;
     return 0;

@@ -6,12 +6,25 @@
 #include "core/base/mutex.h"
 #include "storage/log/log.h"
 
+// In the order in which they apply.
+enum retention_rule { RETENTION_BY_START, RETENTION_BY_TIME, RETENTION_BY_SIZE, RETENTION_RULES };
+
+// The adjacent segments that one rule takes.
+struct plog_expired {
+    unsigned count; // 0: none, and the other fields mean nothing
+    log_offset from, to;
+    uint64_t bytes;
+    time_ms newest;  // from which retention.ms has counted the age of the last one; only for that rule
+    time_ms written; // when the last one was begun, or last written if the log was loaded since
+};
+
 struct plog_retention {
     time_ms now;               // wall clock, for a segment that is begun
     time_ms expiry_time;       // retention.ms counts back from here
     log_offset high_watermark; // nothing at or above it goes
     bool only_below_start;     // ignore retention.ms and retention.bytes; the log start does not move
     time_ms *kept_for;         // may be NULL; takes the time of the segment at which retention.ms has stopped
+    struct plog_expired *expired; // may be NULL; zeros for each rule, which take what is chosen
 };
 
 // Retention by start offset, time and size, in two steps that release `lock` for the disk, as in

@@ -31,6 +31,7 @@ PROCEDURES = {
     'repair/disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
     'prepare/backup.md#restore': 'restore_unfinished',
     'reference/directory-restore.md': 'restore_set_aside restore_unconfirmed commit_beyond_end',
+    'develop/topics.md#retention': 'expired_on_arrival',
     'reference/topic-reference.md#defaults': 'defaults_differ',
     'reference/reassignment-reference.md#room-for-moves': 'move_lacks_room',
     'reference/reassignment-reference.md#a-move-is-stuck': 'move_stalled',

@@ -2,6 +2,8 @@
 // Looks for problems in a broker's replicas, leaders, coordinators, certificates and clock.
 #include "core/server/health/node_problems.h"
 
+#include "core/base/unit_text.h"
+#include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/record/batch.h"
 #include "core/server/broker/replica_sample.h"
@@ -13,6 +15,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
+#include "core/server/replicas/retention_report.h"
 #include "core/server/upkeep/file_watch.h"
 #include "storage/format/known_dirs.h"
 #include "storage/journal/journal_replay.h"
@@ -73,6 +76,27 @@ static void examine_batch_limit(struct problems *list, struct broker *b, const s
     if (limit < SMALLEST_BATCH_BYTES)
         problems_add(list, PROBLEM_BATCH_LIMIT_TOO_LOW, s, SLICE_FMT " (%lld bytes)", SLICE_ARG(s.topic),
                      limit);
+}
+
+// A topic that would keep such records now is no longer listed.
+static void examine_expired(struct problems *list, struct broker *b, const struct image *image)
+{
+    struct expired_topic all[EXPIRED_TOPICS_MAX];
+    unsigned count = retention_report_expired(b->replicas, all);
+    for (const struct expired_topic *e = all; e < all + count; e++) {
+        const struct image_topic *t = image_topic(image, e->id);
+        if (!t)
+            continue;
+        struct problem_subject s = {.node = b->settings.id, .topic = topic_name(t)};
+        struct config_chain chain =
+            image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_TOPIC, s.topic);
+        int64_t keep_ms = config_resolve_long(&chain, CONFIG_KIND_TOPIC, "retention.ms");
+        struct slice stamps = config_resolve_text(&chain, CONFIG_KIND_TOPIC, "message.timestamp.type");
+        if (keep_ms >= 0 && e->age_ms > keep_ms && !text_equal_fold(stamps, "LogAppendTime"))
+            problems_add(list, PROBLEM_EXPIRED_ON_ARRIVAL, s,
+                         SLICE_FMT " (%s old on arrival, retention.ms is %s)", SLICE_ARG(s.topic),
+                         units_period(e->age_ms).text, units_period(keep_ms).text);
+    }
 }
 
 static void examine_damage(struct problems *list, struct broker *b, const struct image *image)
@@ -165,5 +189,6 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
     if (lead_seconds > 0)
         problems_add(list, PROBLEM_CLOCK_AHEAD, OF_NODE(b->settings.id), "by %lld s", lead_seconds);
     examine_leaders(list, b, image);
+    examine_expired(list, b, image);
     examine_internal_topics(list, b, image);
 }

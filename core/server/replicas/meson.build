@@ -23,6 +23,7 @@ server_sources += files(
   'replica_stored.c',
   'replica_strand.c',
   'replica_unknown.c',
+  'retention_report.c',
   'topic_needs.c',
   'undo/kept_eviction.c',
   'undo/kept_expiry.c',

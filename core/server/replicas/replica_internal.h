@@ -80,9 +80,10 @@ struct replica_manager {
     struct pending_deletion *pending_deletions; // to be removed later
     atomic_bool timed_flush;                    // some topic has flush.ms: look every second
 
-    struct replica_aside *aside;         // sums of what is set aside
-    struct replica_kept *kept;           // what is kept for an undo
-    struct replica_retention *retention; // the clocks that retention goes by
+    struct replica_aside *aside;                 // sums of what is set aside
+    struct replica_kept *kept;                   // what is kept for an undo
+    struct replica_retention *retention;         // the clocks that retention goes by
+    struct retention_report *retention_report;   // what it has deleted too early
 
     // Directories for replicas that are not here yet (replica_placement.c).
     struct list interrupted;         // moves; until the first image

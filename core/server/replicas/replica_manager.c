@@ -12,6 +12,7 @@
 #include "core/server/replicas/undo/replica_kept.h"
 #include "core/server/replicas/undo/replica_removed.h"
 #include "core/server/replicas/replica_retention.h"
+#include "core/server/replicas/retention_report.h"
 #include "core/server/partition/traffic.h"
 
 #define OPEN_FILES_MAX 8192  // descriptors kept open without being in use, where nothing is said
@@ -69,6 +70,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     m->kept = replica_kept_create(m);
     replica_removed_open(m);
     m->retention = replica_retention_create(m);
+    m->retention_report = retention_report_create();
     m->files =
         file_cache_new(env->settings->open_files_max > 0 ? env->settings->open_files_max : OPEN_FILES_MAX);
     file_cache_borrow_from(m->files, env->settings->file_lender);
@@ -320,6 +322,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
         throttle_fini(&m->env->throttles[i]);
     }
     replica_retention_destroy(m->retention);
+    retention_report_destroy(m->retention_report);
     replica_removed_close(m);
     replica_kept_destroy(m->kept);
     replica_aside_destroy(m->aside);

@@ -9,6 +9,7 @@
 #include "core/config/resolve.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/retention_report.h"
 #include "core/server/replicas/undo/replica_removed.h"
 #include "storage/log/log_retain.h"
 
@@ -109,7 +110,9 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
 {
     MUST_HOLD(&p->lock);
     time_ms now = node_wall(m->env->node), kept_for = -1;
+    struct plog_expired expired[RETENTION_RULES] = {0};
     struct plog_retention rules = {.now = now,
+                                   .expired = expired,
                                    .kept_for = &kept_for,
                                    .expiry_time = now,
                                    .high_watermark = p->state.high_watermark,
@@ -125,6 +128,7 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
         (void)partition_load_locked(p);
     if (count == 0)
         return err != 0 ? err : partition_save_log_start_locked(p);
+    retention_report_locked(m, p, expired);
     if (!rules.only_below_start && plog_start_offset(p->log) > p->state.log_start)
         replica_removed_end_ranges_locked(p, p->state.log_start);
     // Requests that are served during the renames must see the same start as the log.

@@ -14,6 +14,7 @@ struct expiry {
     time_ms latest;     // record time that is believed
     int64_t bytes;      // of the partition, each counted once, without the segments that have expired so far
     log_offset dropped; // end of the last of those; 0 none
+    const char *rule;   // by which that one has expired
 };
 
 static time_ms newest_of(const struct expiry *x, const struct remote_entry *e)
@@ -21,12 +22,15 @@ static time_ms newest_of(const struct expiry *x, const struct remote_entry *e)
     return e->max_timestamp >= 0 && e->max_timestamp <= x->latest ? e->max_timestamp : e->uploaded;
 }
 
-static bool is_expired(const struct expiry *x, const struct remote_entry *e)
+// The rule by which the segment has expired; NULL if it has not.
+static const char *expired_by(const struct expiry *x, const struct remote_entry *e)
 {
     const struct tier_view *v = x->view;
-    time_ms newest = newest_of(x, e);
-    return e->end <= v->log_start || (v->retention_ms >= 0 && x->now - newest > v->retention_ms) ||
-           (v->retention_bytes >= 0 && x->bytes - e->bytes >= v->retention_bytes);
+    if (e->end <= v->log_start)
+        return "log_start_offset";
+    if (v->retention_ms >= 0 && x->now - newest_of(x, e) > v->retention_ms)
+        return "retention.ms";
+    return v->retention_bytes >= 0 && x->bytes - e->bytes >= v->retention_bytes ? "retention.bytes" : NULL;
 }
 
 // False: the leadership has ended.
@@ -54,7 +58,9 @@ static bool measure(struct tier_step *step, struct expiry *x)
 static void drop_expired(struct tier_step *step, struct expiry *x, struct remote_manifest *list)
 {
     uint32_t count = 0;
-    for (; count < list->segments_count && is_expired(x, &list->segments[count]); count++) {
+    for (const char *rule; count < list->segments_count && (rule = expired_by(x, &list->segments[count]));
+         count++) {
+        x->rule = rule;
         x->bytes -= list->segments[count].bytes;
         x->dropped = list->segments[count].end;
         tier__drop(step, &list->segments[count].ref, REMOTE_SEGMENT);
@@ -74,6 +80,7 @@ static int drop_from_page(struct tier_step *step, struct expiry *x, struct remot
         remote_page_load(step->store, &m->pages[0], step->task->key.index, &page, &step->call, &step->msg);
     if (rc == ERR_NOTFOUND && m->pages[0].end <= x->view->log_start) { // a sweep finds its segments
         x->dropped = m->pages[0].end;
+        x->rule = "log_start_offset";
         rc = 0;
     } else if (rc == 0) {
         drop_expired(step, x, &page);
@@ -95,6 +102,15 @@ static log_offset highest_of(log_offset a, log_offset b)
     return a > b ? a : b;
 }
 
+static void report_expiry(const struct tier_step *step, const struct expiry *x)
+{
+    const struct image_topic *t = image_topic(step->image, step->p->topic_id);
+    if (t)
+        log_info(step->tier->broker->log, "tier", "retention is deleting segments from the store",
+                 "log=" SLICE_FMT "-%d rule=%s from=%lld to=%lld", SLICE_ARG(topic_name(t)), step->p->index,
+                 x->rule, (long long)step->task->head.start, (long long)x->dropped);
+}
+
 int tier__expire(struct tier_step *step)
 {
     struct tier_task *task = step->task;
@@ -102,7 +118,7 @@ int tier__expire(struct tier_step *step)
     struct expiry x;
     if (task->head.objects == 0 || task->garbage.count >= TIER_GARBAGE_MAX || !measure(step, &x))
         return 0;
-    if (log_start <= task->head.start && task->oldest.objects > 0 && !is_expired(&x, &task->oldest))
+    if (log_start <= task->head.start && task->oldest.objects > 0 && !expired_by(&x, &task->oldest))
         return 0;
     struct remote_manifest m;
     int rc = tier__load_manifest(step, &m);
@@ -118,6 +134,8 @@ int tier__expire(struct tier_step *step)
     next.start = highest_of(next.start, highest_of(log_start, x.dropped));
     if (rc == 0 && x.dropped > 0) {
         rc = tier__propose_manifest(step, &next, &m);
+        if (rc == 0)
+            report_expiry(step, &x);
     } else if (rc == 0 && next.start > task->head.start) {
         rc = tier__check_branch(step, NULL);
         if (rc == 0)

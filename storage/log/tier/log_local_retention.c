@@ -16,38 +16,44 @@ static time_ms deadline_of(struct partition_log *log, unsigned i, const struct p
     return newest > INT64_MAX - keep_ms ? INT64_MAX : newest + keep_ms;
 }
 
-// `size`: the bytes of this segment and all later ones.
-static bool has_expired(struct partition_log *log, unsigned i, uint64_t size,
-                        const struct plog_local_retention *rules, struct mutex *lock)
+// The rule by which segment `i` has expired; NULL if it has not. `size`: its bytes and those of all later
+// ones.
+static const char *expired_by(struct partition_log *log, unsigned i, uint64_t size,
+                              const struct plog_local_retention *rules, struct mutex *lock)
 {
     const struct segment *s = log->loaded->segments[i];
-    return s->base < rules->damaged ||
-           (rules->keep_bytes >= 0 && size - s->size >= (uint64_t)rules->keep_bytes) ||
-           rules->now > deadline_of(log, i, rules, lock);
+    if (s->base < rules->damaged)
+        return "damaged";
+    if (rules->keep_bytes >= 0 && size - s->size >= (uint64_t)rules->keep_bytes)
+        return "local.retention.bytes";
+    return rules->now > deadline_of(log, i, rules, lock) ? "local.retention.ms" : NULL;
 }
 
 static bool active_has_expired(struct partition_log *log, const struct plog_local_retention *rules)
 {
     const struct segment *s = plog__active(log);
-    return s && s->size > 0 && has_expired(log, log->loaded->count - 1, s->size, rules, NULL);
+    return s && s->size > 0 && expired_by(log, log->loaded->count - 1, s->size, rules, NULL) != NULL;
 }
 
-// The end of the oldest closed segments that have expired and lie below `bound`.
-static log_offset expired_below(struct partition_log *log, const struct plog_local_retention *rules,
-                                log_offset bound, struct mutex *lock)
+// The end of the oldest closed segments that have expired and lie below `bound`, and the last one's rule.
+static struct plog_local_expiry expired_below(struct partition_log *log,
+                                              const struct plog_local_retention *rules, log_offset bound,
+                                              struct mutex *lock)
 {
     const struct log_loaded *l = log->loaded;
-    log_offset below = plog_start_offset(log);
+    struct plog_local_expiry expiry = {.below = plog_start_offset(log)};
     uint64_t size = log->size;
     for (unsigned i = 0; i + 1 < l->count && l->segments[i + 1]->base <= bound; i++) {
-        if (l->segments[i + 1]->base > below) {
-            if (!has_expired(log, i, size, rules, lock))
+        if (l->segments[i + 1]->base > expiry.below) {
+            const char *rule = expired_by(log, i, size, rules, lock);
+            if (!rule)
                 break;
-            below = l->segments[i + 1]->base;
+            expiry.below = l->segments[i + 1]->base;
+            expiry.rule = rule;
         }
         size -= l->segments[i]->size;
     }
-    return below;
+    return expiry;
 }
 
 // Leaves the log idle unless something has expired, even if that may not go yet.
@@ -58,7 +64,7 @@ static int examine_idle(struct partition_log *log, const struct plog_local_reten
     struct partition_log *copy = plog__lend(log, lock, &loan);
     int rc = plog__need(copy, msg);
     bool rests = rc == 0 && copy->loaded->count > 0 && !active_has_expired(copy, rules) &&
-                 expired_below(copy, rules, INT64_MAX, NULL) == plog_start_offset(copy);
+                 expired_below(copy, rules, INT64_MAX, NULL).below == plog_start_offset(copy);
     time_ms until =
         rests ? deadline_of(copy, plog__segment_index(copy, plog_start_offset(copy)), rules, NULL) : 0;
     if (plog__give_back(log, &loan) && rests && !plog_is_damaged(log)) {
@@ -84,7 +90,9 @@ int plog_local_expire(struct partition_log *log, const struct plog_local_retenti
         rc = plog__roll_at_end(log, rules->now, lock, msg);
     if (rc && rc != ERR_NOSPACE) // the closed segments make room
         return rc;
-    out->below = expired_below(log, rules, rules->bound, lock);
+    struct plog_local_expiry expired = expired_below(log, rules, rules->bound, lock);
+    out->below = expired.below;
+    out->rule = expired.rule;
     out->flushed = plog__is_flushed_below(log, out->below);
     return 0;
 }

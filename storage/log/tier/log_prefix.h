@@ -38,6 +38,7 @@ struct plog_local_retention {
 };
 struct plog_local_expiry {
     log_offset below;    // the segments below this offset may go; the local start if there are none
+    const char *rule;    // by which the last of them has expired; NULL if there are none
     bool flushed;        // they are on disk, and so is the producer snapshot at their end
     time_ms rests_until; // if the log is still idle: nothing expires before then
 };

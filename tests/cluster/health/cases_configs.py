@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems of the brokers' files and of topics' configs."""
 import re
+import time
 
 import kraft
 import replicated
+import wire
 from cases_nodes import add_broker, pair
 from problem_cases import case
+
+DAY_MS = 86400000
 
 
 def restart_with(node, settings):
@@ -65,3 +69,15 @@ def a_cluster_from_before_eligible_leader_replicas(cluster, operator):
     assert re.search(r'metadata.version +21\b', operator.follows())
     features = re.findall(r'--feature [\w.]+=\d+', operator.seen['elr_off']['next'])
     assert operator.admin('features', 'set', *' '.join(features).split()).returncode == 0
+
+
+@case('expired_on_arrival', slow=False)
+def records_with_old_timestamps(cluster, operator):
+    node = cluster.single(extra={'log.retention.check.interval.ms': 100})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('events', [[1]], {'retention.ms': 7 * DAY_MS})
+    brokers.produce('events', wire.batch(time=int(time.time() * 1000) - 30 * DAY_MS))
+    assert re.search(r'events \(30(\.0)? d old on arrival, retention.ms is 7 d\)$', operator.sees(node))
+    assert re.search('expired on arrival.*log=events-0 rule=retention.ms from=0 to=1 ', node.log_tail())
+    assert str(7 * DAY_MS) in operator.follows()
+    operator.admin('configs', 'alter', '--topic', 'events', '--set', f'retention.ms={60 * DAY_MS}')

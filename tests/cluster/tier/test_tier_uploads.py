@@ -391,3 +391,14 @@ def test_a_dry_run_counts_the_records_that_only_the_store_holds(cluster, tmp_pat
     assert lost('remote.storage.enable=false', 'remote.log.delete.on.disable=true') == [listed(node, 't', remote_wire.LOCAL_START)] == [4]
     assert lost('local.retention.bytes=1') == [0] and lost('local.retention.bytes=1GB') == []
     assert 'cannot be undone: the records of a tiered topic' in kraft.admin(node.address, 'topics', 'delete', 't', '--dry-run').stderr
+
+
+def test_local_and_remote_retention_log_their_rules(cluster, tmp_path):
+    node = cluster.single(extra=settings(tmp_path))
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]], TIERED)
+    for offset in range(4):
+        brokers.produce('t', wire.batch([value(offset)]))
+    monitoring.until('local retention', lambda: 'that the store has log=t-0 rule=local.retention.bytes from=0 ' in node.log_tail(200))
+    kraft.admin(node.address, 'configs', 'alter', '--topic', 't', '--set', 'retention.ms=1000', '--yes')
+    monitoring.until('remote retention', lambda: 'from the store log=t-0 rule=retention.ms from=0 ' in node.log_tail(200))

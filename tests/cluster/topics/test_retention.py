@@ -2,6 +2,7 @@
 """No single node's clock or log start decides what a replicated partition keeps."""
 import os
 import pathlib
+import re
 import time
 
 import pytest
@@ -84,3 +85,32 @@ def test_a_clock_that_is_days_ahead_expires_nothing_as_leader_or_follower(cluste
     brokers.produce('old', batch(8 * DAY_MS))
     kraft.wait_for('retention', lambda: log_start(wrong, 'old') == 2)
     assert log_start(wrong, 'led') == 0
+
+
+def wait_logged(node, pattern):
+    return monitoring.until(pattern, lambda: re.search(pattern, node.log_tail(500)))
+
+
+def test_each_deletion_is_logged_with_its_rule_and_honest_timestamps_raise_no_warning(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic('old', [[11, 12]])
+    brokers.create_topic('large', [[11]], {'internal.segment.bytes': 1024})
+    brokers.produce('old', batch(10000))
+    for _ in range(3):
+        brokers.produce('large', wire.batch([bytes(900)]))
+    kraft.admin(brokers.bootstrap, 'configs', 'alter', '--topic', 'old', '--set', 'retention.ms=1', '--yes')
+    kraft.admin(brokers.bootstrap, 'configs', 'alter', '--topic', 'large', '--set', 'retention.bytes=1', '--yes')
+    wait_logged(brokers[11], r'deleted segments.* log=old-0 rule=retention.ms from=0 to=1 segments=1 bytes=\d+ limit=1 newest_timestamp=\d{13}')
+    wait_logged(brokers[11], r'deleted segments.* log=large-0 rule=retention.bytes from=0 to=2 segments=2 bytes=\d+ limit=1')
+    wait_logged(brokers[12], 'deleted segments.* log=old-0 rule=log_start_offset from=0 to=1 ')
+    assert 'on arrival' not in brokers[11].log_tail(500) + kraft.admin(brokers.bootstrap, 'health', check=False).stdout
+
+
+def test_a_replica_that_has_copied_old_records_blames_no_producer(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', batch(30 * DAY_MS))
+    brokers[11].stop()
+    kraft.admin(brokers[12].address, 'configs', 'alter', '--topic', 't', '--set', f'retention.ms={DAY_MS}', '--yes')
+    wait_logged(brokers[12], 'deleted segments.* log=t-0 rule=retention.ms')
+    assert 'on arrival' not in brokers[12].log_tail(500)

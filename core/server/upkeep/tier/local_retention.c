@@ -160,9 +160,14 @@ static bool drop_locked(struct release *r)
         partition_local_start_locked(p) < r->from)
         return false;
     log_offset below = plog_segment_base_of(p->log, r->safe < expiry.below ? r->safe : expiry.below);
+    log_offset from = partition_local_start_locked(p);
     bool dropped = may_drop_below(p, below) &&
                    plog_prefix_prepare(p->log, p->state.log_start, below, &p->lock, NULL) == 0 &&
                    may_drop_below(p, below) && plog_advance_start(p->log, below, NULL) == 0;
+    if (dropped)
+        log_info(p->env->log, "tier", "retention deleted local segments that the store has",
+                 "log=%s-%d rule=%s from=%lld to=%lld", plog_topic(p->log), p->index, expiry.rule,
+                 (long long)from, (long long)below);
     partition_note_damage_locked(p);
     partition_tier_review_locked(p, &r->wl);
     return dropped;
