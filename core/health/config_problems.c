@@ -6,6 +6,25 @@
 #include "core/metadata/cluster_defaults.h"
 #include "core/metadata/topic_name.h"
 
+// An edit applies once every registered broker has started with it. So if all that run have it, the operator
+// sees equal files and no change, and needs to hear of the broker that is down. Empty if that is not the
+// case.
+static const char *tell_holdout(const struct image *image, const struct topic_default *d,
+                                struct default_line wanted, struct arena *arena)
+{
+    const struct image_broker *holdout = NULL;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;) {
+        if (broker_tells_default(b, d) && default_lines_agree(d, broker_file_default(b, d), wanted))
+            continue;
+        if (!b->fenced)
+            return "";
+        holdout = holdout ? holdout : b;
+    }
+    return holdout
+               ? arena_printf(arena, "; broker %d is down, and has not started with that value", holdout->id)
+               : "";
+}
+
 // One finding for a default, however many brokers differ. It names one that applies another value, if any
 // does.
 static void examine_default(struct problems *list, const struct image *image, const struct topic_default *d)
@@ -32,10 +51,11 @@ static void examine_default(struct problems *list, const struct image *image, co
     struct default_line own =
         applies ? broker_applied_default(image, named, d) : broker_file_default(named, d);
     problems_add(list, PROBLEM_DEFAULTS_DIFFER, OF_NODE(named->id),
-                 "the cluster applies %s but %sbroker %d %s %s%s", default_line_text(d, stored, list->arena),
-                 applies ? "" : "the file of ", named->id, applies ? "still applies" : "means",
-                 default_line_text(d, own, list->arena),
-                 count > 1 ? arena_printf(list->arena, " (%d brokers differ)", count) : "");
+                 "the cluster applies %s but %sbroker %d %s %s%s%s",
+                 default_line_text(d, stored, list->arena), applies ? "" : "the file of ", named->id,
+                 applies ? "still applies" : "means", default_line_text(d, own, list->arena),
+                 count > 1 ? arena_printf(list->arena, " (%d brokers differ)", count) : "",
+                 applies ? "" : tell_holdout(image, d, own, list->arena));
 }
 
 // The topic's value, or the default of all brokers.

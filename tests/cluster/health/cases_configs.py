@@ -34,6 +34,17 @@ def one_file_with_another_retention(cluster, operator):
     assert 'a dynamic config hides' in brokers[2].log_tail(200)
 
 
+@case('defaults_differ', slow=False)
+def an_edit_that_a_stopped_broker_holds_up(cluster, operator):
+    brokers = pair(cluster)
+    brokers.create_topic('t', [[1]])
+    brokers[2].stop()
+    restart_with(brokers[1], {'log.retention.ms': 60000})
+    assert operator.sees(brokers[1]).endswith('means log.retention.ms=60000; broker 2 is down, and has not started with that value')
+    operator.follows()
+    restart_with(brokers[2], {'log.retention.ms': 60000})
+
+
 @case('internal_topic_policy', slow=False)
 def offsets_that_expire(cluster, operator):
     node = cluster.single(extra={'offsets.topic.num.partitions': 1, 'group.initial.rebalance.delay.ms': 0})
