@@ -277,6 +277,13 @@ static void set_isr(struct partition_state *s, const struct partition_assignment
     }
 }
 
+// Of a leader whose epoch ends now.
+static struct unacknowledged_tail unacknowledged_tail_of(const struct partition_state *s)
+{
+    log_offset from = s->high_watermark > s->epoch_start ? s->high_watermark : s->epoch_start;
+    return (struct unacknowledged_tail){s->epoch + 1, from > s->lease.early_end ? from : s->lease.early_end};
+}
+
 static enum partition_change assign(struct partition_state *s, const struct partition_assignment *a,
                                     time_ms now)
 {
@@ -286,6 +293,9 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     bool new_epoch = a->epoch > s->epoch || s->role == REPLICA_NONE;
     bool lead = a->leader == s->self;
+    if (new_epoch && s->role == REPLICA_LEADER && s->others_count > 0) { // an only replica notes no early_end
+        s->unacknowledged = unacknowledged_tail_of(s);
+    }
     replace_ids(&s->replicas, &s->replicas_count, a->replicas, a->replicas_count);
     s->uncounted = a->uncounted;
     set_isr(s, a);

@@ -16,6 +16,7 @@
 #include "core/replica/copy_timer.h"
 #include "core/replica/hand_over.h"
 #include "core/replica/isr_removal.h"
+#include "core/replica/unacknowledged_tail.h"
 
 #define PARTITION_STATE_REPLICAS_MAX                                                                         \
     1024 // more replicas than brokers anybody runs; bounds what a record can ask for
@@ -97,6 +98,8 @@ struct partition_state {
     log_offset log_end;         // next offset to be written
     log_offset unsynced_from;   // as leader: the high watermark waits there for our own disk; or INT64_MAX
     log_offset high_watermark;  // what consumers may see ends here
+
+    struct unacknowledged_tail unacknowledged; // of its last leadership that has ended
 };
 
 // A member of a proposed ISR.

@@ -76,23 +76,36 @@ static bool would_lack_records(const struct truncation_facts *f, const struct fo
     return leaves_records && offset < used && !is_compacted_away(f, a, committed_end) && !ends_drill;
 }
 
+// A leader that stops under load has a tail that its successor lacks, and is outside the ISR when it returns.
+// If it saved that tail, each rolling restart would leave files that look like a loss. But it knows what it
+// has committed and acknowledged, and if only one leader has followed, nobody else can have done either.
+static bool was_never_acknowledged(const struct truncation_facts *f, const struct follower_position *at,
+                                   log_offset offset)
+{
+    struct unacknowledged_tail tail = f->unacknowledged;
+    return tail.next_epoch > 0 && at->epoch == tail.next_epoch && at->last_epoch < tail.next_epoch &&
+           f->whole_since < tail.next_epoch && offset >= tail.from;
+}
+
 // Kafka drops what it truncates. But after an unclean election, or under a leader that has lost records, this
 // follower may hold the last copy of acknowledged records. Its high watermark does not tell, because it lags
 // behind the leader's. Only membership of the ISR does: an election that may lose records leaves the leader
 // alone in the ISR, so the leader of a follower that is still a member has every committed record.
 //
-// So the records are dropped only if the follower is in the ISR and they lie above its high watermark. In
-// every other case they are saved in cutoff files, from which an operator can replay them. A full disk can
-// prevent that (partition_cut.c), and such files are evicted when they take too much room (replica_aside.c).
-static struct truncation_plan plan_cut(const struct truncation_facts *f, const struct follower_action *a,
-                                       log_offset offset)
+// So the records are dropped only if they lie above its high watermark, and the follower is in the ISR or has
+// written them itself as above. In every other case they are saved in cutoff files, from which an operator
+// can replay them. A full disk can prevent that (partition_cut.c), and such files are evicted when they take
+// too much room (replica_aside.c).
+static struct truncation_plan plan_cut(const struct truncation_facts *f, const struct follower_position *at,
+                                       const struct follower_action *a, log_offset offset)
 {
+    bool may_drop = f->in_isr || was_never_acknowledged(f, at, offset);
     struct truncation_plan plan = {TRUNCATION_CUT, offset, TRUNCATION_DROPS, -1};
     if (truncation_loses_committed(f, a, offset))
         plan.lost_from = offset;
     if (f->mirror_cut.is_due && offset <= f->mirror_cut.offset)
         plan.cutoff = TRUNCATION_SAVES_FOR_MIRROR;
-    else if (offset < f->log_end && (removes_committed(f, offset) || !f->in_isr))
+    else if (offset < f->log_end && (removes_committed(f, offset) || !may_drop))
         plan.cutoff = plan.lost_from >= 0 ? TRUNCATION_SAVES_COMMITTED : TRUNCATION_SAVES_UNCONFIRMED;
     return plan;
 }
@@ -131,5 +144,5 @@ struct truncation_plan truncation_plan(const struct truncation_facts *f, const s
     log_offset offset = truncation_offset(at, a, f->epoch_end);
     if (would_lack_records(f, a, offset))
         return (struct truncation_plan){TRUNCATION_REQUEST_RESYNC, offset, TRUNCATION_DROPS, -1};
-    return plan_cut(f, a, offset);
+    return plan_cut(f, at, a, offset);
 }

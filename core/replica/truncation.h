@@ -6,6 +6,7 @@
 #define KRAFT_REPLICA_TRUNCATION_H
 
 #include "core/replica/follower.h"
+#include "core/replica/unacknowledged_tail.h"
 
 // A failback, the end of a drill or a new copy cuts every replica of a mirrored partition on purpose.
 struct mirror_cut {
@@ -19,7 +20,8 @@ struct truncation_facts {
     log_offset log_start, high_watermark, log_end;
     log_offset epoch_end; // where the newest epoch that is not above the action's ends in this log; -1 none
     bool in_isr;
-    bool start_is_unchecked; // it has not fetched since its broker started
+    bool start_is_unchecked;                   // it has not fetched since its broker started
+    struct unacknowledged_tail unacknowledged; // of its own last leadership
 
     bool is_compacted;
     log_offset reach;         // compaction has removed records only in favour of others below this offset

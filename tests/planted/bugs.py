@@ -239,7 +239,7 @@ BUGS = [
 
     # Damage
     Bug('truncated-records-not-kept', 'core/replica/truncation.c',
-        'else if (offset < f->log_end && (removes_committed(f, offset) || !f->in_isr))', 'else if (false)', LAST_COPY),
+        'else if (offset < f->log_end && (removes_committed(f, offset) || !may_drop))', 'else if (false)', LAST_COPY),
     Bug('patch-never-completes', 'storage/repair/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
     Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),

@@ -31,6 +31,8 @@ static struct truncation_facts gather_facts(struct partition *p, const struct fo
     }
     if (a->full_resync != NULL && partition_full_resync_reason_locked(p) != NULL && !f.has_diverged)
         f.postponed_cut = p->damage.diverges_at;
+    if (p->mirror == NULL) // a mirror's leader copies records that another cluster has acknowledged
+        f.unacknowledged = s->unacknowledged;
     if (p->mirror != NULL && !f.has_diverged)
         f.mirror_cut = partition_mirror_cut_locked(p);
     return f;

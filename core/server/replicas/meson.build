@@ -25,6 +25,7 @@ server_sources += files(
   'replica_unknown.c',
   'retention_report.c',
   'topic_needs.c',
+  'unacknowledged_tails.c',
   'undo/kept_eviction.c',
   'undo/kept_expiry.c',
   'undo/kept_reports.c',

@@ -10,6 +10,7 @@
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/unacknowledged_tails.h"
 #include "storage/dir/log_dir_losses.h"
 #include "storage/log/log_tiered.h"
 
@@ -202,6 +203,7 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
     MUST(old == NULL);
     mutex_unlock(&m->lock);
     mutex_lock(&p->lock);
+    unacknowledged_tails_restore_locked(m->unacknowledged, p);
     if (p->log != NULL) {
         replica_report_start_loss_locked(m, p, is_alone(&c), c.lost);
     }

@@ -84,6 +84,7 @@ struct replica_manager {
     struct replica_kept *kept;                   // what is kept for an undo
     struct replica_retention *retention;         // the clocks that retention goes by
     struct retention_report *retention_report;   // what it has deleted too early
+    struct unacknowledged_tails *unacknowledged; // as the last process has left them; constant
 
     // Directories for replicas that are not here yet (replica_placement.c).
     struct list interrupted;         // moves; until the first image

@@ -13,6 +13,7 @@
 #include "core/server/replicas/undo/replica_removed.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/replicas/retention_report.h"
+#include "core/server/replicas/unacknowledged_tails.h"
 #include "core/server/partition/traffic.h"
 
 #define OPEN_FILES_MAX 8192  // descriptors kept open without being in use, where nothing is said
@@ -89,6 +90,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
         (void)replica_manager_close(m, LOG_DIR_SAME_EPOCH, NULL);
         return err;
     }
+    m->unacknowledged = unacknowledged_tails_take(m);
     start_writers(m);
     m->opened = true;
     *out = m;
@@ -190,6 +192,7 @@ uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned i
 
 // The logs that a stop closes. Each writes several files, so threads share them.
 struct closing {
+    struct checkpoint_writer unacknowledged;
     struct partition_log **logs;
     size_t count, cap;
     atomic_size_t next;
@@ -212,6 +215,7 @@ static void close_partition(struct closing *c, struct partition *p)
     mutex_lock(&p->lock);
     struct partition_log *log = p->log;
     partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, &wl);
+    unacknowledged_tails_add_locked(&c->unacknowledged, p);
     p->log = NULL;
     p->deleted = true;
     mutex_unlock(&p->lock);
@@ -268,6 +272,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
         write_behind_destroy(m->dirs[i].write_behind);
     }
     struct closing closing = {.msg = msg};
+    checkpoint_begin(&closing.unacknowledged);
     size_t at = 0;
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&m->topics, &at)) != NULL) {
@@ -296,6 +301,8 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
         close_partition(&closing, s->partition);
         mem_free(s);
     }
+    unacknowledged_tails_store(m, &closing.unacknowledged);
+    unacknowledged_tails_free(m->unacknowledged);
     int first_error = close_logs(m, &closing);
     while (m->pending_deletions != NULL) { // what is left is removed at the next start
         struct pending_deletion *d = m->pending_deletions;

@@ -197,6 +197,35 @@ static void a_time_without_a_leader_does_not_erase_what_was_acknowledged(void **
     assert_int_equal(stop(0), STOP_DISQUALIFY);
 }
 
+// Broker 2 follows it as the leader.
+static struct unacknowledged_tail give_way(void)
+{
+    struct partition_assignment a = {.leader = 2,
+                                     .epoch = 1,
+                                     .partition_epoch = 1,
+                                     .replicas = all,
+                                     .replicas_count = 3,
+                                     .isr = all + 1,
+                                     .isr_count = 2};
+    (void)partition_state_appended(&s, 300, NOW);
+    (void)partition_state_apply(&s, &a, NOW);
+    return s.unacknowledged;
+}
+
+static void the_unacknowledged_tail_begins_behind_what_is_committed_inherited_or_answered(void **unused)
+{
+    lead(100, 3, 0);
+    assert_int_equal(give_way().from, 100);
+    assert_int_equal(s.unacknowledged.next_epoch, 1);
+    partition_state_fini(&s);
+    lead(150, 3, 0);
+    assert_int_equal(give_way().from, 150);
+    partition_state_fini(&s);
+    lead(150, 3, 0);
+    acknowledge(200);
+    assert_int_equal(give_way().from, 200);
+}
+
 TEST_GROUP("hand_over")
 {
 #define T(test) cmocka_unit_test_teardown(test, tear_down)
@@ -212,6 +241,7 @@ TEST_GROUP("hand_over")
         T(a_follower_that_is_away_stays_eligible_beside_inherited_records),
         T(only_the_predecessor_is_trusted_with_inherited_records),
         T(a_time_without_a_leader_does_not_erase_what_was_acknowledged),
+        T(the_unacknowledged_tail_begins_behind_what_is_committed_inherited_or_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,10 +76,25 @@ static void a_restart_saves_the_log_only_in_a_full_resync(void **state)
     assert_plan(restart(f, "why"), TRUNCATION_SET_ASIDE, TRUNCATION_SAVES_COMMITTED, 2);
 }
 
+static void a_former_leader_drops_only_what_neither_it_nor_another_has_acknowledged(void **state)
+{
+    struct truncation_facts f = in_sync;
+    f.in_isr = false;
+    f.unacknowledged = (struct unacknowledged_tail){.next_epoch = at.epoch, .from = 8};
+    assert_plan(cut_at(f, 8), TRUNCATION_CUT, TRUNCATION_DROPS, -1);
+    assert_plan(cut_at(f, 7), TRUNCATION_CUT, TRUNCATION_SAVES_UNCONFIRMED, -1);
+    f.whole_since = at.epoch;
+    assert_plan(cut_at(f, 8), TRUNCATION_CUT, TRUNCATION_SAVES_UNCONFIRMED, -1);
+    f.whole_since = 0;
+    f.unacknowledged.next_epoch--; // a leader in between may have committed them
+    assert_plan(cut_at(f, 8), TRUNCATION_CUT, TRUNCATION_SAVES_UNCONFIRMED, -1);
+}
+
 TEST_GROUP("truncation")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_in_sync_follower_drops_and_only_above_its_high_watermark),
+        cmocka_unit_test(a_former_leader_drops_only_what_neither_it_nor_another_has_acknowledged),
         cmocka_unit_test(an_epoch_that_compaction_has_removed_is_no_loss_unless_a_leader_lacked_records),
         cmocka_unit_test(a_cut_below_the_reach_of_compaction_becomes_a_full_resync),
         cmocka_unit_test(a_restart_saves_the_log_only_in_a_full_resync)};
