@@ -75,6 +75,26 @@ static bool has_committed_files(const struct entry *e)
     return false;
 }
 
+// When the last of its files expires; -1 if one of them stays, or if there is none.
+static time_ms end_of_files(const struct entry *e)
+{
+    time_ms last = -1;
+    for (int32_t i = 0; i < e->parts_count; i++) {
+        for (int32_t k = 0; k < e->parts[i].files_count; k++) {
+            time_ms until = e->parts[i].files[k].item->until_ms;
+            if (until <= 0)
+                return -1;
+            last = until > last ? until : last;
+        }
+    }
+    return last;
+}
+
+static bool was_never_acknowledged(const struct entry *e)
+{
+    return e->type == ENTRY_CUT && end_of_files(e) >= 0;
+}
+
 // The first loss that is certain; NULL if there is none.
 static const listed_loss *first_loss(const struct entry *e)
 {
@@ -154,6 +174,8 @@ static const char *tell(const struct entry *e, struct arena *arena)
     case ENTRY_RECOPIED:
         return arena_printf(arena, "a mirror copied %s anew", where);
     case ENTRY_CUT:
+        if (was_never_acknowledged(e))
+            return arena_printf(arena, "no loss: unacknowledged writes were cut off %s", where);
         return arena_printf(arena, "%s were cut off %s",
                             has_committed_files(e) ? "committed records" : "unfinished writes", where);
     case ENTRY_REPLACED:
@@ -194,7 +216,9 @@ static const char *first_advice(const struct entry *e)
     case ENTRY_CUT:
         return has_committed_files(e)
                    ? ""
-                   : "Nothing shows that a producer had an acknowledgement for them, so you need not act. ";
+                   : "Nothing shows that a producer had an acknowledgement for them, so you need not act. "
+                     "The "
+                     "files stay because that cannot be ruled out, for example with acks=1. ";
     case ENTRY_REPLACED:
         return "The leader has these offsets, and the files go first when room is short, so you need not "
                "act. ";
@@ -244,6 +268,10 @@ static bool has_loss(const struct entry *e, bool of_outcome)
 
 static const char *advise(const struct entry *e, struct arena *arena)
 {
+    if (was_never_acknowledged(e))
+        return "These writes were never committed or acknowledged, so you need not act. The entry and its "
+               "files "
+               "go by themselves.";
     struct strbuf text = {0};
     strbuf_add_str(&text, first_advice(e));
     bool is_loss = e->type == ENTRY_LOSS && first_loss(e);
@@ -291,6 +319,14 @@ static time_ms end_of_possible_losses(const struct entry *e)
     return last < INT64_MAX - POSSIBLE_LOSS_MS ? last + POSSIBLE_LOSS_MS : -1;
 }
 
+// When an entry that is no stored event goes by itself; -1 never.
+static time_ms end_of(const struct entry *e)
+{
+    if (e->type == ENTRY_LOSS && !first_loss(e) && e->files == 0)
+        return end_of_possible_losses(e);
+    return was_never_acknowledged(e) ? end_of_files(e) : -1;
+}
+
 struct entry_text entry_text_of(const struct entry *e, struct arena *arena)
 {
     const listed_event *event = e->event;
@@ -308,7 +344,7 @@ struct entry_text entry_text_of(const struct entry *e, struct arena *arena)
                                .by = SLICE_LIT(""),
                                .what = slice_str(tell(e, arena)),
                                .next = advise(e, arena),
-                               .until = is_only_possible && e->files == 0 ? end_of_possible_losses(e) : -1};
+                               .until = end_of(e)};
 }
 
 const char *entry_part_text(const struct entry_part *p, struct arena *arena)

@@ -22,6 +22,7 @@ server_sources += files(
   'replica_start_loss.c',
   'replica_stored.c',
   'replica_strand.c',
+  'replica_uncommitted.c',
   'replica_unknown.c',
   'retention_report.c',
   'topic_needs.c',

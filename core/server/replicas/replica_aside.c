@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reviews what is set aside: sums it up, drops what the logs have got back, and evicts what exceeds the bound
-// or fills the disk.
+// Reviews what is set aside: sums it up, drops what the logs have got back or what has expired, and evicts
+// what exceeds the bound or fills the disk.
 #include "core/server/replicas/replica_aside.h"
 
 #include <stdio.h>
@@ -14,6 +14,8 @@
 #include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replicas/replica_held.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_uncommitted.h"
+#include "core/server/replicas/undo/replica_removed.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/layout.h"
 #include "storage/aside/log_aside.h"
@@ -21,6 +23,8 @@
 #define ROOM_WHEN_FULL_BYTES (16ULL << 20) // freed beyond the minimum, so that appends can go on
 
 #define COMPARE_MS_MAX 3600000 // between two reviews for a log that may yet get a file's records back
+
+#define UNCOMMITTED_KEPT_MS (24LL * 3600 * 1000) // where kraft.undo.ms is 0, as in an upgraded cluster
 
 struct replica_aside {
     struct mutex lock;                      // for `image`
@@ -231,6 +235,34 @@ static bool drop_held(struct replica_manager *m, struct log_dir *dir, struct asi
     return again;
 }
 
+time_ms replica_aside_expiry(struct replica_manager *m, struct log_dir *dir, const struct aside_item *item)
+{
+    struct partition *p = item->reason == ASIDE_UNCONFIRMED && !item->removed ? partition_of(m, item) : NULL;
+    if (!p)
+        return -1;
+    const struct image *image = latest_image(m->aside);
+    bool expires = replica_never_acknowledged(p, image, dir, item);
+    image_unref(image);
+    partition_unref(p);
+    int64_t undo_ms = replica_removed_undo_ms(m->env);
+    time_ms until;
+    if (!expires || __builtin_add_overflow(item->time, undo_ms > 0 ? undo_ms : UNCOMMITTED_KEPT_MS, &until))
+        return -1;
+    return until;
+}
+
+static void drop_expired(struct replica_manager *m, struct log_dir *dir, struct aside_list *list)
+{
+    time_ms now = node_wall(m->env->node);
+    for (struct aside_item *item = list->items; item < list->items + list->count; item++) {
+        time_ms until = replica_aside_expiry(m, dir, item);
+        if (until >= 0 && until <= now && log_aside_remove(dir, item, NULL) == 0)
+            log_info(m->env->log, "log", "deleted a cutoff file whose writes were never acknowledged",
+                     "dir=%s name=%s bytes=%llu", log_dir_path(dir), item->name,
+                     (unsigned long long)item->bytes);
+    }
+}
+
 // Returns whether to compare again.
 static bool review_dir(struct replica_manager *m, unsigned index, bool compares)
 {
@@ -241,8 +273,10 @@ static bool review_dir(struct replica_manager *m, unsigned index, bool compares)
         bool copy_waits = atomic_exchange(&m->dirs[index].copy_lacks_room, false);
         if (list.count > 0)
             evict(m, index, &list, copy_waits);
-        if (list.count > 0 && compares)
+        if (list.count > 0 && compares) {
             again = drop_held(m, m->dirs[index].dir, &list);
+            drop_expired(m, m->dirs[index].dir, &list);
+        }
         for (size_t i = 0; i < list.count; i++)
             bytes[list.items[i].reason] += list.items[i].removed ? 0 : (int64_t)list.items[i].bytes;
         for (int reason = 0; reason < ASIDE_REASONS; reason++)

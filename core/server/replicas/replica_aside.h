@@ -9,7 +9,9 @@
 
 #include "storage/aside/cutoff.h"
 
+struct aside_item;
 struct image;
+struct log_dir;
 struct replica_manager;
 
 #define REPLICA_ASIDE_REVIEW_MS 1000
@@ -30,5 +32,7 @@ int64_t replica_aside_dropped_bytes(const struct replica_manager *m); // since t
 // These block.
 uint64_t replica_aside_limit(const struct replica_manager *m, unsigned dir); // of an online directory
 void replica_aside_review(struct replica_manager *m);
+// From when on a review deletes this item (replica_uncommitted.h); -1: it does not expire.
+time_ms replica_aside_expiry(struct replica_manager *m, struct log_dir *dir, const struct aside_item *item);
 
 #endif

@@ -105,7 +105,10 @@ static void add_item(struct aside_op *op, struct log_dir *dir, struct aside_item
                        .offset = item->offset,
                        .time_ms = item->time,
                        .end_offset = -1,
+                       .until_ms = -1,
                        .problem = SLICE_NULL};
+    if (!removes && !op->in->read)
+        a->until_ms = replica_aside_expiry(op->broker->replicas, dir, item);
     if (op->in->with_extents)
         add_extent(op, dir, item, a);
     if (removes && log_aside_remove(dir, item, &why) != 0)

@@ -182,6 +182,24 @@ static void other_files_are_entries_by_their_kind_and_time(void **state)
     assert_string_equal(steps_of(&k.entries[4]), "1:1 2:1 ");
 }
 
+static void an_entry_expires_with_its_last_file_unless_one_stays_or_a_loss_is_listed(void **state)
+{
+    set_aside(1, "t-0/00000000000000000001.unconfirmed-0.cutoff", "unconfirmed", 0);
+    set_aside(2, "t-0/00000000000000000001.unconfirmed-5.cutoff", "unconfirmed", 5);
+    k.items[0][0].until_ms = 2 * HOUR_MS;
+    assert_string_equal(list(), "unfinished writes were cut off t-0 (2); ");
+    assert_int_equal(entry_text_of(k.entries, &k.arena).until, -1);
+
+    k.items[1][0].until_ms = HOUR_MS;
+    assert_string_equal(list(), "no loss: unacknowledged writes were cut off t-0 (2); ");
+    assert_int_equal(entry_text_of(k.entries, &k.arena).until, 2 * HOUR_MS);
+    assert_null(strstr(entry_text_of(k.entries, &k.arena).next, "accept"));
+
+    lose("t", 0, 7, 0, LOSS_UNCLEAN_SHUTDOWN, -1);
+    assert_null(strstr(list(), "no loss"));
+    assert_int_equal(entry_text_of(k.entries, &k.arena).until, -1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 TEST_GROUP("entries")
@@ -193,6 +211,7 @@ TEST_GROUP("entries")
         TEST(a_restore_takes_in_the_loss_that_it_has_caused),
         TEST(a_failback_is_one_entry_whichever_broker_is_down),
         TEST(other_files_are_entries_by_their_kind_and_time),
+        TEST(an_entry_expires_with_its_last_file_unless_one_stays_or_a_loss_is_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
