@@ -97,7 +97,8 @@ static json_t *problems_json(const struct problems *list)
     return out;
 }
 
-// Scripts read `problems`. The page prefers `problems_by_rack`, which exists while a rack is lost.
+// Scripts read `problems`. The page prefers `problems_by_rack`, which exists while a rack is lost, and to
+// both `problems_by_node`, which exists while a dead node has caused further warnings.
 json_t *health_problems(const struct view *v)
 {
     struct arena arena;
@@ -111,6 +112,8 @@ json_t *health_problems(const struct view *v)
         f = f->next;
     if (f)
         json_object_set_new(out, "problems_by_rack", problems_json(&list));
+    if (list.first && problems_fold_nodes(&list, missing_replicas_of_image(v->image)))
+        json_object_set_new(out, "problems_by_node", problems_json(&list));
     arena_fini(&arena);
     return out;
 }

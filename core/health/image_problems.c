@@ -38,15 +38,32 @@ static bool is_out_for_maintenance(const struct image *image, const struct image
 }
 
 // Unlike Kafka's count, this is not made up for by a move's new replicas.
+static bool is_missing(const struct image *image, const struct image_partition *p, broker_id id)
+{
+    return !partition_in_isr(p, id) && !broker_list_has(PARTITION_LIST(p, adding), id) &&
+           !is_out_for_maintenance(image, p, id);
+}
+
 static bool lacks_an_original_replica(const struct image *image, const struct image_partition *p)
 {
-    for (int32_t i = 0; i < p->replicas_count; i++) {
-        broker_id id = partition_replicas(p)[i];
-        if (!partition_in_isr(p, id) && !broker_list_has(PARTITION_LIST(p, adding), id) &&
-            !is_out_for_maintenance(image, p, id))
+    for (int32_t i = 0; i < p->replicas_count; i++)
+        if (is_missing(image, p, partition_replicas(p)[i]))
             return true;
-    }
     return false;
+}
+
+struct missing_replicas missing_replicas_of_image(const struct image *image)
+{
+    struct missing_replicas missing = {0};
+    for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));) {
+        for (partition_id index = 0; index < topic_partition_count(t); index++) {
+            const struct image_partition *p = topic_partition(t, index);
+            for (int32_t i = 0; p && p->leader != LEADER_NONE && i < p->replicas_count; i++)
+                if (is_missing(image, p, partition_replicas(p)[i]))
+                    missing_replicas_add(&missing, partition_replicas(p)[i]);
+        }
+    }
+    return missing;
 }
 
 void problems_of_lagging_maintenance(struct problems *list, const struct image *image, broker_id id)

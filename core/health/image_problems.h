@@ -4,6 +4,7 @@
 #define KRAFT_HEALTH_IMAGE_PROBLEMS_H
 
 #include "core/base/broker_list.h"
+#include "core/health/down_nodes.h"
 #include "core/health/problems.h"
 #include "core/metadata/image.h"
 
@@ -11,6 +12,7 @@
 // Visits every partition.
 void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr,
                        struct broker_list voters);
+struct missing_replicas missing_replicas_of_image(const struct image *image);
 // Lists the under-replicated partitions that problems_of_image leaves out for the maintenance of that broker.
 void problems_of_lagging_maintenance(struct problems *list, const struct image *image, broker_id id);
 

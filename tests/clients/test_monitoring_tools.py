@@ -151,7 +151,7 @@ def test_the_console_in_a_browser(brokers, background):
 
         brokers[3].kill()
         killed = time.monotonic()
-        until('the failure', lambda: 'Broker 3 is down' in page.texts('#health a'))
+        until('the failure', lambda: any(text.startswith('Broker 3 is down, so') and 'under-replicated' in text for text in page.texts('#health a')))
         print(f'the killed broker showed after {time.monotonic() - killed:.1f} s')
         page.click('#health a[href="#partitions"]')
         until('its partitions', lambda: set(page.texts('#table-partitions .chip.critical')) == {'3'})

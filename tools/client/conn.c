@@ -156,6 +156,7 @@ static int lost(struct kclient_conn *c, int code, struct errmsg *err)
                       c->tls && !c->tls->greeted ? "; it is still starting, or this listener has no TLS"
                                                  : "");
     err_prefix(err, "%s:%u", c->host, c->port);
+    c->reset_at_api_key = code == ERR_RESET ? c->api_key : 0;
     drop(c);
     return code;
 }
@@ -255,6 +256,7 @@ int kclient_send(struct kclient_conn *c, int api_key, int version, const void *r
         rc = kp_message_encode(kp_message_of_api(api_key, KP_REQUEST), request, &rope, version);
     size_t len = 4 + rope.len; // with its length in front, a small request is one packet
     c->request_bytes = rope.len;
+    c->api_key = api_key;
     uint8_t *flat = mem_alloc(len);
     bytes_store_be32(flat, (uint32_t)rope.len);
     if (rc == 0)

@@ -65,6 +65,8 @@ struct kclient_conn {
     int32_t awaited;               // lowest correlation id that the next response may have
     int32_t in_flight;             // requests whose response has yet to be read
     size_t request_bytes;          // of the last request
+    int api_key;                   // of the last request
+    int reset_at_api_key;          // that key, if the other side has then closed the connection; else 0
     int64_t login_due_ms;          // when the SASL session must be renewed; 0: never
     bool was_repeated;             // the last response says that a controller got the request more than once
     int16_t min_version[KP_API_SLOTS]; // what the server advertises; 0 to -1 where it has no such API

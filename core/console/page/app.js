@@ -23,7 +23,7 @@ function showFailure(error) {
 const atLeast = (whole, part, format) => whole !== null ? format(whole) : part ? `≥ ${format(part)}` : '?';
 
 function drawSummary() {
-  const problems = overview.problems_by_rack ?? overview.problems, [worst] = problems;
+  const problems = overview.problems_by_node ?? overview.problems_by_rack ?? overview.problems, [worst] = problems;
   const {totals, quorum} = overview, tiered = totals.remote_size_reported !== null;
   const links = problems.map(problem => el('a', {href: `#${problem.table}`, title: `${problem.detail}\nNext: ${problem.next}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];

@@ -3,8 +3,9 @@
 //
 // It lists the problems that the nodes report, and those that a client can see by itself. The latter are all
 // that there is for Apache Kafka and for Kraft before 0.4.0. What it cannot look at, for want of a right or
-// because a node is too old or another site is silent, it lists as not checked. That does not change the exit
-// status.
+// because a node is too old, a proxy hides Kraft's own requests or another site is silent, it lists as not
+// checked. That does not change the exit status.
+#include "core/health/down_nodes.h"
 #include "core/health/lost_racks.h"
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
@@ -20,17 +21,18 @@
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
+#include "tools/kraft-admin/cluster/health_print.h"
 #include "tools/kraft-admin/groups/groups_health.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/session/proxy.h"
 #include "tools/kraft-admin/session/waiting.h"
 #include "tools/kraft-admin/text/units.h"
 
-#define ANSWER_MS 5000  // a node that takes longer is unhealthy, unless --timeout is given
-#define REPEATS_MAX 10  // of a check that is in doubt
-#define ROWS_PRINTED 10 // of one kind, in text
+#define ANSWER_MS 5000 // a node that takes longer is unhealthy, unless --timeout is given
+#define REPEATS_MAX 10 // of a check that is in doubt
 #define REPEAT_PAUSE_MS 100
 #define WAIT_SECONDS_MAX (7 * 86400)
 
@@ -43,8 +45,9 @@ struct health {
     bool has_kraft;        // a broker of any release of Kraft has answered in this check
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
-    int64_t asked_ms;      // when the active controller was last asked
-    bool is_in_doubt;      // the last check did not reach it or a coordinator, but another one may
+    struct missing_replicas missing; // of the under-replicated partitions in the broker's metadata
+    int64_t asked_ms;                // when the active controller was last asked
+    bool is_in_doubt;                // the last check did not reach it or a coordinator, but another one may
 };
 
 static void set_number(struct health *h, const char *key, int64_t value)
@@ -144,6 +147,12 @@ static bool ask_controller(struct health *h)
                      "0.4.0 or later");
         return false;
     }
+    if (rc == ERR_RESET && proxy_has_closed(h->a->client->first)) {
+        leave_unchecked(
+            h, "controller_problems", -1,
+            "lost records and what else the controllers know, because the bootstrap server " PROXY_SYMPTOM);
+        return false;
+    }
     if (rc != 0 || (r.error_code && r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED))
         miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
     problems_take_response(&h->found, &r);
@@ -159,8 +168,7 @@ static void ask_for_damage(struct health *h, broker_id id)
         problems_of_damage_counts(&h->found, id, &r);
 }
 
-// These return an error of the call, or 0 with the broker's own error in *error.
-static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
+static int ask_for_log_dirs(struct health *h, broker_id id)
 {
     const struct kp_describe_log_dirs_request no_topics = {0};
     struct kp_describe_log_dirs_response r = {0};
@@ -174,6 +182,15 @@ static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
         else if (kp_tag_has(&r.results[i].unknown_tags, KP_TAG_DIR_FULL))
             problems_add(&h->found, PROBLEM_LOG_DIR_FULL, OF_NODE(id), SLICE_FMT, SLICE_ARG(path));
     }
+    return 0;
+}
+
+// These return an error of the call, or 0 with the broker's own error in *error.
+static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
+{
+    int rc = ask_for_log_dirs(h, id);
+    if (rc != 0)
+        return rc;
     ask_for_damage(h, id);
     const struct kp_describe_tier_request all = {.topic = SLICE_NULL};
     struct kp_describe_tier_response tier;
@@ -199,11 +216,28 @@ static int check_older_broker(struct health *h, broker_id id, int16_t *error)
     return rc == 0 && h->may_describe ? ask_older_broker(h, id, error) : rc;
 }
 
+static bool is_behind_proxy(struct health *h, broker_id id)
+{
+    const struct kclient_broker *b = kclient_find_broker(h->a->client, id);
+    return b && proxy_has_closed(b->conn);
+}
+
+static int check_hidden_broker(struct health *h, broker_id id)
+{
+    h->has_kraft = true;
+    leave_unchecked(
+        h, "broker_problems", id,
+        arena_printf(&h->a->arena, "most problems of broker %d, whose address " PROXY_SYMPTOM, id));
+    return h->may_describe ? ask_for_log_dirs(h, id) : 0;
+}
+
 static int take_problems(struct health *h, const struct kclient_node_call *call, int16_t *error)
 {
     broker_id id = call->node;
     struct kp_describe_problems_response r;
     int rc = admin_answer(h->a, call, &r);
+    if (rc == ERR_RESET && is_behind_proxy(h, id))
+        return check_hidden_broker(h, id);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED ? check_older_broker(h, id, error) : rc;
     h->relay = id;
@@ -273,17 +307,19 @@ static void check_links(struct health *h, const struct kp_describe_cluster_respo
 
 // A replica that a move is still copying does not count.
 static bool lacks_replica(const struct kp_metadata_response_metadata_response_partition *p,
-                          const json_t *move)
+                          const json_t *move, struct missing_replicas *missing)
 {
+    bool lacks = false;
     for (int32_t i = 0; i < p->replica_nodes_count; i++) {
         bool excused = broker_list_has(BROKER_LIST(p, isr_nodes), p->replica_nodes[i]);
         const json_t *id;
         for (size_t k = 0; (id = field_at(move, "adding", k)); k++)
             excused |= json_integer_value(id) == p->replica_nodes[i];
         if (!excused)
-            return true;
+            missing_replicas_add(missing, p->replica_nodes[i]);
+        lacks |= !excused;
     }
-    return false;
+    return lacks;
 }
 
 static void check_partitions(struct health *h, const struct kp_metadata_response *m, struct problems *lagging)
@@ -300,7 +336,7 @@ static void check_partitions(struct health *h, const struct kp_metadata_response
                 unlisted++;
             } else if (p->leader_id < 0) {
                 problems_add_partition(&h->found, PROBLEM_OFFLINE_PARTITIONS, -1, name, p->partition_index);
-            } else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index))) {
+            } else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index), &h->missing)) {
                 problems_add_partition(lagging, PROBLEM_UNDER_REPLICATED, -1, name, p->partition_index);
             }
         }
@@ -393,13 +429,14 @@ static void report_problems(struct health *h)
     }
 }
 
-// People see a lost rack in place of its brokers. Scripts get both.
+// People see a lost rack in place of its brokers, and a dead node as one problem. Scripts get every finding.
 static void report_with_racks(struct health *h, struct racked_broker *brokers, size_t count)
 {
     struct arena *arena = &h->a->arena;
     if (h->a->json)
         report_problems(h);
     problems_fold_racks(&h->found, brokers, count);
+    (void)problems_fold_nodes(&h->found, h->missing);
     if (!h->a->json)
         report_problems(h);
     json_t *rows = json_array();
@@ -429,6 +466,7 @@ static int survey(struct health *h)
     h->is_in_doubt = false;
     h->has_kraft = false;
     h->relay = -1;
+    h->missing = (struct missing_replicas){0};
     int status = admin_connect(a);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
         return status;
@@ -484,45 +522,6 @@ static enum waiting_outcome check(struct admin *a, void *data, int *status)
     return needs_a_person ? WAITING_FAILED : WAITING_AGAIN;
 }
 
-#define TOTALS                                                                                               \
-    "{brokers_up} of {brokers} broker{brokers#} up, {partitions} partition{partitions#}, active controller " \
-    "{controller|unknown}"
-
-// What every broker of a large cluster reports must not bury the rest. Rows of one `kind` are adjacent.
-static void print_rows(const struct view *view, const json_t *rows, const char *kind)
-{
-    size_t alike = 0;
-    json_t *row;
-    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
-        if (++alike <= ROWS_PRINTED)
-            view_print(view, row, stdout);
-        if (json_equal(json_object_get(row, kind), json_object_get(json_array_get(rows, i + 1), kind)))
-            continue;
-        if (alike > ROWS_PRINTED)
-            printf("  and %zu more of this kind, which --output json lists\n", alike - ROWS_PRINTED);
-        alike = 0;
-    }
-}
-
-static void print_report(struct admin *a, json_t *report)
-{
-    static const struct view verdict = {.line = "{healthy?healthy:not healthy}: " TOTALS};
-    static const struct view partial_verdict = {
-        .line = "{healthy?healthy as far as checked:not healthy}: " TOTALS};
-    static const struct view unchecked = {.line = "  not checked: {message}"};
-    static const struct view problem = {.line = "  {severity}: {message}\n    next: {next}"};
-    static const struct view mirror = {
-        .line = "  mirror {mirror}: {state}, lag {lag_records|unknown} ({lag_ms} ms)"};
-    bool complete = json_is_true(json_object_get(report, "complete"));
-    (void)admin_print(a, json_incref(report), complete ? &verdict : &partial_verdict);
-    if (!a->json) {
-        view_print(&mirror, json_object_get(report, "mirrors"), stdout);
-        print_rows(&problem, json_object_get(report, "problems"), "problem");
-        print_rows(&problem, json_object_get(report, "warnings"), "problem");
-        print_rows(&unchecked, json_object_get(report, "not_checked"), "check");
-    }
-}
-
 static int health(struct admin *a)
 {
     struct health h = {.a = a};
@@ -535,7 +534,7 @@ static int health(struct admin *a)
     h.moving = json_object();
     int status = waiting_poll(a, seconds < 0 ? WAITING_FOREVER : 1000 * seconds, check, &h);
     if (h.report)
-        print_report(a, h.report);
+        health_print(a, h.report);
     else
         (void)admin_refused(a, "%s", a->said.text);
     json_decref(h.report);

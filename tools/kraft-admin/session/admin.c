@@ -15,6 +15,7 @@
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/session/no_quorum.h"
+#include "tools/kraft-admin/session/proxy.h"
 #include "tools/kraft-admin/text/row_order.h"
 
 #define RETRY_PAUSE_MS 100
@@ -85,6 +86,8 @@ int admin_refused(struct admin *a, const char *fmt, ...)
 
 int admin_failed(struct admin *a, int err)
 {
+    if (err == ERR_RESET && a->client)
+        (void)proxy_explain(a->client, &a->err);
     (void)admin_refused(a, "%s", a->err.text[0] ? a->err.text : err_text(err));
     switch (err) {
     case ERR_RESOLVE:

@@ -21,6 +21,11 @@ bool table_is_fitted(void)
     return screen.width > 0;
 }
 
+int table_screen_width(void)
+{
+    return screen.width;
+}
+
 const char *table_head_text(const char *head)
 {
     return head + (*head == *TABLE_MINOR || *head == *TABLE_VITAL);

@@ -26,6 +26,7 @@ struct table_screen {
 
 // Applies to all tables from now on.
 void table_set_screen(struct table_screen to);
+int table_screen_width(void);
 bool table_is_fitted(void);                    // to a screen, so that no script reads it
 const char *table_head_text(const char *head); // without TABLE_MINOR or TABLE_VITAL
 int table_text_width(const char *text);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/health/down_nodes.h"
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
 #include "tests/unit/test_group.h"
@@ -149,6 +150,27 @@ static void voters_that_answer_are_not_blamed_for_a_slow_leader(void **state)
     assert_non_null(strstr(finding_message(list.first, &arena), "check the active controller 1"));
 }
 
+static void a_dead_node_takes_in_only_the_warnings_that_it_has_caused(void **state)
+{
+    struct missing_replicas missing = {0};
+    problems_add(&list, PROBLEM_BROKER_DOWN, OF_NODE(3), NULL);
+    problems_add(&list, PROBLEM_VOTER_BEHIND, OF_NODE(2), NULL);
+    problems_add_partition(&list, PROBLEM_UNDER_REPLICATED, -1, SLICE_LIT("t"), 0);
+    missing_replicas_add(&missing, 3);
+    missing_replicas_add(&missing, 3);
+    struct missing_replicas also_elsewhere = missing;
+    missing_replicas_add(&also_elsewhere, 1);
+    assert_false(problems_fold_nodes(&list, also_elsewhere));
+
+    problems_add(&list, PROBLEM_VOTER_BEHIND, OF_NODE(3), NULL);
+    assert_true(problems_fold_nodes(&list, missing));
+    assert_string_equal(
+        finding_message(list.first, &arena),
+        "broker 3 is down, so the quorum lacks a voter and 1 partition is under-replicated: t-0");
+    assert_string_equal(finding_message(list.first->next, &arena), "voter 2 is down or behind");
+    assert_null(list.first->next->next);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 TEST_GROUP("problems")
@@ -156,6 +178,7 @@ TEST_GROUP("problems")
     const struct CMUnitTest tests[] = {
         TEST(the_table_is_sorted_by_severity_and_has_each_code_once),
         TEST(the_worst_comes_first),
+        TEST(a_dead_node_takes_in_only_the_warnings_that_it_has_caused),
         TEST(voters_that_answer_are_not_blamed_for_a_slow_leader),
         TEST(partitions_are_counted_and_the_first_ones_named),
         TEST(too_many_findings_are_still_counted_and_hide_no_other_problem),
