@@ -4,6 +4,7 @@
 #include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/console/action.h"
+#include "core/monitor/reply.h"
 
 enum { OPERATION_SET, OPERATION_DELETE }; // of IncrementalAlterConfigs
 
@@ -26,6 +27,16 @@ static json_t *list_configs(struct action *a, json_t *configs)
     return NULL;
 }
 
+// Only the controller knows the defaults of these two. It tells them to a viewer who may describe the
+// configs.
+static void preview_topic(struct action *a)
+{
+    const json_t *topic = json_item(json_array_get(a->responses, 0), "topics", 0);
+    action_finish(a,
+                  json_pack("{s:o, s:o}", "partitions", reply_number(json_number_of(topic, "numPartitions")),
+                            "replication_factor", reply_number(json_number_of(topic, "replicationFactor"))));
+}
+
 void action_create_topic(struct action *a)
 {
     json_int_t partitions = -1, replicas = -1;
@@ -40,7 +51,7 @@ void action_create_topic(struct action *a)
                      json_pack("{s:[{s:s, s:I, s:I, s:o}], s:i, s:b}", "topics", "name", a->subject,
                                "numPartitions", partitions, "replicationFactor", replicas, "configs", list,
                                "timeoutMs", ACTION_TIMEOUT_MS, "validateOnly", a->dry_run));
-    action_then(a, action_succeed);
+    action_then(a, a->dry_run ? preview_topic : action_succeed);
 }
 
 void action_alter_topic(struct action *a)

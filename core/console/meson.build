@@ -42,6 +42,7 @@ console_sources = files(
   'undo/tables_entries.c',
   'view.c',
   'view_mirrors.c',
+  'view_retention.c',
   'view_tier.c',
   'viewer.c',
   'viewer_login.c',

@@ -2,6 +2,7 @@
 // /api/v1/overview: problems, totals, the move plan and recent traffic.
 #include "core/base/version.h"
 #include "core/controller/moves/plan_store.h"
+#include "core/console/view_retention.h"
 #include "core/console/view_tier.h"
 
 #define HISTORY_MS 600000
@@ -88,6 +89,17 @@ static json_t *plan_of(const struct image *image)
     return out;
 }
 
+static json_t *topic_defaults_of(const struct view *v)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct topic_retention r = view_default_retention(v, &arena);
+    json_t *out = json_pack("{s:o, s:I, s:I}", "cleanup_policy", reply_string(r.cleanup_policy),
+                            "retention_ms", (json_int_t)r.ms, "retention_bytes", (json_int_t)r.bytes);
+    arena_fini(&arena);
+    return out;
+}
+
 void overview_serve(struct monitor *m, struct http_call *call)
 {
     time_ms now = node_wall(m->opts.node), since = now - HISTORY_MS;
@@ -101,6 +113,7 @@ void overview_serve(struct monitor *m, struct http_call *call)
     json_object_set_new(out, "totals", totals_of(v));
     json_object_set_new(out, "quorum", quorum_of(&v->round->quorum));
     json_object_set_new(out, "plan", plan_of(v->image));
+    json_object_set_new(out, "topic_defaults", topic_defaults_of(v));
     json_object_set_new(out, "traffic", traffic_since(&m->survey, since));
     set_number(out, "traffic_joined", m->survey.join.time);
     reply_json(call, 200, out);

@@ -75,6 +75,8 @@ static json_t *cell_json(struct cell c)
     }
     if (c.kind == CELL_TEXT)
         return reply_string(text_of(c));
+    if (c.kind == CELL_LIMIT)
+        return json_integer(c.number == INT64_MAX ? -1 : c.number);
     if (c.kind == CELL_THOUSANDTHS)
         return activity_json((double)c.number / 1000);
     if (c.kind != CELL_IDS && c.kind != CELL_NUMBERS)

@@ -9,7 +9,16 @@
 
 #define TABLE_COLUMNS_MAX 32
 
-enum cell_kind { CELL_NUMBER, CELL_THOUSANDTHS, CELL_BOOL, CELL_TEXT, CELL_IDS, CELL_NUMBERS, CELL_REAL };
+enum cell_kind {
+    CELL_NUMBER,
+    CELL_THOUSANDTHS,
+    CELL_BOOL,
+    CELL_TEXT,
+    CELL_IDS,
+    CELL_NUMBERS,
+    CELL_REAL,
+    CELL_LIMIT
+};
 
 // Borrows from the view or from the table's arena.
 struct cell {
@@ -26,6 +35,11 @@ static inline struct cell cell_fraction(double figure) // the same
 {
     return (struct cell){CELL_THOUSANDTHS, figure >= 0 && figure < 1e15 ? (int64_t)(figure * 1000) : UNKNOWN,
                          NULL};
+}
+// For a config in which -1 means no limit. That sorts above every limit.
+static inline struct cell cell_limit(int64_t limit)
+{
+    return (struct cell){CELL_LIMIT, limit < 0 ? INT64_MAX : limit, NULL};
 }
 static inline struct cell cell_bool(bool value)
 {

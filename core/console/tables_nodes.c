@@ -66,7 +66,7 @@ static void fill_brokers(struct table *t)
             cell_text(release_name_of_node(v->image, b->id)),
             cell_number(activity.uptime_ms),
             cell_number(activity.load_percent),
-            cell_number(activity.wait_ms),
+            cell_number(b->fenced ? UNKNOWN : activity.wait_ms),
             cell_number(b->id)};
         if (table_wants_broker(t, b->id))
             TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
@@ -111,7 +111,9 @@ static void add_member(struct table *t, const quorum_replica *r, bool votes)
 {
     const struct quorum_query *q = &t->view->round->quorum;
     int64_t lag_ms = distance(r->last_caught_up_timestamp, q->leader_time);
-    const char *role = r->replica_id == q->state->leader_id ? "leader" : "follower";
+    int64_t silence_ms = distance(r->last_fetch_timestamp, q->leader_time);
+    bool leads = r->replica_id == q->state->leader_id;
+    const char *role = leads ? "leader" : "follower";
     struct cell row[] = {cell_number(r->replica_id),
                          cell_text(votes ? role : "observer"),
                          cell_bool(lag_ms >= 0 && lag_ms <= VOTER_BEHIND_MS),
@@ -121,7 +123,8 @@ static void add_member(struct table *t, const quorum_replica *r, bool votes)
                          cell_number(UNKNOWN),
                          cell_text(NULL),
                          cell_text(release_name_of_node(t->view->image, r->replica_id)),
-                         cell_number(r->replica_id)};
+                         cell_number(r->replica_id),
+                         cell_bool(leads || (silence_ms >= 0 && silence_ms <= VOTER_BEHIND_MS))};
     TABLE_ADD(t, votes, row);
 }
 
@@ -137,7 +140,8 @@ static void add_voter(struct table *t, const struct voter_state *v)
                          cell_bool(v->answers),
                          cell_text(v->error),
                          cell_text(release_name_of_node(t->view->image, v->id)),
-                         cell_number(v->id)};
+                         cell_number(v->id),
+                         cell_bool(v->answers)};
     TABLE_ADD(t, 0, row);
 }
 
@@ -156,10 +160,10 @@ static void fill_quorum(struct table *t)
     }
 }
 
-const struct table_type table_quorum = {
-    fill_quorum,
-    {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error", "release", "node"},
-    SOURCE_METADATA};
+const struct table_type table_quorum = {fill_quorum,
+                                        {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms",
+                                         "answers", "error", "release", "node", "online"},
+                                        SOURCE_METADATA};
 
 static void fill_disks(struct table *t)
 {

@@ -4,6 +4,7 @@
 #include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/console/table.h"
+#include "core/console/view_retention.h"
 #include "core/server/partition/image_configs.h"
 
 static const char *const health_names[HEALTH_LEVELS] = {"healthy", "under-replicated", "under min ISR",
@@ -19,6 +20,7 @@ static int64_t rank_of(int64_t urgency, struct flow flow)
 
 static void fill_topics(struct table *table)
 {
+    struct topic_retention defaults = view_default_retention(table->view, table->arena);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&table->view->topics, &at));) {
         const struct topic_view *t = slot->value;
@@ -27,6 +29,8 @@ static void fill_topics(struct table *table)
         const struct image_partition *first = topic_partition(t->topic, 0);
         struct flow flow = t->flow.bytes_in >= 0 ? t->flow : t->sampled;
         int64_t urgency = (2 * t->health) + !topic_name_is_internal(topic_name(t->topic));
+        struct topic_retention retention = view_retention(table->view, t->topic, defaults, table->arena);
+        bool expires = topic_retention_applies(retention);
         struct cell row[] = {cell_slice(topic_name(t->topic)),
                              cell_text(health_names[t->health]),
                              cell_number(topic_partition_count(t->topic)),
@@ -44,16 +48,36 @@ static void fill_topics(struct table *table)
                              cell_number(t->lag_reported),
                              cell_bool(topic_is_protected(table->view->image, topic_name(t->topic))),
                              cell_number(rank_of(urgency, flow)),
-                             cell_fraction(flow.records_in)};
+                             cell_fraction(flow.records_in),
+                             cell_slice(retention.cleanup_policy),
+                             expires ? cell_limit(retention.ms) : cell_number(UNKNOWN),
+                             expires ? cell_limit(retention.bytes) : cell_number(UNKNOWN)};
         TABLE_ADD(table, urgency, row);
     }
 }
 
 const struct table_type table_topics = {fill_topics,
-                                        {"topic", "state", "partitions", "unhealthy_partitions",
-                                         "replication_factor", "records", "size", "bytes_in", "bytes_out",
-                                         "groups", "slowest_group", "lag", "records_in", "remote_size",
-                                         "lag_reported", "protected", "rank", "record_rate"},
+                                        {"topic",
+                                         "state",
+                                         "partitions",
+                                         "unhealthy_partitions",
+                                         "replication_factor",
+                                         "records",
+                                         "size",
+                                         "bytes_in",
+                                         "bytes_out",
+                                         "groups",
+                                         "slowest_group",
+                                         "lag",
+                                         "records_in",
+                                         "remote_size",
+                                         "lag_reported",
+                                         "protected",
+                                         "rank",
+                                         "record_rate",
+                                         "cleanup_policy",
+                                         "retention_ms",
+                                         "retention_bytes"},
                                         SOURCE_METADATA};
 
 static const char *source_name(enum config_source source)

@@ -215,6 +215,16 @@ def test_a_dry_run_says_what_kraft_admin_says_and_changes_nothing(site):
     assert_unchanged(site)
 
 
+def test_a_dry_run_tells_a_new_topics_shape_to_those_who_may_describe_its_configs(site):
+    shape = {'partitions': 5, 'replication_factor': 2}
+    assert site.root.do('create_topic', topic='drafted', dry_run=True, **shape) == shape
+    acl = {'principal': 'User:carol', 'operation': 'create', 'resource_type': 'topic', 'resource': 'drafted'}
+    site.root.do('add_acl', **acl)
+    until('the right', lambda: site.carol.act('create_topic', topic='drafted', dry_run=True, **shape) == dict.fromkeys(shape))
+    site.root.do('remove_acl', **acl)
+    until('its removal', lambda: not any('drafted' in str(acls_on(node, 'carol')) for node in site.nodes))
+
+
 def test_a_dry_run_shows_the_refusal_of_a_lock_out(cluster):
     node = sasl.single(cluster, {**guarded.AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true', 'super.users': 'User:root', 'sasl.enabled.mechanisms': 'PLAIN',
                                  'listener.name.users.plain.sasl.jaas.config': guarded.jaas(USERS)}, options=(), USERS='SASL_PLAINTEXT')
@@ -277,7 +287,7 @@ def test_another_site_triggers_nothing(site):
     assert preflight.status == 405 and not preflight.headers['Access-Control-Allow-Origin']
     assert_unchanged(site)
     for origin in (f'http://{own}', 'https://console.example'):
-        assert site.root.act('create_topic', {'Origin': origin}, topic='new', dry_run=True) == {}
+        assert site.root.act('create_topic', {'Origin': origin}, topic='new', dry_run=True).keys() == {'partitions', 'replication_factor'}
 
 
 def test_bad_input_is_refused(site):

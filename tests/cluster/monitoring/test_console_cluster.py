@@ -4,6 +4,7 @@ import signal
 import struct
 
 import group_wire
+import kraft
 import monitoring
 import pytest
 import replicated
@@ -41,6 +42,7 @@ def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster
         (None, None), (3, 'spread 0, 1, 2'), (2, 'spread 0, 2')])
     until('the advice', lambda: [(row['restart'], row['restart_offline']) for row in rows(one, 'brokers')] == [('safe', 1)] * 3)
     until('the totals', lambda: [(row['records'], row['records_in'], row['lag']) for row in rows(one, 'topics', topic='spread')] == [(3, 0, 3)])
+    until('the quorum', lambda: [row['online'] for row in rows(one, 'quorum')] == [True] * 3)
     until('all groups', lambda: get(one, '/api/v1/groups')['complete'] and get(one, '/api/v1/overview')['totals']['groups'] == 3)
 
     for node in brokers.nodes[1:]:
@@ -60,6 +62,23 @@ def test_one_node_shows_the_whole_cluster_and_no_partial_sums_without_it(cluster
     assert [(row['end_offset'], row['error']) for row in viewer.ask('positions', topic='spread')['partitions']] == [
         (1, None), *((None, f'Broker {i} does not answer (connection refused).') for i in (2, 3))]
     assert viewer.values('spread') == ['0'] and viewer.refusal('records', topic='spread', partition=1) == 'unavailable'
+
+
+def test_topics_have_their_retention_and_follow_the_clusters_default(cluster):
+    node = monitoring.single(cluster, {'log.retention.hours': 2})
+    for topic, configs in (('plain', {}), ('sized', {'retention.bytes': 5000}), ('kept', {'retention.ms': -1}), ('table', {'cleanup.policy': 'compact'})):
+        replicated.Brokers([node]).create_topic(topic, [[1]], configs)
+
+    def retention():
+        return [(row['topic'], row['cleanup_policy'], row['retention_ms'], row['retention_bytes']) for row in rows(node, 'topics', sort='retention_ms')]
+
+    def with_default(ms):
+        return [('table', 'compact', None, None), ('plain', 'delete', ms, -1), ('sized', 'delete', ms, 5000), ('kept', 'delete', -1, -1)]
+
+    until('the topics', lambda: retention() == with_default(7200000))
+    kraft.admin(node.address, 'configs', 'alter', '--all-brokers', '--set', 'log.retention.ms=9000000')
+    until('the new default', lambda: retention() == with_default(9000000))
+    assert get(node, '/api/v1/overview')['topic_defaults'] == {'cleanup_policy': 'delete', 'retention_ms': 9000000, 'retention_bytes': -1}
 
 
 def test_lists_are_incomplete_when_a_coordinator_leaves_out_their_rows(cluster):
