@@ -28,7 +28,7 @@ class Console(Browser):
     def __init__(self, start, node):
         super().__init__(start)
         self.node = node
-        self.emulate(1400, 'light')
+        self.emulate(1440, 'light')
 
     def visit(self, fragment):
         self.call('/url', url=f'http://{kraft.HOST}:{self.node.http_port}/#{fragment}')
@@ -143,7 +143,7 @@ def test_topics_and_records(cluster, background):
         page.picture('send-360')
         assert page.fits()
         page.type(ESCAPE)
-        page.emulate(1400, 'dark')
+        page.emulate(1440, 'dark')
         page.open('Empty')
         until('what is lost', lambda: 'Topic orders loses 7 records' in ''.join(page.texts('dialog .outlook')))
         page.type('orders')
@@ -152,6 +152,39 @@ def test_topics_and_records(cluster, background):
         page.open('Add partitions')
         page.shell(page.submit('Add').replace('--partitions 2', '--partitions 3'))
         until('three partitions', lambda: len(replicated.partitions(node, 'orders')) == 3)
+        assert page.errors() == []
+
+
+@pytest.mark.parametrize('width', [800, 1440])
+def test_a_new_topic_shows_its_defaults_and_takes_a_retention(cluster, background, width):
+    node = monitoring.single(cluster, {**viewing.ACTIONS_ON, 'num.partitions': 4, 'log.retention.hours': 48})
+    with Console(background, node) as page:
+        page.emulate(width, 'light')
+        page.visit('topics')
+        page.open('Create a topic')
+        page.type('orders')
+        until('the defaults', lambda: page.texts('.effect') == ['The topic gets 4 partitions with 1 replica. Old records are deleted after 2 d.'])
+        assert page.evaluate('[...document.querySelectorAll("dialog .fields input")].map(e => e.placeholder)') == [
+            'Default: 4', 'Default: 1', 'Default: 2 d', 'Default: no limit']
+        page.enter('[name="retention.ms"]', 'a while')
+        until('the refusal', lambda: 'a while' in page.problem())
+        page.enter('[name="retention.ms"]', '12h')
+        page.enter('[name="retention.bytes"]', '10GiB')
+        until('the limits', lambda: ''.join(page.texts('.effect')).endswith('deleted after 12 h, or when a partition exceeds 10 GiB.'))
+        page.press('Add a config')
+        page.type('retention.ms\t1')
+        assert page.texts('dialog .hint') == ['retention.ms is set both in its own field and among the configs.'] and not page.can_submit()
+        page.press('×', 'dialog')
+        page.submit('Create', f'create-{width}')
+        until('the configs', lambda: own_configs(node, 'orders') == {'retention.ms': '43200000', 'retention.bytes': str(10 * 2**30)})
+
+        page.visit('topics')
+        page.open('Create a topic')
+        page.type('prices')
+        page.enter('[name="retention.ms"]', '12h')
+        page.enter('[name="cleanup.policy"]', 'compact')  # for which a retention would have no effect
+        page.submit('Create')
+        until('the policy', lambda: own_configs(node, 'prices') == {'cleanup.policy': 'compact'})
         assert page.errors() == []
 
 

@@ -33,7 +33,7 @@ def test_records_are_decoded_and_filtered_and_markup_stays_text(cluster, backgro
         for topic, batch in (('orders', values), ('late', [registry.avro('int') + b'\2'])):
             brokers.create_topic(topic, [[1]])
             brokers.produce(topic, viewing.batch([(struct.pack('>q', i), value, []) for i, value in enumerate(batch)]))
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         visit(page, node, 'topic=orders&tab=records')
         assert listed(page)[1:3] == [f'Avro{{"{MARKUP}":"{MARKUP}"}}', 'Avro{"status":"paid","total":9223372036854775807,"customer":"large"}']
         assert listed(page, 4)[0] == 'Integer?10'
@@ -59,7 +59,7 @@ def test_records_are_decoded_and_filtered_and_markup_stays_text(cluster, backgro
         picture(page, 'filtered')
         assert page.call('/se/log', type='browser') == [] and not page.texts('img')
 
-        page.emulate(1400, 'dark')
+        page.emulate(1440, 'dark')
         enter(page, 'filter', f'value.status == {MARKUP}')
         assert listed(page) == [] and "at '<img src=x" in page.texts('.blank p')[0] and not page.texts('img')
         picture(page, 'bad-filter')

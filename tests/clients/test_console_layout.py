@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The console on a phone and on a small laptop: nothing scrolls sideways, nothing is cut, and the content comes first."""
+"""The console on a phone, on a laptop and on half its screen: nothing scrolls sideways, nothing is cut, and the content comes first."""
 
 import shutil
 from pathlib import Path
@@ -20,12 +20,13 @@ pytestmark = [
 ]
 
 TOPIC = "payments.eu-central-1.card-authorizations.dead-letters.v2"
-PHONE, LAPTOP, HEIGHT = 375, 1024, 700
+PHONE, HALF_SCREEN, LAPTOP, HEIGHT = 375, 800, 1440, 700
 CUT = '[...document.querySelectorAll("#cards .name, #actions, .detail pre")].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.textContent)'
 
 
 @pytest.fixture(scope="module")
 def node():
+    Path(kraft.BUILD, "test-logs").mkdir(exist_ok=True)
     with kraft.Cluster() as cluster:
         node = monitoring.single(cluster, viewing.ACTIONS_ON)
         kraft.admin(node.address, "topics", "create", TOPIC, "-p", "24")
@@ -44,7 +45,7 @@ def show(page, node, fragment, content):
     until(content, lambda: page.texts(content))
 
 
-@pytest.mark.parametrize("width", [PHONE, LAPTOP])
+@pytest.mark.parametrize("width", [PHONE, HALF_SCREEN, LAPTOP])
 def test_every_page_fits(node, background, width):
     pictures = Path(kraft.BUILD, "test-logs")
     pictures.mkdir(exist_ok=True)
@@ -73,6 +74,32 @@ def test_every_page_fits(node, background, width):
                 assert page.evaluate('document.querySelector(".record").getBoundingClientRect().bottom') < HEIGHT
             if name == "topic" and width == PHONE:
                 assert page.evaluate("document.body.scrollHeight") < 5 * HEIGHT
+
+
+def test_the_longest_name_stays_on_one_line_beside_its_state(node, background):
+    longest = "long-" * 49
+    kraft.admin(node.address, "topics", "create", longest)
+    with Browser(background) as page:
+        page.emulate(HALF_SCREEN, "light", HEIGHT)
+        show(page, node, "topics&search=long", "td")
+        assert page.fits()
+        assert page.texts("td:not([hidden])")[:2] == [longest, "healthy"]
+        assert page.evaluate('document.querySelector("td .name").offsetHeight') < 30
+        page.click(".surplus button")
+        assert page.evaluate(CUT) == []
+    kraft.admin(node.address, "topics", "delete", longest)
+    until("the deletion", lambda: not monitoring.rows(node, "topics", topic=longest))
+
+
+def test_a_preview_shows_whole_names_on_half_a_screen(node, background):
+    with Browser(background) as page:
+        page.emulate(HALF_SCREEN, "light", HEIGHT)
+        show(page, node, "group=billing", "#table-offsets td")
+        page.click("#actions .button")
+        until("the preview", lambda: page.texts("dialog .preview td"))
+        page.screenshot(Path(kraft.BUILD, "test-logs", f"console-reset-{HALF_SCREEN}.png"))
+        assert page.fits()
+        assert page.evaluate(CUT.replace("#cards", "dialog")) == []
 
 
 def test_a_phone_can_sort_and_reaches_the_buttons_of_dialogs(node, background):

@@ -135,7 +135,7 @@ def test_the_console_in_a_browser(brokers, background):
     with Browser(background) as page:
         page.call('/url', url=f'http://{kraft.HOST}:{brokers[1].http_port}/')
         until('the group', lambda: page.texts('#table-groups a') == [AWKWARD] and page.texts('#table-disks td'))
-        for width in (360, 1400):
+        for width in (360, 800, 1440):
             for scheme in ('light', 'dark'):
                 page.emulate(width, scheme)
                 assert page.fits()
@@ -170,7 +170,7 @@ def test_the_console_shows_who_is_refused_and_what_is_busy(cluster, background):
             client.produce('orders', wire.batch([b'v'] * 10))
             client.produce('orders', wire.batch([b'v' * 5000]))
             return ''.join(page.texts(f'#table-{table} td[data-label="{label}"]')[:1])
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         visit(page, brokers[1], '')
         until('the busiest topic', lambda: first('topics', 'Topic') == 'orders')
         picture(page, 'busiest')
@@ -183,7 +183,7 @@ def test_the_console_shows_who_is_refused_and_what_is_busy(cluster, background):
             picture(page, f'refused-{table}')
         assert float(first('partitions', 'Records/s')) > 0
         visit(page, brokers[1], 'brokers')
-        until('the waits', lambda: first('brokers', 'Load').endswith('%') and page.texts('td[data-label="Waited for"]')[1].endswith('s'))
+        until('the waits', lambda: first('brokers', 'Load').endswith('%') and page.texts('td[data-label="Replication wait"]')[1].endswith('s'))
         assert first('brokers', 'Uptime')[0].isdigit()
         picture(page, 'waits')
 
@@ -249,7 +249,7 @@ def test_the_console_shows_repairs_and_damage(brokers, background):
     flip(segments(brokers[3], 'shared')[0])
     with Browser(background) as page:
         page.call('/url', url=f'http://{kraft.HOST}:{brokers[1].http_port}/')
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         until('the repair', lambda: page.texts('#health a') == ['Damage was repaired once'])
         page.screenshot(pictures / 'console-repaired.png')
         damage_a_sole_replica(brokers)
@@ -284,7 +284,7 @@ def test_the_console_shows_a_share_group(cluster, background):
     kraft.admin(node.address, 'produce', 'mail', input='a\nb\nc\n')
     share_wire.configure(node.port, AWKWARD, 'share.auto.offset.reset', 'earliest')
     with Browser(background) as page:
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         visit(page, node, '')
         until('the overview', lambda: page.texts('#table-disks td'))
         assert page.evaluate('document.querySelector("#table-shares").hidden')
@@ -324,7 +324,7 @@ def test_browsing_searching_and_following_records(cluster, background):
     for first in range(0, 300, 10):
         send(first)
     with Browser(background) as page:
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         visit(page, brokers[1], 'topic=orders&tab=records')
         assert orders_in(page) == list(range(299, 249, -1))
         for _ in range(5):
@@ -359,12 +359,12 @@ def test_browsing_searching_and_following_records(cluster, background):
         send(310)
         until('the new records', lambda: orders_in(page)[:22] == list(range(319, 297, -1)))
         page.type('f')
-        for width, scheme in ((1400, 'light'), (360, 'dark')):
+        for width, scheme in ((1440, 'light'), (800, 'light'), (360, 'dark')):
             page.emulate(width, scheme)
             picture(page, f'records-{width}')
         assert page.call('/se/log', type='browser') == []
 
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         brokers[3].kill()
         visit(page, brokers[1], 'topic=orders&tab=records&from=oldest')
         until('the notice', lambda: 'Partition 2 is missing here' in ''.join(page.texts('#records .notice')))
@@ -383,7 +383,7 @@ def test_records_of_every_shape_stay_text(cluster, background, tmp_path):
     producer = txn_wire.Producer([node], AWKWARD.encode('ascii', 'ignore').decode())
     assert producer.send('odd', 'taken back') == producer.end(False) == producer.send('odd', 'not decided') == wire.NONE
     with Browser(background) as page:
-        page.emulate(1400, 'dark')
+        page.emulate(1440, 'dark')
         page.devtools('Browser.setDownloadBehavior', behavior='allow', downloadPath=str(tmp_path))
         visit(page, node, 'topic=odd&tab=records&from=oldest')
         assert len(large) > 10_000_000 and listed(page, 4) == [AWKWARD, 'hexff fe', 'gone', 'null', 'null']
@@ -428,7 +428,7 @@ def test_a_viewer_logs_in_and_needs_read(cluster, background):
         until('the form', lambda: page.evaluate('document.activeElement.name') == 'user')
         page.type(f'{user}\t{password}{ENTER}')
     with Browser(background) as page:
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         visit(page, node, 'topic=orders&tab=records')
         log_in('bob', 'wrong')
         until('the refusal', lambda: page.texts('#login p') == ['Wrong user name or password.'])
@@ -453,7 +453,7 @@ def test_a_viewer_logs_in_and_needs_read(cluster, background):
 def test_a_topic_page_and_the_console_without_a_quorum(brokers, background):
     brokers.create_topic('alone', [[2]])
     with Browser(background) as page:
-        page.emulate(1400, 'light')
+        page.emulate(1440, 'light')
         visit(page, brokers[1], 'topic=orders')
         until('the group', lambda: page.texts('#table-groups a') == [AWKWARD])
 
@@ -471,7 +471,7 @@ def test_a_topic_page_and_the_console_without_a_quorum(brokers, background):
             node.signal(signal.SIGSTOP)
         for node in brokers.nodes[1:]:
             node.kill()
-        until('the dead nodes', lambda: page.texts('td[data-label="Restart"]') == ['start it', 'start it', 'wait'])
+        until('the dead nodes', lambda: page.texts('td[data-label="Restart"]') == ['start it', 'start it', 'not safe now'])
         until('the warning', lambda: page.texts('#table-groups .notice:not([hidden])') and not page.texts('#table-groups .empty:not([hidden])'))
         until('the voters', lambda: page.texts('#table-quorum .state') == ['answers', 'no answer', 'no answer'] and page.texts('#totals dd')[1] == '1 / 3')
         assert page.texts('#totals dd')[-1].startswith('≥')

@@ -57,5 +57,5 @@ class Browser:
         self.devtools('Emulation.setEmulatedMedia', features=[{'name': 'prefers-color-scheme', 'value': scheme}])
         self.call('/execute/async', script='requestAnimationFrame(() => requestAnimationFrame(arguments[0]))', args=[])  # the page has adapted
 
-    def screenshot(self, path):
-        path.write_bytes(base64.b64decode(self.devtools('Page.captureScreenshot', captureBeyondViewport=True, format=path.suffix[1:])['data']))
+    def screenshot(self, path, **options):
+        path.write_bytes(base64.b64decode(self.devtools('Page.captureScreenshot', captureBeyondViewport=True, format=path.suffix[1:], **options)['data']))

@@ -58,7 +58,7 @@ function withoutUnit(name, value) {
 
 function configList(configs, names, focused) {
   const list = rowList('Configs', 'Add a config', configs, ([name, value] = ['', '']) => {
-    const key = textInput('key', {value: name, list: 'config-names', placeholder: 'retention.ms', 'aria-label': 'Key'});
+    const key = textInput('key', {value: name, list: 'config-names', placeholder: 'Key, such as segment.ms', 'aria-label': 'Key'});
     const input = textInput('value', {value, placeholder: 'Value, such as 7d or 1GB', 'aria-label': 'Value', ...name === focused ? {autofocus: ''} : {}});
     return {nodes: [key, input], read: () => (key.value || input.value) && [key.value.trim(), withoutUnit(key.value.trim(), input.value.trim())]};
   });
@@ -71,12 +71,23 @@ function configList(configs, names, focused) {
 }
 
 async function createTopic() {
+  const {topic_defaults: defaults} = await get('overview', {since: overview.time ?? 0}), retention = retentionFields(defaults);
   const configs = configList([], COMMON_CONFIGS), number = name => textInput(name, {type: 'number', min: 1, placeholder: 'Default'});
+  const counts = {partitions: number('partitions'), replication_factor: number('replicas')};
   return new ActionDialog({
     title: 'Create a topic', verb: 'Create',
-    body: [labelled('Name', textInput('topic', {maxlength: 249})), fieldRow(labelled('Partitions', number('partitions')), labelled('Replicas', number('replicas'))), configs.node],
+    body: [labelled('Name', textInput('topic', {maxlength: 249})), fieldRow(labelled('Partitions', counts.partitions), labelled('Replicas', counts.replication_factor)),
+      retention.node, configs.node],
+    preview(result) {
+      const isTold = result.partitions !== null, kept = retentionSentence(retentionWith(defaults, this.planned.actions[0].configs));
+      for (const [key, input] of Object.entries(counts)) if (isTold && !input.value) input.placeholder = `Default: ${result[key]}`;
+      const shape = isTold ? `The topic gets ${plural(result.partitions, 'partition')} with ${plural(result.replication_factor, 'replica')}. ` : '';
+      return [el('p', {class: 'effect'}, shape + kept)];
+    },
     plan(fields) {
-      const topic = fields.topic.value.trim(), pairs = [...configs.read()];
+      const topic = fields.topic.value.trim(), chosen = retention.read(), others = configs.read(), pairs = [...chosen, ...others];
+      const [twice] = chosen.find(([key]) => others.has(key)) ?? [];
+      if (twice) throw new Incomplete(`${twice} is set both in its own field and among the configs.`);
       const partitions = wholeNumber(fields.partitions, 'Partitions'), replicas = wholeNumber(fields.replicas, 'Replicas');
       if (!/^[\w.-]+$/.test(topic)) throw new Incomplete('A name consists of letters, digits, dots, dashes and underscores.');
       return {

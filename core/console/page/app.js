@@ -12,7 +12,7 @@ let recordsPanel = null;
 function showHealth(className, headline, ...details) {
   byId('health').className = className;
   patch(byId('health'), [el('h1', {}, headline), ...details.map(detail => el('p', {}, detail))]);
-  document.title = `${byId('health').firstChild.textContent} · Kraft`;
+  document.title = `${byId('health').firstChild.textContent} · Kraft${overview.cluster_id ? ` ${overview.cluster_id}` : ''}`;
 }
 
 function showFailure(error) {
@@ -41,7 +41,8 @@ function drawSummary() {
   byId('tiers-link').hidden = !tiered;
   byId('mirrors-link').hidden = !totals.mirrors;
   byId('source').textContent = `Live from node ${overview.node}`;
-  byId('cluster').textContent = `Kraft ${overview.version} · cluster ${overview.cluster_id ?? '–'}`;
+  patch(byId('cluster'), [span('soft', 'Cluster '), el('b', {}, overview.cluster_id ?? '–')]);
+  byId('version').textContent = `Kraft ${overview.version}`;
 }
 
 const fact = (value, format, label) => span('', el('b', {}, value === null ? '?' : format(value)), ` ${label}`);
@@ -62,14 +63,14 @@ const SUBJECTS = {
     tabs: {overview: ['disks', 'clients', 'partitions'], config: ['broker-configs']}, plots: NODE_PLOTS, buttons: () => [],
     facts: row => [state(row.state), span('', row.address), ...row.rack ? [span('', `rack ${row.rack}`)] : [], counted(row.leaders, 'leader'),
       counted(row.replicas, 'replica'), fact(row.size, bytes, 'stored'), span('', 'restart: ', restart(row.restart, row)),
-      fact(row.uptime_ms, duration, 'up'), fact(row.load_percent, percent, 'load'), ...row.wait_ms === null ? [] : [fact(row.wait_ms, duration, 'waited for')]],
+      fact(row.uptime_ms, duration, 'up'), fact(row.load_percent, percent, 'load'), ...row.wait_ms === null ? [] : [fact(row.wait_ms, duration, 'replication wait')]],
   },
   topic: {
     tabs: {overview: ['partitions', 'writers', 'readers', 'groups', 'offsets', 'shares'], records: [], config: ['configs']}, buttons: topicButtons,
     plots: [...TRAFFIC_PLOTS, ['Largest lag', 'lag', count]],
     facts: row => [state(row.state), counted(row.partitions, 'partition'), counted(row.replication_factor, 'replica'), counted(row.records, 'record'),
       fact(row.size, bytes, 'stored'), ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
-      ...row.protected ? [el('a', {href: hashOf({topic: row.topic, tab: 'config'})}, el('b', {}, 'protected'))] : [], ...rateFacts(row)],
+      ...row.protected ? [el('a', {href: hashOf({topic: row.topic, tab: 'config'})}, el('b', {}, 'protected'))] : [], ...retentionFacts(row), ...rateFacts(row)],
   },
   group: {
     tabs: {overview: ['offsets', 'shares', 'rebalances', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
@@ -144,7 +145,8 @@ function navigate() {
   byId('summary').classList.toggle('short', !brief);
   byId('summary').classList.toggle('subject', Boolean(details));
   byId('plots').hidden = byId('spans').hidden = !brief && !(details && tab === 'overview');
-  for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
+  const section = details ? `${page}s` : Object.keys(TABLES).find(table => TABLES[table].beside?.includes(page)) ?? page;
+  for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === section);
   document.querySelector('header [aria-current=true]')?.scrollIntoView({block: 'nearest', inline: 'center'});
   scrollTo(0, 0);
   loadDay();

@@ -65,8 +65,8 @@ class AutopilotPanel {
     patch(this.node, [summary(status),
       card('Load', [span('soft', 'The mark is the mean.')], table(['Broker', 'State', 'Replicas', 'Leaders', 'Stored', 'Traffic as leader', 'Fullest disk'], loadRows(brokers))),
       ...proposed,
-      card('Recent decisions', [], history.length ? table(['Time', 'Decision'], history.map(event => [keyed(event.time_ms, new Date(event.time_ms).toLocaleString()), event.message])) : el('p', {class: 'empty'}, 'None yet.'))]);
-    fitTables();
+      card('Recent decisions', [], history.length ? table(['Time', 'Decision'], history.map(event => [keyed(event.time_ms, moment(event.time_ms)), prose(event.message)])) : el('p', {class: 'empty'}, 'None yet.'))]);
+    this.node.querySelectorAll('.scroll').forEach(fitTable);
   }
 
   async load() {

@@ -2,7 +2,6 @@
 // The history: the cells of its table, and the dialogs that undo and accept an entry.
 
 const isStored = entry => ['topic_deleted', 'records_removed', 'offsets_changed'].includes(entry.type); // the cluster undoes it by itself
-const moment = time => new Date(time).toLocaleString();
 const entryText = entry => el('p', {}, quotedName(entry.id), `: ${visible(entry.what)}`);
 
 function undoState(name, entry) {

@@ -4,7 +4,7 @@
 
 const TIMEOUT_MS = 15000;
 const byId = id => document.getElementById(id);
-const isPhone = () => matchMedia('(max-width: 640px)').matches;
+const isPhone = () => matchMedia('(max-width: 600px)').matches; // as in the style sheet; half of a small laptop's screen has 640
 
 function fill(node, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
@@ -68,9 +68,35 @@ const count = value => value.toLocaleString('en');
 const bytes = value => scaled(value, [' B', ' kB', ' MB', ' GB', ' TB', ' PB']);
 const rate = value => `${bytes(value)}/s`;
 
+// Sizes in configs are often powers of two, and 1 GiB is hard to recognize in 1.07 GB.
+function configBytes(value) {
+  const power = [4, 3, 2, 1].find(power => value >= 1024 ** power), number = value / 1024 ** power;
+  return Number.isInteger(4 * number) ? `${number} ${'KMGT'[power - 1]}iB` : bytes(value);
+}
+
 function duration(ms) {
   const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
   return `${Number((ms / size).toFixed(ms < 10 * size ? 1 : 0))} ${unit}`;
 }
 const latency = us => us < 1000 ? `${us} µs` : duration(us / 1000);
 const plural = (number, noun, nouns = `${noun}s`) => `${count(number)} ${number === 1 ? noun : nouns}`;
+
+// ---- times. All are in the browser's zone, and name it: 2027-01-04 14:22:03 +01:00.
+
+// As a datetime-local input has it. Producers can send any number.
+function localTime(ms) {
+  const date = new Date(ms), shifted = new Date(ms - date.getTimezoneOffset() * 60000);
+  return Number.isNaN(shifted.getTime()) ? String(ms) : shifted.toISOString().slice(0, -1);
+}
+
+// The offset at that time, which differs between summer and winter.
+function zoneAt(ms) {
+  const minutes = -Math.round(new Date(ms).getTimezoneOffset()), digits = number => String(Math.floor(number)).padStart(2, '0');
+  return minutes ? `${minutes < 0 ? '-' : '+'}${digits(Math.abs(minutes) / 60)}:${digits(Math.abs(minutes) % 60)}` : 'UTC';
+}
+
+function exactMoment(ms) {
+  const local = localTime(ms);
+  return local.includes('T') ? `${local.replace('T', ' ')} ${zoneAt(ms)}` : local;
+}
+const moment = ms => exactMoment(ms).replace(/\.\d{3} /, ' ');

@@ -11,12 +11,6 @@ const KINDS = {
   control: ['idle', 'control record'], unreadable: ['critical', 'unreadable'],
 };
 
-// In the browser's time zone, as a datetime-local input has it. Producers can send any number.
-function localTime(ms) {
-  const date = new Date(ms), shifted = new Date(ms - date.getTimezoneOffset() * 60000);
-  return Number.isNaN(shifted.getTime()) ? String(ms) : shifted.toISOString().slice(0, -1);
-}
-
 function readRecordsState(parameters) {
   const number = name => /^\d{1,15}$/.test(parameters.get(name)) ? Number(parameters.get(name)) : undefined;
   const time = /^\d{10,15}$/.test(parameters.get('at')) ? number('at') * (number('at') < 1e11 ? 1000 : 1) : Date.parse(parameters.get('at'));
@@ -43,7 +37,7 @@ class RecordRow {
     const {timestamp, partition, offset, kind, key, value} = record, isData = !KINDS[kind] || kind === 'aborted' || kind === 'undecided';
     const badge = KINDS[kind] ? [span(`state ${KINDS[kind][0]}`, KINDS[kind][1])] : [];
     const line = el('summary', {},
-      el('time', {}, timestamp === null ? '–' : localTime(timestamp).replace('T', ' ')), span('number', partition), span('number', count(offset)),
+      el('time', {}, timestamp === null ? '–' : exactMoment(timestamp)), span('number', partition), span('number', count(offset)),
       span('mono', ...isData ? this.preview('key', key) : []), span('mono', ...badge, ...isData ? this.preview('value', value) : [record.error ?? '']),
       span('number soft', isData ? bytes((key?.size ?? 0) + (value?.size ?? 0)) : ''));
     this.node = el('details', {class: `record ${kind}`}, line);
@@ -92,10 +86,10 @@ class RecordRow {
   }
 
   detail(record) {
-    const {partition, offset, timestamp, kind, codec, producer_id: producer} = record, date = new Date(timestamp ?? NaN);
+    const {partition, offset, timestamp, kind, codec, producer_id: producer} = record;
     const link = recordsHash(this.topic, {from: 'offset', at: offset, partition, ...this.formats, show: KINDS[kind] ? 'all' : '', open: true});
     const facts = kind === 'unreadable' ? [`the batch up to offset ${record.last_offset} cannot be shown: ${record.error}`] : [
-      date.toJSON() && `${record.append_time ? 'appended' : 'created'} ${date.toJSON()}`, codec !== 'none' && `compressed with ${codec}`,
+      timestamp !== null && `${record.append_time ? 'appended' : 'created'} ${exactMoment(timestamp)}`, codec !== 'none' && `compressed with ${codec}`,
       producer !== null && `producer ${producer}`, record.transactional && 'in a transaction'];
     const box = (title, part) => contents(title, record[part], this.search, () => this.attempt(() => this.download(part)));
     return el('div', {class: 'detail'},
@@ -141,7 +135,7 @@ class RecordsPanel {
     this.follow = button('Follow', () => this.toggleFollow(), {id: 'follow'});
     const form = el('form', {class: 'toolbar'},
       el('select', {class: 'field', name: 'from', 'aria-label': 'Start'}, ...Object.entries(STARTS).map(([value, label]) => el('option', {value}, label))),
-      input('offset', 'Offset', {type: 'number', min: 0, placeholder: 'Offset'}), input('time', 'Local time', {type: 'datetime-local', step: 'any'}),
+      input('offset', 'Offset', {type: 'number', min: 0, placeholder: 'Offset'}), input('time', 'Local time', {type: 'datetime-local', step: 'any', title: `In this browser's time zone, now ${zoneAt(Date.now())}`}),
       el('select', {class: 'field', name: 'partition', 'aria-label': 'Partition'}),
       input('search', 'Search', {type: 'search', placeholder: 'Search keys, values and headers', maxlength: 250, autocomplete: 'off'}),
       el('button', {class: 'button'}, 'Search'),

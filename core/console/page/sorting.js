@@ -20,6 +20,7 @@ function sortRows(box, order) {
 }
 
 // `columns` are [label, class]; a row is a list of cells. `kept.order` outlives the table: a column's number from 1, negative if it falls.
+// So does `kept.fit`. Where room is short, the columns go from the right.
 function sortableTable(columns, rows, kept = {order: 0}) {
   const sort = order => sortRows(box, kept.order = order);
   const head = ([label, className = ''], i) =>
@@ -29,6 +30,7 @@ function sortableTable(columns, rows, kept = {order: 0}) {
   const row = (cells, place) =>
     el('tr', {'data-place': place}, ...cells.map((cell, i) => el('td', {class: columns[i][1] ?? '', 'data-label': columns[i][0]}, cell)));
   const box = el('div', {class: 'scroll'}, select, el('table', {}, el('thead', {}, el('tr', {}, ...columns.map(head))), el('tbody', {}, ...rows.map(row))));
+  box.fit = kept.fit ??= new TableFit(columns.map(() => columnRank('', false)));
   select.onchange = () => sort(Number(select.value));
   sort(kept.order);
   return box;

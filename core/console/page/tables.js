@@ -2,7 +2,8 @@
 // The console's tables: their columns, how values look in them, and the card that loads and draws one.
 
 const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 4;
-const UNBROKEN_CHARACTERS = 24; // longer names may wrap
+const UNBROKEN_CHARACTERS = 24; // longer sentences may wrap, and on a phone longer names
+const WORD_CHARACTERS = 48; // a longer word would leave its sentence's row no room
 const TREND_POINTS_MIN = 3;
 const FRESH_ERROR_MS = 60000;
 const ENTRIES_PAUSE_MS = 10000; // each look at the history has all brokers list their directories
@@ -23,6 +24,13 @@ const state = name => name === 'healthy' && !overview.quorum ? span('state idle'
 const nameClass = value => String(value).length > UNBROKEN_CHARACTERS ? 'name long' : 'name';
 const titled = (value, title) => el('span', {class: nameClass(value), title}, visible(String(value)));
 const text = value => titled(value, value);
+
+// A sentence wraps between its words. A browser would also break a name in it at a dash.
+function prose(sentence, title = '') {
+  const words = visible(sentence).split(/( )/).map(word => word.includes('-') && word.length <= WORD_CHARACTERS ? span('word', word) : word);
+  return span('prose', el('span', {class: nameClass(sentence), title}, ...words));
+}
+const sentenceCell = sentence => prose(sentence);
 const host = address => text(address.replace(/^\//, '')); // Kafka's protocol has the slash of Java's addresses
 const link = kind => name => el('a', {class: nameClass(name), title: name, href: `#${new URLSearchParams({[kind]: name})}`}, visible(name) || '(empty)');
 const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
@@ -50,7 +58,7 @@ function curve(points, peak = 0) {
   const segment = ([x0, from], [x1, to]) => `C${at(x0 + (x1 - x0) / 3, from)} ${at(x1 - (x1 - x0) / 3, to)} ${at(x1, to)}`;
   const line = points.map((point, i) => i ? segment(points[i - 1], point) : at(...point)).join('');
   const paths = points.length < 2 ? [] : [
-    svg('path', {class: 'area', d: `M${points[0][0]} 100L${line}V100Z`}), svg('path', {class: 'line', d: `M${line}`})];
+    svg('path', {class: 'area', d: `M${points[0][0]} 94L${line}V94Z`}), svg('path', {class: 'line', d: `M${line}`})];
   return svg('svg', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': true}, ...paths);
 }
 
@@ -60,14 +68,15 @@ function trend(values) {
 }
 
 function restart(advice, {restart_offline: offline, restart_under_min_isr: refusing}) {
-  if (advice !== 'safe') return advice === 'start' ? span('state critical', 'start it') : span('state busy', 'wait');
+  if (advice !== 'safe') return advice === 'start' ? span('state critical', 'start it') : span('state busy', 'not safe now');
   if (offline) return span('state warning', `${plural(offline, 'partition goes', 'partitions go')} offline`);
   return refusing ? span('state warning', `${plural(refusing, 'partition refuses', 'partitions refuse')} acks=all`) : span('soft', 'safe');
 }
 
-function voterRole(role, {caught_up: caughtUp, answers, error}) {
-  if (role !== 'voter') return state(caughtUp ? role : 'behind');
-  return el('span', {title: error ?? ''}, state(answers ? 'answers' : 'no answer'));
+function voterRole(role, {caught_up: caughtUp, online, answers, error}) {
+  if (role === 'voter') return el('span', {title: error ?? ''}, state(answers ? 'answers' : 'no answer'));
+  if (!online) return el('span', {title: 'The leader does not hear from it.'}, state('down'));
+  return state(caughtUp ? role : 'behind');
 }
 
 const deadLetters = (pending, {dead_letter_error: error}) =>
@@ -77,8 +86,8 @@ function configValue(value, {name}) {
   const number = /^-?\d+$/.test(value) ? Number(value) : NaN, isTime = name.endsWith('.ms');
   let meaning = '';
   if (number >= 2 ** 62 || (number === -1 && name.startsWith('retention.'))) meaning = 'no limit';
-  else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? duration(number) : bytes(number);
-  return span('', span(`${nameClass(value)} mono`, value), span('soft aside', meaning));
+  else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? duration(number) : configBytes(number);
+  return span('prose', span(`${nameClass(value)} mono`, value), span('soft aside', meaning));
 }
 
 // ---- tables. A column is [label, field, format, shown in the overview].
@@ -138,14 +147,15 @@ const ifReached = format => (lag, row) => row?.source_reached === false ? span('
 const WHOLE_MIRROR_LAG = MIRROR_LAG.map(([label, field, format]) => [label, field, ifReached(format)]);
 NUMERIC.push(...WHOLE_MIRROR_LAG.map(([, , format]) => format));
 
+const RETENTION = [['Cleanup', 'cleanup_policy', policyName, false], ['Retention', 'retention_ms', retentionCell, false]];
 const RELEASE = ['Release', 'release', String, false];
 
 const TABLES = {
   brokers: {
-    title: 'Brokers', beside: ['damage'], empty: 'No broker is registered.', command: () => 'brokers list',
+    title: 'Brokers', beside: ['quorum', 'disks', 'moves', 'damage'], empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', brokerLink], STATE, ['Address', 'address', (address, {id}) => el('a', {href: hashOf({broker: id})}, text(address))], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
-      ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Waited for', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE],
+      ['Uptime', 'uptime_ms', duration, false], ['Load', 'load_percent', percent, false], ['Replication wait', 'wait_ms', duration], ['Restart', 'restart', restart], RELEASE],
   },
   damage: {
     title: 'Damage and repairs', path: 'brokers', note: () => 'by broker', empty: 'No broker is registered.',
@@ -156,13 +166,13 @@ const TABLES = {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
     note: ({quorum}) => quorum ? `epoch ${quorum.epoch}` : 'no leader',
     columns: [['ID', 'id', String], ['Role', 'role', voterRole],
-      ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', text, false], RELEASE],
+      ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', sentenceCell, false], RELEASE],
   },
   topics: {
     title: 'Topics', overviewOrder: '-rank', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
     actions: () => [actionButton('Create a topic', createTopic, 'primary')],
-    columns: [TOPIC, STATE, ['Partitions', 'partitions', count], ['Replicas', 'replication_factor', count], ['Records', 'records', count],
-      SIZE, ...TRAFFIC, RECORD_RATE, ['Groups', 'groups', count, false], ['Slowest group', 'slowest_group', link('group')], LAG[0]],
+    columns: [TOPIC, STATE, ['Partitions', 'partitions', count], ['Replicas', 'replication_factor', count], ...RETENTION,
+      SIZE, ['Records', 'records', count], ...TRAFFIC, RECORD_RATE, ['Groups', 'groups', count, false], ['Slowest group', 'slowest_group', link('group')], LAG[0]],
   },
   partitions: {
     title: 'Partitions', empty: 'There are none to show.', searchable: true, note: (_, {topic, broker}) => !topic && !broker && 'unhealthy only',
@@ -178,14 +188,14 @@ const TABLES = {
   },
   rebalances: {
     title: 'Recent rebalances', empty: 'None is remembered.', partial: 'Rebalances may be missing: a coordinator has not reported them.',
-    columns: [['Group', 'group', link('group')], ['When', 'time_ms', time => titled(ago(time), new Date(time).toLocaleString())],
-      ['Generation', 'generation', String], ['Client', 'client_id', text], ['Host', 'host', host], ['Reason', 'reason', text]],
+    columns: [['Group', 'group', link('group')], ['When', 'time_ms', time => titled(ago(time), moment(time))],
+      ['Generation', 'generation', String], ['Client', 'client_id', text], ['Host', 'host', host], ['Reason', 'reason', sentenceCell]],
   },
   members: {
     title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
     command: ({group = 'NAME'}) => `groups describe --group ${shellWord(group)}`,
     columns: [['Client', 'client_id', text], ['Host', 'host', host], ['Member', 'member_id', text], ['Partitions', 'partitions', count],
-      ['Assignment', 'assignment', text]],
+      ['Assignment', 'assignment', sentenceCell]],
   },
   offsets: {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
@@ -227,11 +237,12 @@ const TABLES = {
     title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
     partial: unlisted('Transactions'),
     columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', duration],
-      ['Partitions', 'partitions', count], ['Topics', 'topics', text], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
+      ['Partitions', 'partitions', count], ['Topics', 'topics', sentenceCell], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
       ['Producer', 'producer_id', (id, row) => `${id}, epoch ${row.producer_epoch}`], ['Coordinator', 'coordinator', String]],
   },
   users: {
     title: 'Users', empty: 'There are no SCRAM users. Those who log in by other means are not stored in the cluster.', searchable: true, command: () => 'users list',
+    note: (_, __, total) => total && plural(total, 'credential'), // a user has one for each mechanism
     columns: [['User', 'user', text], ['Mechanism', 'mechanism', String], ['Iterations', 'iterations', count]],
   },
   quotas: {
@@ -247,13 +258,13 @@ const TABLES = {
   history: {
     title: 'History', path: 'entries', beside: ['timeline'], empty: 'Nothing was deleted or lost.', searchable: true, command: () => 'history',
     partial: 'The files of brokers that do not answer are missing.', pauseMs: ENTRIES_PAUSE_MS,
-    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => titled(what, next)], ['By', 'by', by => text(by || '–')],
+    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => prose(what, next)], ['By', 'by', by => text(by || '–')],
       ['Kept', 'bytes', bytes], ['Undo', 'state', undoState], ['', 'id', entryButtons]],
   },
   timeline: {
     title: 'Timeline', empty: 'No change that you may see is recorded.', searchable: true, command: () => 'history --since 12h',
     columns: [['Time', 'time_ms', moment], ['Kind', 'kind', kind => span(`state ${kind === 'gap' ? 'warning' : 'idle'}`, kind)],
-      ['What', 'what', what => text(visible(what))], ['By', 'by', by => text(visible(by))], ['Client', 'client_id', id => text(visible(id))],
+      ['What', 'what', sentenceCell], ['By', 'by', by => text(visible(by))], ['Client', 'client_id', id => text(visible(id))],
       ['Host', 'host', text], ['Undo', 'entry', id => `entry ${id}`]],
   },
   moves: {
@@ -266,21 +277,21 @@ const TABLES = {
     title: 'Tiered storage', empty: 'No partition is tiered.', searchable: true, command: () => 'tier status',
     partial: 'The partitions of brokers that do not answer are missing.',
     columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', String], ['Local', 'size', bytes], ['Remote', 'remote_size', bytes],
-      ['Segments', 'remote_segments', count], ['Pending', 'pending_size', bytes], ['Upload lag', 'lag_ms', duration], ['Problem', 'error', text]],
+      ['Segments', 'remote_segments', count], ['Pending', 'pending_size', bytes], ['Upload lag', 'lag_ms', duration], ['Problem', 'error', sentenceCell]],
   },
   mirrors: {
     title: 'Mirrors', beside: ['mirrored', 'uncopied'], empty: 'This cluster mirrors no other.', command: () => 'mirror status', partial: 'A broker does not answer, so the lag may be larger.',
-    columns: [['Mirror', 'mirror', text], ['State', 'state', mirrorState], ['Source', 'source', text], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
-      ['Stopped', 'stopped', count], ...WHOLE_MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', text]],
+    columns: [['Mirror', 'mirror', text], ['State', 'state', mirrorState], ['Source', 'source', sentenceCell], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
+      ['Stopped', 'stopped', count], ...WHOLE_MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', sentenceCell]],
   },
   mirrored: {
     title: 'Mirrored partitions', empty: 'No partition is mirrored.', searchable: true, partial: 'Only its leader knows how far a partition is.',
     columns: [TOPIC, PARTITION, ['Mirror', 'mirror', text], STATE, ['Leader', 'leader', brokerLink], ['End offset', 'end_offset', count],
-      ['Source end', 'source_end_offset', count], ...MIRROR_LAG, ['Skipped', 'skipped_records', count], ['Reason', 'reason', text]],
+      ['Source end', 'source_end_offset', count], ...MIRROR_LAG, ['Skipped', 'skipped_records', count], ['Reason', 'reason', sentenceCell]],
   },
   uncopied: {
     title: 'Not copied', empty: 'Nothing is listed.', searchable: true, partial: 'Only one broker knows this list.',
-    columns: [['Mirror', 'mirror', text], ['What', 'what', text]],
+    columns: [['Mirror', 'mirror', text], ['What', 'what', sentenceCell]],
   },
   disks: {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
@@ -293,6 +304,9 @@ const TABLES = {
 const COLUMN_HINTS = {
   load_percent: 'The share of the time in which its busiest network thread has work.',
   wait_ms: 'How long leaders wait until this broker has copied a write.',
+  restart: 'Whether this broker can be stopped now. It is not safe while replicas or controllers that would stand in for it are missing or behind.',
+  outlook: 'Where the lag is heading, by how fast the group reads and its topics are written.',
+  retention_ms: 'The age, or the size of a partition, from which old records are deleted. A topic that is only compacted has neither.',
   latency_us: 'The mean time that a broker takes to answer a write, with the wait for replicas.',
 };
 
@@ -304,15 +318,6 @@ function pageRows(name, brief, alone) {
   if (!alone && !name.endsWith('configs') && isPhone()) return PHONE_ROWS;
   return brief ? OVERVIEW_ROWS : PAGE_ROWS;
 }
-
-// A table that is wider than its card becomes a list, with a grid of labelled values for each row.
-function fitTable(box) {
-  box.style.minHeight = `${box.offsetHeight}px`; // the page must not scroll while the table is measured
-  box.classList.remove('stacked');
-  box.classList.toggle('stacked', box.scrollWidth > box.clientWidth);
-  box.style.minHeight = '';
-}
-const fitTables = () => document.querySelectorAll('#cards .scroll').forEach(fitTable);
 
 class Card {
   // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
@@ -327,6 +332,7 @@ class Card {
     this.body = el('tbody');
     this.order = this.orderChoice();
     this.table = el('div', {class: 'scroll', hidden: ''}, this.order, el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
+    this.table.fit = new TableFit(this.columns.map(([label, field, , always = true]) => label ? columnRank(field, !always) : Infinity));
     this.empty = el('p', {class: 'empty', hidden: ''});
     this.partial = el('p', {class: 'notice warning', hidden: ''}, this.type.partial ?? '');
     this.pager = el('div', {class: 'foot', hidden: ''}, el('span'), this.turner('Previous', -1), this.turner('Next', 1));
@@ -375,6 +381,7 @@ class Card {
   change(query) {
     Object.assign(this.query, {offset: 0}, query);
     this.dueAt = 0;
+    this.table.fit.forget();
     const {search, sort} = this.query;
     if (this.shared) history.replaceState(null, '', `#${this.name}${search || sort ? `&${new URLSearchParams({search, sort})}` : ''}`);
     this.load().catch(showFailure);
@@ -410,7 +417,7 @@ class Card {
       for (const button of header.querySelectorAll('button')) button.classList.toggle('unsorted', button.value !== sort.replace(/^-/, ''));
       header.setAttribute('aria-sort', header.querySelector('button:not(.unsorted)') ? direction : 'none');
     }
-    this.note.textContent = this.type.note?.(overview, this.filter) || (total && complete ? count(total) : '');
+    this.note.textContent = this.type.note?.(overview, this.filter, total) || (total && complete ? count(total) : '');
     this.empty.textContent = search ? 'Nothing matches.' : this.type.empty;
     this.empty.hidden = total > 0 || (!complete && !search);
     if (this.optional) this.node.hidden = total === 0 && !search;

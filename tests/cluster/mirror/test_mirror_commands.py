@@ -152,7 +152,7 @@ def test_the_console_draws_the_mirrors(east, west, background, tmp_path):
         page.click('#mirrors-link')
         monitoring.until('the tables', lambda: 'drawn|mirroring' in '|'.join(page.texts('#table-mirrors td'))
                          and 'drawn|0|drawn|copying|1|1|1|0' in '|'.join(page.texts('#table-mirrored td')))
-        for width in (360, 1400):
+        for width in (360, 800, 1440):
             page.emulate(width, 'light')
             page.screenshot(tmp_path / f'mirrors-{width}.png')
             assert page.fits()

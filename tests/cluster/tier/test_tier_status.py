@@ -134,6 +134,6 @@ def test_the_console_draws_the_tiers(cluster, background, tmp_path):
         page.click('#facts a')
         until('the table', lambda: page.texts('#table-tiers td')[:3] == ['orders', '0', 'tiered'])
         assert 'Remote' in page.texts('#totals dt') and page.evaluate('!document.getElementById("tiers-link").hidden')
-        for width in (360, 1400):
+        for width in (360, 800, 1440):
             page.emulate(width, 'light')
             assert page.fits()
