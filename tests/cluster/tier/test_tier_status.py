@@ -136,4 +136,5 @@ def test_the_console_draws_the_tiers(cluster, background, tmp_path):
         assert 'Remote' in page.texts('#totals dt') and page.evaluate('!document.getElementById("tiers-link").hidden')
         for width in (360, 800, 1440):
             page.emulate(width, 'light')
+            page.screenshot(tmp_path / f'tiers-{width}.png')
             assert page.fits()
