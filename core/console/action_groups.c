@@ -32,7 +32,7 @@ struct move {
 struct reset {
     enum reset_target target;
     json_int_t at;                   // the time, the offset or the shift
-    const struct image_topic *topic; // NULL: all that the group has offsets for
+    const struct image_topic *topic; // NULL: all that the group has offsets in
     int share;
     const char **repartitions; // topics that the group writes itself, if it is a streams group
     size_t repartitions_count;
@@ -269,49 +269,67 @@ static bool check_move(struct action *a, const struct move *m, bool first_of_top
     return false;
 }
 
-static void add_move(struct reset *r, const struct image_topic *t, partition_id index)
-{
-    if (r->count < PARTITIONS_MAX)
-        r->moves[r->count] =
-            (struct move){t, index, UNKNOWN, {UNKNOWN, UNKNOWN, UNKNOWN}, UNKNOWN, UNKNOWN, UNKNOWN};
-    r->count++;
-}
-
 static void take_commit(const struct reset *r, struct move *m, const json_t *partition)
 {
     m->committed = json_number_of(partition, r->share ? "startOffset" : "committedOffset");
     m->committed_epoch = r->share ? UNKNOWN : json_number_of(partition, "committedLeaderEpoch");
 }
 
+static void add_remark(struct reset *r, const char *remark)
+{
+    if (remark && r->remarks_count < REMARKS_MAX)
+        r->remarks[r->remarks_count++] = remark;
+    else if (remark)
+        r->remarks[REMARKS_MAX - 1] = "More topics have such warnings; kraft-admin lists them all";
+}
+
 // Also notes what the user must be told of the topic.
 static bool covers_topic(struct action *a, struct reset *r, const struct image_topic *t)
 {
     enum reset_verdict verdict = decide(a, &(struct move){.topic = t}).verdict;
-    const char *remark = group_reset_remark(verdict, topic_name(t), &a->arena);
-    if (remark && r->remarks_count < REMARKS_MAX)
-        r->remarks[r->remarks_count++] = remark;
+    add_remark(r, group_reset_remark(verdict, topic_name(t), &a->arena));
     return verdict != RESET_LEAVES_OUT;
+}
+
+// `commits` is the topic's element in the coordinator's response, or NULL.
+static void list_topic(struct action *a, struct reset *r, const struct image_topic *t, const json_t *commits)
+{
+    partition_id count = topic_partition_count(t);
+    const json_t **commit_of =
+        (const json_t **)arena_zalloc(&a->arena, ((size_t)count + 1) * sizeof *commit_of);
+    const json_t *p;
+    for (size_t i = 0; (p = json_item(commits, "partitions", i)); i++) {
+        json_int_t index = json_number_of(p, "partitionIndex");
+        if (index >= 0 && index < count)
+            commit_of[index] = p;
+    }
+    partition_id *left_out = arena_alloc(&a->arena, ((size_t)count + 1) * sizeof *left_out);
+    size_t left_out_count = 0;
+    for (partition_id i = 0; i < count; i++) {
+        struct move m = {t, i, UNKNOWN, {UNKNOWN, UNKNOWN, UNKNOWN}, UNKNOWN, UNKNOWN, UNKNOWN};
+        if (commit_of[i])
+            take_commit(r, &m, commit_of[i]);
+        if (decide(a, &m).verdict == RESET_STAYS_UNCOMMITTED)
+            left_out[left_out_count++] = i;
+        else if (r->count++ < PARTITIONS_MAX)
+            r->moves[r->count - 1] = m;
+    }
+    if (left_out_count > 0)
+        add_remark(r, group_reset_name_left_out(topic_name(t), left_out, left_out_count, &a->arena));
 }
 
 static void list_moves(struct action *a, struct reset *r)
 {
-    const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0), *topic, *p;
-    for (partition_id i = 0; r->topic && i < topic_partition_count(r->topic); i++)
-        add_move(r, r->topic, i);
-    for (size_t i = 0; (topic = json_item(group, "topics", i)); i++) {
+    const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0), *topic, *named = NULL;
+    for (size_t i = 0; r->count <= PARTITIONS_MAX && (topic = json_item(group, "topics", i)); i++) {
         const struct image_topic *t = topic_of(a, topic, r->share ? "topicName" : "name");
-        if (t && !covers_topic(a, r, t))
-            continue;
-        for (size_t k = 0; t && r->count <= PARTITIONS_MAX && (p = json_item(topic, "partitions", k)); k++) {
-            json_int_t index = json_number_of(p, "partitionIndex");
-            if (index < 0 || index >= topic_partition_count(t) || (r->topic && t != r->topic))
-                continue;
-            if (!r->topic)
-                add_move(r, t, (partition_id)index);
-            if (r->count <= PARTITIONS_MAX)
-                take_commit(r, &r->moves[r->topic ? (size_t)index : r->count - 1], p);
-        }
+        if (t && t == r->topic)
+            named = topic;
+        else if (t && !r->topic && covers_topic(a, r, t))
+            list_topic(a, r, t, topic);
     }
+    if (r->topic)
+        list_topic(a, r, r->topic, named);
 }
 
 static void take_offsets(struct action *a)

@@ -2,6 +2,8 @@
 // The rules of a group's reset.
 #include "core/impact/group_reset.h"
 
+#define NAMED_MAX 20 // partitions of a topic; the rest are counted
+
 // Kafka Streams names its topics so. With the classic protocol, nothing else tells that it owns the group.
 static bool looks_like_repartition(const char *group, struct slice topic)
 {
@@ -18,12 +20,22 @@ static bool looks_like_repartition(const char *group, struct slice topic)
     return false;
 }
 
+// Clients such as librdkafka commit only where they have had a record. If a replay moved only those commits,
+// the other partitions would start at auto.offset.reset, by default at their end. So a target that every
+// partition has applies to all of them.
+static bool needs_no_commit(enum reset_target target)
+{
+    return target == RESET_EARLIEST || target == RESET_LATEST || target == RESET_TIME;
+}
+
 // An application fills its repartition topics again from the sources, so a reset of both would process
 // records twice.
 static enum reset_verdict verdict_of(const struct reset_order *order, const struct reset_facts *f)
 {
     if (!order->names_topics && f->is_repartition)
         return RESET_LEAVES_OUT;
+    if (!order->names_topics && f->committed < 0 && !needs_no_commit(order->target))
+        return RESET_STAYS_UNCOMMITTED;
     if (order->target == RESET_SHIFT && f->committed < 0)
         return RESET_LACKS_COMMIT;
     bool may_go_back = order->target != RESET_CURRENT && order->target != RESET_LATEST;
@@ -81,4 +93,19 @@ const char *group_reset_remark(enum reset_verdict verdict, struct slice topic, s
             " looks like a repartition topic of Kafka Streams, whose records would be processed twice",
             SLICE_ARG(topic));
     return NULL;
+}
+
+const char *group_reset_name_left_out(struct slice topic, const partition_id *partitions, size_t count,
+                                      struct arena *arena)
+{
+    const char *list = "";
+    for (size_t i = 0; i < count && i < NAMED_MAX; i++)
+        list = arena_printf(arena, "%s%s%d", list, i > 0 ? ", " : "", partitions[i]);
+    if (count > NAMED_MAX)
+        list = arena_printf(arena, "%s and %zu more", list, count - NAMED_MAX);
+    return arena_printf(arena,
+                        SLICE_FMT ": %s %s %s left out. The group has no commit there, so its "
+                                  "auto.offset.reset applies",
+                        SLICE_ARG(topic), count > 1 ? "partitions" : "partition", list,
+                        count > 1 ? "are" : "is");
 }

@@ -12,7 +12,7 @@ struct reset_order {
     const char *group;
     enum reset_target target;
     int64_t number;    // the offset or the shift
-    bool names_topics; // else it is for all topics that the group has offsets in
+    bool names_topics; // else it is for all partitions of the topics that the group has offsets in
 };
 
 // Of one partition. -1 stands for none.
@@ -28,9 +28,10 @@ struct reset_decision {
     // Follows from the topic and `committed` alone, so it can be had before the leaders are asked.
     enum reset_verdict {
         RESET_MOVES,
-        RESET_MOVES_IN_DOUBT, // its records may be processed twice
-        RESET_LEAVES_OUT,
-        RESET_LACKS_COMMIT, // there is nothing to shift, which refuses the whole reset
+        RESET_MOVES_IN_DOUBT,    // its records may be processed twice
+        RESET_LEAVES_OUT,        // with its whole topic
+        RESET_STAYS_UNCOMMITTED, // the target means nothing in it, and nobody has named its topic
+        RESET_LACKS_COMMIT,      // there is nothing to shift, which refuses the whole reset
     } verdict;
     log_offset wanted;
     log_offset offset; // the nearest to that within the log
@@ -40,5 +41,8 @@ struct reset_decision {
 struct reset_decision group_reset_decide(const struct reset_order *order, const struct reset_facts *facts);
 // What the user must be told of a topic with this verdict; NULL if nothing.
 const char *group_reset_remark(enum reset_verdict verdict, struct slice topic, struct arena *arena);
+// The same for the partitions of a topic that have RESET_STAYS_UNCOMMITTED. There is at least one.
+const char *group_reset_name_left_out(struct slice topic, const partition_id *partitions, size_t count,
+                                      struct arena *arena);
 
 #endif

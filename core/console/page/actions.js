@@ -204,7 +204,9 @@ function resetPreview({rows, undo, warnings = []}) {
   const sum = sign => rows.reduce((total, row) => total + Math.max(0, sign * shift(row)), 0);
   const lag = rows.reduce((total, row) => total + row.end_offset - row.new_offset, 0);
   const change = row => !shift(row) ? span('soft', '–') : span(`state ${shift(row) < 0 ? 'busy' : 'warning'}`, `${shift(row) < 0 ? '−' : '+'}${count(Math.abs(shift(row)))}`);
-  const effects = [sum(-1) && `reads ${plural(sum(-1), 'record')} again`, sum(1) && `skips ${plural(sum(1), 'record')}`].filter(Boolean);
+  const added = rows.filter(row => row.committed === null).length;
+  const effects = [sum(-1) && `reads ${plural(sum(-1), 'record')} again`, sum(1) && `skips ${plural(sum(1), 'record')}`,
+    added && `gets an offset in ${plural(added, 'partition')} without a commit`].filter(Boolean);
   return [
     previewTable([...PLACE_COLUMNS, ['Now', 'number'], ['New', 'number'], ['Change', 'number']],
       rows.slice(0, PREVIEW_ROWS).map(row => [text(row.topic), String(row.partition), number(row.committed), count(row.new_offset), change(row)])),
@@ -224,7 +226,7 @@ async function resetGroup(group) {
   return new ActionDialog({
     title: 'Reset offsets', verb: 'Reset', danger: true, preview: resetPreview,
     body: [el('p', {}, 'Choose where ', quotedName(group), ' goes on reading.'), ...active,
-      fieldRow(labelled('Topic', choice('topic', [['', 'All that it has read'], ...[...topics].map(topic => [topic, topic])])), labelled('Move to', choice('to', RESET_TARGETS)), time, amount)],
+      fieldRow(labelled('Topic', choice('topic', [['', 'All its topics'], ...[...topics].map(topic => [topic, topic])])), labelled('Move to', choice('to', RESET_TARGETS)), time, amount)],
     plan(fields) {
       const to = fields.to.value, topic = fields.topic.value || undefined;
       time.hidden = to !== 'time';

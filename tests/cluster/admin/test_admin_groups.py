@@ -16,6 +16,7 @@ import monitoring
 import replicated
 import txn_wire
 import wire
+from terminal import Terminal
 
 HOUR = 3600000
 START = int(time.time()) * 1000 - 10 * HOUR
@@ -69,6 +70,21 @@ def test_every_kind_of_reset(group):
         assert group.offsets() == [4, 4]
         group.run('reset-offsets', '--all-topics', how)
         assert group.offsets() == [offset] * 2, how
+
+
+def test_a_reset_of_all_topics_covers_partitions_without_a_commit_or_names_them(group):
+    group.run('reset-offsets', '--topic', f'{group.name}:0', '--to-offset', '4')
+    for how, offsets in [('--to-earliest', [0, 0]), ('--to-latest', [10, 10]), ('--by-duration=2h30m', [8, 8]),
+                         ('--shift-by=1', [5]), ('--to-current', [4]), ('--to-offset=7', [7])]:
+        done = group.run('reset-offsets', '--all-topics', how, '--dry-run', '--output', 'json')
+        assert [p['new_offset'] for p in json.loads(done.stdout)['partitions']] == offsets, how
+        assert (f'{group.name}: partition 1 is left out' in done.stderr) == (len(offsets) == 1), how
+    with Terminal(kraft.tool('kraft-admin'), 'groups', 'reset-offsets', group.name, '--to', 'start', '-b', group.address, typed='y\n') as terminal:
+        status, shown = terminal.finish()
+    question = shown.split('Continue?')[0]
+    assert status == 0 and 'an offset in 1 partition without a commit' in question, shown
+    assert [line.split()[1:4] for line in question.splitlines() if line.startswith(group.name)] == [['0', '4', '0'], ['1', '-', '0']]
+    assert group.offsets() == [0, 0]
 
 
 def test_bad_options_change_nothing(group):

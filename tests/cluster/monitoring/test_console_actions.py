@@ -132,17 +132,21 @@ def test_a_record_arrives_exactly_and_where_java_would_put_it(site):
 
 def test_a_reset_does_what_its_preview_shows(site):
     monitoring.commit(site.nodes, AWKWARD, 'kept', 2, 2)
+    shifted = site.root.do('reset_group', group=AWKWARD, dry_run=True, to='shift', at=1)
+    assert [row['new_offset'] for row in shifted['rows']] == [3, 3] and shifted['warnings'][0].startswith('kept: partition 2 is left out')
+    for target in {'to': 'earliest'}, {'to': 'latest'}, {'to': 'time', 'at': viewing.TIME}:
+        assert [row['committed'] for row in site.root.do('reset_group', group=AWKWARD, dry_run=True, **target)['rows']] == [2, 2, None]
+    assert site.root.act('reset_group', group=AWKWARD, topic='kept', to='shift', at=1)['error'] == 'no_offset'
+    assert [row['committed'] for row in site.root.do('reset_group', group=AWKWARD, topic='kept', to='offset', at=2)['rows']] == [2, 2, None]
     for target, expected in (({'to': 'earliest'}, 0), ({'to': 'latest'}, 5), ({'to': 'time', 'at': viewing.TIME + 2500}, 3), ({'to': 'shift', 'at': -2}, 1),
                              ({'to': 'time', 'at': 2 * viewing.TIME}, 5), ({'to': 'offset', 'at': 4}, 4), ({'to': 'shift', 'at': 2**63 - 1}, 5),
                              ({'to': 'shift', 'at': -99}, 0)):
         before = committed(site, AWKWARD, 'kept')
         preview = site.root.do('reset_group', group=AWKWARD, dry_run=True, **target)
-        assert [(row['partition'], row['committed'], row['new_offset']) for row in preview['rows']] == [(0, before, expected), (1, before, expected)]
+        assert [(row['partition'], row['committed'], row['new_offset']) for row in preview['rows'][:2]] == [(0, before, expected), (1, before, expected)]
         assert committed(site, AWKWARD, 'kept') == before
         assert 'This can be undone' in preview['undo']
         assert site.root.do('reset_group', group=AWKWARD, **target) == {'rows': preview['rows']} and committed(site, AWKWARD, 'kept') == expected
-    assert site.root.act('reset_group', group=AWKWARD, topic='kept', to='shift', at=1)['error'] == 'no_offset'
-    assert [row['committed'] for row in site.root.do('reset_group', group=AWKWARD, topic='kept', to='latest')['rows']] == [0, 0, None]
     logged(site, 'offsets reset by=User:root')
     site.root.do('delete_group', group=AWKWARD)
     assert site.root.act('reset_group', group=AWKWARD, to='latest')['error'] == 'no_offset'

@@ -378,7 +378,7 @@ static const struct args_option reset_options[] = {
     {"group", "ID", "the group (required); it must have no members"},
     {"topic", "NAME[:P,P]", "a topic, or some of its partitions; repeatable"},
     {"all-topics", NULL,
-     "all partitions that the group has offsets for, except a streams group's repartition topics"},
+     "all topics that the group has offsets in, except a streams group's repartition topics"},
     {"to", "WHERE", "to start, end, a date or @SECONDS; without --topic, in all topics"},
     {"to-earliest", NULL, "to the start of the log"},
     {"to-latest", NULL, "to the end of the log"},

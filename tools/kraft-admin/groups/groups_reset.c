@@ -12,6 +12,7 @@
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/text/lines.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/text/table_layout.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
@@ -214,7 +215,36 @@ static void explain_topic(struct admin *a, const char *topic, enum reset_verdict
         (void)admin_refused(a, "%s", remark);
 }
 
-static int select_committed(struct reset *r)
+// A share group's start offset that cannot be read is not a missing one; plan_row deals with it.
+static void select_partitions(struct reset *r, const char *topic, const json_t *existing, bool is_repartition)
+{
+    struct admin *a = r->g->a;
+    size_t count = 0;
+    while (group_find_row(existing, topic, (int64_t)count))
+        count++;
+    partition_id *left_out = arena_alloc(&a->arena, (count + 1) * sizeof *left_out);
+    size_t left_out_count = 0;
+    enum reset_verdict of_topic = RESET_MOVES;
+    for (partition_id p = 0; (size_t)p < count; p++) {
+        json_t *current = group_find_row(r->committed, topic, p);
+        enum reset_verdict verdict = decide(r, group_find_row(existing, topic, p), is_repartition).verdict;
+        if (verdict == RESET_STAYS_UNCOMMITTED && !*field_text(current, "error")) {
+            left_out[left_out_count++] = p;
+            continue;
+        }
+        of_topic = verdict;
+        if (verdict != RESET_LEAVES_OUT && current)
+            group_put_row(r->plan, current);
+        else if (verdict != RESET_LEAVES_OUT)
+            (void)group_row(r->plan, topic, p);
+    }
+    explain_topic(a, topic, of_topic);
+    if (left_out_count > 0)
+        (void)admin_refused(a, "%s",
+                            group_reset_name_left_out(slice_str(topic), left_out, left_out_count, &a->arena));
+}
+
+static int select_all_topics(struct reset *r)
 {
     struct group_client *g = r->g;
     json_t *existing, *repartitions = NULL, *row;
@@ -225,14 +255,10 @@ static int select_committed(struct reset *r)
     const char *previous = "";
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
         const char *topic = field_text(row, "topic");
-        enum reset_verdict verdict = decide(r, row, json_object_get(repartitions, topic) != NULL).verdict;
-        if (!group_find_row(existing, topic, field_number(row, "partition")))
+        if (strcmp(topic, previous) == 0 || !group_find_row(existing, topic, 0))
             continue;
-        if (strcmp(topic, previous) != 0)
-            explain_topic(g->a, topic, verdict);
+        select_partitions(r, topic, existing, json_object_get(repartitions, topic) != NULL);
         previous = topic;
-        if (verdict != RESET_LEAVES_OUT)
-            group_put_row(r->plan, row);
     }
     if (json_object_size(r->plan) == 0)
         return admin_refused(g->a, "group %s has no committed offsets%s; name a --topic%s", g->id,
@@ -284,7 +310,7 @@ static int plan(struct reset *r)
     if (status == ADMIN_OK && r->kind == FROM_FILE)
         status = select_from_file(r);
     else if (status == ADMIN_OK)
-        status = args_flag(&g->a->args, "topic") ? group_select(g, &r->plan) : select_committed(r);
+        status = args_flag(&g->a->args, "topic") ? group_select(g, &r->plan) : select_all_topics(r);
     const struct offsets_query queries[] = {
         {.into = "start_offset", .timestamp = OFFSET_EARLIEST, .required = true},
         {.into = "end_offset", .epoch_into = "new_epoch", .timestamp = OFFSET_LATEST, .required = true},
@@ -298,6 +324,16 @@ static int plan(struct reset *r)
     return status;
 }
 
+#define PLAN_COLUMNS                                                                                         \
+    {                                                                                                        \
+        {"TOPIC", "{topic}"}, {TABLE_VITAL "PARTITION", "{partition}"},                                      \
+            {TABLE_VITAL "OLD", "{committed_offset|-}"}, {TABLE_VITAL "NEW", "{new_offset}"},                \
+            {"START", "{start_offset}"},                                                                     \
+        {                                                                                                    \
+            "END", "{end_offset}"                                                                            \
+        }                                                                                                    \
+    }
+
 static void print_plan(const struct reset *r, bool dry_run)
 {
     static const struct view csv = {.line = "{topic},{partition},{new_offset}"};
@@ -305,12 +341,7 @@ static void print_plan(const struct reset *r, bool dry_run)
     static const struct view table = {
         .line = "{new_group?new :}group {group}: {dry_run?dry run, nothing was changed:offsets were reset}",
         .rows = "partitions",
-        .columns = {{"TOPIC", "{topic}"},
-                    {"PARTITION", "{partition}"},
-                    {"OLD", "{committed_offset|-}"},
-                    {"NEW", "{new_offset}"},
-                    {"START", "{start_offset}"},
-                    {"END", "{end_offset}"}}};
+        .columns = PLAN_COLUMNS};
     json_t *rows = group_sorted(r->g, r->plan, "topic");
     struct admin *a = r->g->a;
     int64_t replaced = 0;
@@ -349,19 +380,30 @@ static int inspect_group(struct reset *r, bool dry_run)
     return status;
 }
 
-// Asks only if an offset that the group has committed would move.
+// Asks only if an offset that the group has committed would move, or if it gets one in a partition that the
+// command line does not name.
 static bool confirm(const struct reset *r)
 {
-    int64_t skipped = 0, repeated = 0;
-    for (void *it = json_object_iter(r->plan); it; it = json_object_iter_next(r->plan, it)) {
-        const json_t *row = json_object_iter_value(it), *old = json_object_get(row, "committed_offset");
+    static const struct view table = {.columns = PLAN_COLUMNS};
+    struct admin *a = r->g->a;
+    json_t *rows = group_sorted(r->g, r->plan, "topic");
+    int64_t skipped = 0, repeated = 0, added = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i), *old = json_object_get(row, "committed_offset");
         int64_t step = json_is_integer(old) ? field_number(row, "new_offset") - json_integer_value(old) : 0;
         skipped += step > 0 ? step : 0;
         repeated += step < 0 ? -step : 0;
+        added += !json_is_integer(old);
     }
-    return (skipped == 0 && repeated == 0) ||
-           admin_confirm(r->g->a, "group %s will skip %s, and read %s again.", r->g->id,
-                         units_count(skipped, "record").text, units_count(repeated, "record").text);
+    if (skipped == 0 && repeated == 0 && (added == 0 || !args_flag(&a->args, "all-topics")))
+        return true;
+    view_print(&table, rows, stderr);
+    const char *besides = added == 0
+                              ? ""
+                              : arena_printf(&a->arena, " It also gets an offset in %s without a commit.",
+                                             units_count(added, "partition").text);
+    return admin_confirm(a, "group %s will skip %s, and read %s again.%s", r->g->id,
+                         units_count(skipped, "record").text, units_count(repeated, "record").text, besides);
 }
 
 int groups_reset_offsets(struct group_client *g)
